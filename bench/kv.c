@@ -13,7 +13,7 @@
 #include "base/alloc.h"
 #include "base/rng.h"
 #include "codec/kv.h"
-#include "module/kv_store.h"
+#include "module/kv/store/map.h"
 
 #include <stdio.h>
 #include <stdlib.h>

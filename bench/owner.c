@@ -9,7 +9,7 @@
  * Used by docs/ownership.md and docs/decisions/0007-ownership.md.
  */
 #include "base/siphash.h"
-#include "module/owner_map.h"
+#include "module/owner/map.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
  */
 #include "fuzz.h"
 
-#include "agent/options.h"
+#include "agent/config/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

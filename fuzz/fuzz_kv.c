@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "codec/kv.h"
-#include "module/kv_store.h"
+#include "module/kv/store/map.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "engine/engine.h"
-#include "module/kv_core.h"
+#include "module/kv/core.h"
 #include "support/memory.h"
 
 #include <bruit/bruit.h>

@@ -6,7 +6,7 @@
  */
 #include "fuzz.h"
 
-#include "agent/mdns_find.h"
+#include "agent/mdns/find.h"
 #include "codec/addr.h"
 
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  */
 #include "fuzz.h"
 
-#include "module/owner_map.h"
+#include "module/owner/map.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "fuzz.h"
 
 #include "base/pattern.h"
-#include "agent/request.h"
+#include "agent/rpc/request.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
  */
 #include "fuzz.h"
 
-#include "sim/scenario.h"
+#include "sim/scenario/script.h"
 
 #include <stdlib.h>
 #include <string.h>

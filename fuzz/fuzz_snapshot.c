@@ -6,7 +6,7 @@
  */
 #include "fuzz.h"
 
-#include "agent/snapshot.h"
+#include "agent/disk/snapshot.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* Start, life and end of the agent; see agent.h. */
 #include "agent/agent.h"
 
-#include "agent/blob.h"
-#include "agent/feature.h"
-#include "agent/generation.h"
+#include "text/blob.h"
+#include "agent/rpc/feature.h"
+#include "agent/disk/generation.h"
 #include "base/check.h"
 #include "codec/addr.h"
 

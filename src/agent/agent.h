@@ -11,12 +11,12 @@
 #ifndef BR_AGENT_AGENT_H
 #define BR_AGENT_AGENT_H
 
-#include "agent/coalesce.h"
-#include "agent/coalesce_user.h"
-#include "agent/log.h"
-#include "agent/options.h"
-#include "agent/rpc.h"
-#include "agent/syslog.h"
+#include "agent/events/coalesce.h"
+#include "agent/events/coalesce_user.h"
+#include "agent/log/console.h"
+#include "agent/config/options.h"
+#include "agent/rpc/server.h"
+#include "agent/log/syslog.h"
 #include "base/list.h"
 
 #include <bruit/cipher.h>

@@ -6,8 +6,8 @@
  */
 #include "agent/agent.h"
 
-#include "agent/blob.h"
-#include "agent/tags.h"
+#include "text/blob.h"
+#include "agent/config/tags.h"
 
 #include <bruit/coord.h>
 #include <bruit/event.h>

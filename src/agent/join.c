@@ -1,8 +1,8 @@
 /* Joining: at start, repeatedly, and on request; see agent.h. */
 #include "agent/agent.h"
 
-#include "agent/blob.h"
-#include "agent/value.h"
+#include "text/blob.h"
+#include "text/value.h"
 #include "codec/addr.h"
 
 #include <bruit/event.h>

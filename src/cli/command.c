@@ -1,7 +1,7 @@
 /* Functions shared by the subcommands; see command.h. */
 #include "cli/command.h"
 
-#include "agent/options.h"
+#include "agent/config/options.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -8,8 +8,8 @@
 #ifndef BR_CLI_COMMAND_H
 #define BR_CLI_COMMAND_H
 
-#include "agent/flags.h"
-#include "cli/json.h"
+#include "text/flags.h"
+#include "text/json.h"
 #include "cli/session.h"
 
 struct br_command {

@@ -5,8 +5,8 @@
 #ifndef BR_CLI_MEMBER_H
 #define BR_CLI_MEMBER_H
 
-#include "agent/tags.h"
-#include "cli/json.h"
+#include "agent/config/tags.h"
+#include "text/json.h"
 #include "codec/msgpack.h"
 
 /* Slices are borrowed from what was read. */

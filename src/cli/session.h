@@ -7,8 +7,8 @@
 #ifndef BR_CLI_SESSION_H
 #define BR_CLI_SESSION_H
 
-#include "agent/blob.h"
-#include "agent/value.h"
+#include "text/blob.h"
+#include "text/value.h"
 #include "codec/msgpack.h"
 
 /* An answer larger than this comes from nobody we want to talk to. */

@@ -1,5 +1,5 @@
 /* The program bruit-sim: experiments with gossip. `bruit sim` starts it, so that agents do not contain it. */
-#include "sim/tool.h"
+#include "sim/tool/command.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #ifndef BR_TEST_CLI_PLAYED_H
 #define BR_TEST_CLI_PLAYED_H
 
-#include "agent/request.h"
+#include "agent/rpc/request.h"
 #include "cli/command.h"
 
 #include <fcntl.h>

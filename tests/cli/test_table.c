@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "cli/json.h"
-#include "cli/kv.h"
-#include "cli/table.h"
+#include "text/json.h"
+#include "cli/kv/entry.h"
+#include "text/table.h"
 
 /* Lays out the rows, each a text with '|' between the fields. */
 static struct br_blob lay_out(const char *const *rows)

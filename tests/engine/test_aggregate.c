@@ -3,7 +3,7 @@
  */
 #include "codec/aggregate.h"
 #include "codec/serf.h"
-#include "module/aggregate_state.h"
+#include "module/aggregate/state.h"
 #include "support/peer.h"
 
 #include <bruit/aggregate.h>

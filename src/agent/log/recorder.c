@@ -1,0 +1,136 @@
+/* The flight recorder; see recorder.h. */
+#include "agent/log/recorder.h"
+
+#include "base/trace.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+/* A name of 255 bytes, each escaped. */
+#define ABOUT_MAX 1024
+
+/* Which records are kept, and which field says whom they are about; NULL: ourselves. */
+static const struct {
+    uint16_t id;
+    const char *about;
+} kinds[] = {
+    {br_trace_id_member_join, "name"},
+    {br_trace_id_member_leave, "name"},
+    {br_trace_id_member_leave_forced, "name"},
+    {br_trace_id_member_failed, "name"},
+    {br_trace_id_member_reap, "name"},
+    {br_trace_id_member_reap_forced, "name"},
+    {br_trace_id_probe_failed, "node"},
+    {br_trace_id_datagrams_lost, "node"},
+    {br_trace_id_suspected, "node"},
+    {br_trace_id_confirmed, "node"},
+    {br_trace_id_cleared, "node"},
+    {br_trace_id_suspicion_expired, "node"},
+    {br_trace_id_declared, "node"},
+    {br_trace_id_conflict, "name"},
+    {br_trace_id_heart_silent, "node"},
+    {br_trace_id_reborn, "node"},
+    {br_trace_id_generation_refused, "node"},
+    {br_trace_id_refuting, NULL},
+    {br_trace_id_cannot_refute, NULL},
+    {br_trace_id_generation_raised, NULL},
+    {br_trace_id_stalled, NULL},
+    {br_trace_id_name_conflict, NULL},
+    {br_trace_id_name_lost, NULL},
+};
+
+/* What comes from somebody of another cluster, or without the right key: which nobody who belongs here sends. */
+static const uint8_t refusals[] = {
+    BRUIT_DROP_LABEL_MISSING, BRUIT_DROP_LABEL_WRONG,         BRUIT_DROP_LABEL_UNEXPECTED,
+    BRUIT_DROP_NOT_SEALED,    BRUIT_DROP_SEALED_WITHOUT_KEYS, BRUIT_DROP_UNDECRYPTABLE,
+};
+#define REFUSAL_EVERY_MS 60000
+
+uint64_t br_recorder_now(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+void br_recorder_fini(struct br_recorder *recorder)
+{
+    for (size_t i = 0; i < recorder->count; i++)
+        free(recorder->lines[(recorder->first + i) % BR_RECORDER_LINES]);
+    free(recorder->lines);
+    *recorder = (struct br_recorder){.lines = NULL};
+}
+
+const struct br_recorder_line *br_recorder_kept(const struct br_recorder *recorder, size_t index)
+{
+    return index < recorder->count ? recorder->lines[(recorder->first + index) % BR_RECORDER_LINES] : NULL;
+}
+
+/* Without memory it is lost: there is worse trouble then. */
+static void keep(struct br_recorder *recorder, struct br_recorder_line *line)
+{
+    if (recorder->lines == NULL)
+        recorder->lines = calloc(BR_RECORDER_LINES, sizeof *recorder->lines);
+    if (recorder->lines == NULL) {
+        free(line);
+        return;
+    }
+    if (recorder->count == BR_RECORDER_LINES) {
+        free(recorder->lines[recorder->first]);
+        recorder->first = (recorder->first + 1) % BR_RECORDER_LINES;
+        recorder->count--;
+        recorder->forgotten++;
+    }
+    recorder->lines[(recorder->first + recorder->count++) % BR_RECORDER_LINES] = line;
+}
+
+static void add(struct br_recorder *recorder, const struct bruit_trace_record *record, const char *field,
+                struct bruit_bytes text)
+{
+    char about[ABOUT_MAX] = "";
+    if (field != NULL)
+        (void)bruit_trace_field_text(record, field, about,
+                                     sizeof about); /* a name that is cut is not found */
+    size_t name = strlen(about);
+    struct br_recorder_line *line = malloc(sizeof *line + text.size + name);
+    if (line == NULL)
+        return;
+    *line = (struct br_recorder_line){.wall_ms = br_recorder_now(),
+                                      .kind = bruit_trace_name(record),
+                                      .size = (uint32_t)text.size,
+                                      .about = (uint16_t)name};
+    memcpy(line->text, text.data, text.size);
+    memcpy(line->text + text.size, about, name);
+    keep(recorder, line);
+}
+
+/* Whether a packet or stream was dropped for one of the refusals, for the first time in a minute. */
+static bool is_news_of_refusal(struct br_recorder *recorder, const struct bruit_trace_record *record)
+{
+    char reason[128];
+    if (record->id != br_trace_id_packet_dropped && record->id != br_trace_id_stream_dropped)
+        return false;
+    (void)bruit_trace_field_text(record, "reason", reason, sizeof reason);
+    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
+        uint64_t *last = &recorder->refused_ms[refusals[i]], now = br_recorder_now();
+        if (strcmp(reason, bruit_drop_text(refusals[i])) != 0)
+            continue;
+        if (now - *last < REFUSAL_EVERY_MS)
+            return false;
+        *last = now;
+        return true;
+    }
+    return false;
+}
+
+void br_recorder_hear(struct br_recorder *recorder, const struct bruit_trace_record *record,
+                      struct bruit_bytes text)
+{
+    if (is_news_of_refusal(recorder, record))
+        add(recorder, record, NULL, text);
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+        if (kinds[i].id == record->id) {
+            add(recorder, record, kinds[i].about, text);
+            return;
+        }
+}

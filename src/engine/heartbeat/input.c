@@ -1,0 +1,127 @@
+/*
+ * Heartbeat gossip: reads the message of a datagram (docs/heartbeat.md; the format is in codec/heartbeat.h).
+ *
+ * An *entry* is about one member: see beat_claim.c. A *bucket* is about all members whose ids begin with the same bits,
+ * and has a checksum:
+ *
+ *     we get the same checksum   we take over its heartbeats, and answer with the greater ones that we know
+ *     we get another one         we answer with a *list*: entries of all members that we know there
+ *
+ * The entries of a list that comes are treated like any others; then we answer with the members that are not in it. All
+ * of this goes into one answer (beat_answer.c).
+ */
+#include "engine/heartbeat/core.h"
+
+/* For is_too_much(): the cluster may be larger than we know, and have many buckets that are empty here. */
+#define SPOKEN_OF_MIN 4096
+
+/* A list that is being read. */
+struct list {
+    struct br_beat_bucket bucket;
+    uint64_t ids[BR_BEAT_BUCKET_MAX]; /* of the entries that came, in any order */
+    unsigned count;
+    unsigned left; /* how many entries are still to come; 0: no list is being read */
+};
+
+static void take_bucket(struct br_beat_exchange *x, const struct br_beat_bucket *theirs, bool is_digest)
+{
+    struct br_digest_run run;
+    if (br_digest_read(&x->engine->digest, theirs, &run)) {
+        if (x->kind != BR_BEAT_PULL)
+            for (unsigned i = 0; i < run.count; i++)
+                br_beat_claim_heartbeat(x, run.slots[i], run.beats[i]);
+        br_beat_correct_bucket(x, theirs, is_digest, &run);
+    } else if (is_digest) {
+        br_beat_list_bucket(x, theirs);
+    }
+}
+
+static bool is_listed(const struct list *list, uint64_t id)
+{
+    for (unsigned i = 0; i < list->count; i++)
+        if (list->ids[i] == id)
+            return true;
+    return false;
+}
+
+/* The list is complete: answers with the live members that are not in it. */
+static void end_list(struct br_beat_exchange *x, const struct list *list)
+{
+    struct br_digest_run run;
+    if (!br_beat_may_correct(x) || !br_digest_run(&x->engine->digest, &list->bucket, false, &run))
+        return;
+    for (unsigned i = 0; i < run.count; i++) {
+        struct br_beat_entry entry = br_digest_entry(&x->engine->core, run.slots[i]);
+        if (x->engine->core.view.state[run.slots[i]] == BRUIT_ALIVE && !is_listed(list, entry.id))
+            br_beat_answer_with(x, &entry);
+    }
+}
+
+static void begin_list(struct br_beat_exchange *x, struct list *list, const struct br_beat_bucket *bucket)
+{
+    list->bucket = *bucket;
+    list->count = 0;
+    list->left = bucket->count;
+    if (list->left == 0)
+        end_list(x, list);
+}
+
+static int take_entry(struct br_beat_exchange *x, struct list *list, const struct br_beat_entry *entry)
+{
+    int status = br_beat_claim(x, entry);
+    if (list->left == 0)
+        return status;
+    list->ids[list->count++] = entry->id;
+    if (--list->left == 0)
+        end_list(x, list);
+    return status;
+}
+
+/*
+ * An honest message has each member in one bucket at most. A bucket of nine bytes can make us go through all members,
+ * and a datagram may expand to a megabyte of such buckets.
+ */
+static bool is_too_much(struct br_beat_exchange *x, const struct br_beat_bucket *bucket)
+{
+    const struct br_digest *digest = &x->engine->digest;
+    x->spoken_of += 1 + br_digest_size(digest, bucket);
+    return x->spoken_of > SPOKEN_OF_MIN + 2 * digest->count;
+}
+
+static int take_block(struct br_beat_exchange *x, struct list *list, int type,
+                      const struct br_beat_block *block)
+{
+    if (type != BR_BEAT_BLOCK_ENTRY && is_too_much(x, &block->bucket))
+        return BRUIT_EFORMAT;
+    switch (type) {
+    case BR_BEAT_BLOCK_BEATS: take_bucket(x, &block->bucket, true); return 0;
+    case BR_BEAT_BLOCK_NEWER: take_bucket(x, &block->bucket, false); return 0;
+    case BR_BEAT_BLOCK_LIST: begin_list(x, list, &block->bucket); return 0;
+    default: return take_entry(x, list, &block->entry);
+    }
+}
+
+int br_beat_take(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_beat_header header;
+    struct br_beat_block block;
+    struct br_reader r;
+    uint8_t buffer[BR_BEAT_ANSWER_MAX];
+    br_reader_init(&r, body);
+    if (br_beat_header_decode(&header, &r) != 0 || br_beat_check(r) != 0) {
+        br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
+        return 0;
+    }
+    struct br_beat_exchange x = {.engine = engine, .kind = header.kind, .sender = header.sender.id};
+    struct list list = {.left = 0};
+    br_beat_answer_begin(&x, buffer);
+    int status = header.kind == BR_BEAT_PULL ? 0 : br_beat_claim(&x, &header.sender);
+    int type;
+    while (status == 0 && (type = br_beat_block_decode(&block, &r)) > 0)
+        status = take_block(&x, &list, type, &block);
+    br_beat_answer_send(&x);
+    if (status != BRUIT_EFORMAT)
+        return status;
+    br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
+    return 0;
+}

@@ -1,0 +1,194 @@
+/*
+ * Heartbeat gossip, our own part (docs/heartbeat.md): we start, increment our heartbeat each round, declare silent
+ * members dead, and leave.
+ */
+#include "base/check.h"
+#include "base/time.h"
+#include "engine/heartbeat/core.h"
+#include "member/transition.h"
+
+/* The most answers that wait to be sent. Drivers read all that is in their socket before they pull answers. */
+#define ANSWERS_MAX 256
+
+/*
+ * The heartbeat of members that a simulation preloads: a day of one a second. So the numbers take as many bytes as in a
+ * cluster that has been up for a while.
+ */
+#define PRELOAD_HEARTBEAT 86400
+
+/* The log is told of members with the other detector once a minute at most. */
+#define DIFFERS_QUIET (60 * BRUIT_SECOND)
+
+/* ---- start and end ---- */
+
+void br_beat_init(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_core *core = &engine->core;
+    const struct bruit_heartbeat_config *config = &core->config.heartbeat;
+    br_pulse_init(&core->pulse, &core->alloc);
+    br_items_init(&core->items, &core->alloc);
+    br_heartbeat_init(&engine->heartbeat, core);
+    br_heartbeat_start(&engine->heartbeat, config->generation > 1, now);
+    br_digest_init(&engine->digest, core, now);
+    br_ring_init(&engine->beat_sends, &core->alloc, sizeof(struct br_user_send), ANSWERS_MAX);
+    if (br_beat_is_on(engine))
+        core->incarnation = config->generation == 0 ? 1 : (uint32_t)config->generation;
+}
+
+void br_beat_fini(struct bruit_engine *engine)
+{
+    for (struct br_user_send *s; (s = br_ring_front(&engine->beat_sends)) != NULL;
+         br_ring_pop(&engine->beat_sends))
+        br_buf_drop(&engine->core.alloc, s->message);
+    br_ring_fini(&engine->beat_sends);
+    br_digest_fini(&engine->digest);
+    br_heartbeat_fini(&engine->heartbeat);
+    br_items_fini(&engine->core.items);
+    br_pulse_fini(&engine->core.pulse);
+}
+
+/* Room for all slots that the view has: 0, or BRUIT_ENOMEM. */
+static int reserve(struct bruit_engine *engine)
+{
+    uint32_t capacity = engine->core.view.capacity;
+    int status = br_pulse_reserve(&engine->core.pulse, capacity);
+    if (status == 0)
+        status = br_heartbeat_reserve(&engine->heartbeat, capacity);
+    return status == 0 ? br_digest_reserve(&engine->digest, capacity) : status;
+}
+
+/* ---- beliefs ---- */
+
+uint32_t br_beat_add(struct bruit_engine *engine, uint32_t record, uint32_t generation, uint32_t heartbeat)
+{
+    struct br_core *core = &engine->core;
+    if (br_view_reserve(&core->view, record) != 0 || reserve(engine) != 0)
+        return 0;
+    uint32_t slot = br_claim_add(engine, record);
+    BR_ASSERT(slot != 0); /* reserved */
+    core->pulse.heartbeat[slot] = heartbeat;
+    core->pulse.version[slot] = 0;
+    br_view_believe(&core->view, slot, BRUIT_ALIVE, generation, core->now);
+    br_digest_insert(&engine->digest, slot);
+    br_heartbeat_begin(&engine->heartbeat, slot);
+    return slot;
+}
+
+int br_beat_self(struct bruit_engine *engine, const struct br_alive *identity)
+{
+    struct br_core *core = &engine->core;
+    uint32_t changes = core->self == 0 ? BRUIT_CHANGE_JOINED : BRUIT_CHANGE_UPDATED;
+    uint32_t record = br_roster_intern(core->roster, identity);
+    if (record == 0)
+        return BRUIT_ENOMEM;
+    if (core->self != 0) {
+        br_view_identify(&core->view, core->self, record);
+    } else {
+        core->self = br_beat_add(engine, record, core->incarnation, 1);
+        if (core->self == 0) {
+            br_roster_drop(core->roster, record);
+            return BRUIT_ENOMEM;
+        }
+    }
+    core->pulse.version[core->self]++;
+    engine->identity_version = core->pulse.version[core->self];
+    br_digest_tell(&engine->digest, core->self);
+    br_hosts_changed(engine, core->self, changes);
+    return 0;
+}
+
+void br_beat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state)
+{
+    struct br_core *core = &engine->core;
+    enum bruit_state before = (enum bruit_state)core->view.state[slot];
+    if (before == state)
+        return;
+    BR_ASSERT(br_transition_is_allowed(before, state));
+    br_view_believe(&core->view, slot, state, core->view.incarnation[slot], core->now);
+    if (state != BRUIT_DEAD) /* that is our own verdict, which others must not take over */
+        br_digest_tell(&engine->digest, slot);
+    br_hosts_changed(engine, slot, br_transition_change(before, state));
+}
+
+/* ---- rounds ---- */
+
+static void convict_silent(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    for (uint32_t slot = 0; (slot = br_heartbeat_next_silent(&engine->heartbeat, slot)) != 0;) {
+        BR_TRACE(&core->tracer, heart_silent, .node = br_core_name(core, slot),
+                 .generation = core->view.incarnation[slot], .heartbeat = core->pulse.heartbeat[slot],
+                 .silence = br_heartbeat_silence(&engine->heartbeat, slot));
+        br_beat_become(engine, slot, BRUIT_DEAD);
+    }
+}
+
+/* How long a member may be silent depends on the number of members, and on how long gossip takes to mention all. */
+static void measure_cluster(struct bruit_engine *engine)
+{
+    struct br_accrual_rule *rule = &engine->heartbeat.rule;
+    br_accrual_rule_set_members(rule, engine->core.view.state_count[BRUIT_ALIVE]);
+    br_accrual_rule_set_cycle(rule, br_digest_cycle(&engine->digest));
+}
+
+void br_beat_tick(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    if (!br_digest_tick(&engine->digest, core->now))
+        return;
+    if (!core->leaving)
+        br_heartbeat_beat(&engine->heartbeat);
+    measure_cluster(engine);
+    convict_silent(engine);
+    br_beat_end_items(engine);
+    if (core->view.state_count[BRUIT_DEAD] + core->view.state_count[BRUIT_LEFT] > 0)
+        br_claim_reap(engine);
+    if (engine->leave_stage == BR_LEAVE_MEMBER) /* the program waits until our goodbye has been told */
+        br_digest_hurry(&engine->digest, br_time_add(core->now, core->config.heartbeat.interval / 4));
+}
+
+void br_beat_forget(struct bruit_engine *engine, uint32_t slot)
+{
+    br_heartbeat_bury(&engine->heartbeat, slot);
+    br_items_forget(&engine->core.items, slot);
+    br_digest_remove(&engine->digest, slot);
+}
+
+void br_beat_leave(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    br_heartbeat_beat(&engine->heartbeat);
+    br_beat_become(engine, core->self, BRUIT_LEFT);
+    br_digest_hurry(&engine->digest, core->now);
+    engine->leave_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
+}
+
+int br_beat_preload(struct bruit_engine *engine, uint32_t from)
+{
+    struct br_core *core = &engine->core;
+    int status = reserve(engine);
+    if (status != 0)
+        return status;
+    core->pulse.heartbeat[core->self] = PRELOAD_HEARTBEAT;
+    br_digest_sort(&engine->digest);
+    measure_cluster(engine);
+    for (uint32_t slot = from; slot < core->view.used; slot++) {
+        core->pulse.heartbeat[slot] = PRELOAD_HEARTBEAT;
+        core->pulse.version[slot] = 1;
+        br_heartbeat_begin(&engine->heartbeat, slot);
+    }
+    br_digest_forget_news(&engine->digest);
+    return 0;
+}
+
+/* ---- the other detector ---- */
+
+void br_beat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
+{
+    br_engine_drop(engine, from, is_stream, BRUIT_DROP_OTHER_DETECTOR);
+    if (engine->core.now < engine->differs_quiet_until)
+        return;
+    engine->differs_quiet_until = br_time_add(engine->core.now, DIFFERS_QUIET);
+    BR_TRACE(&engine->core.tracer, detector_differs, .from = *from,
+             .ours = br_beat_is_on(engine) ? "heartbeat" : "swim");
+}

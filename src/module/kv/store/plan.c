@@ -1,0 +1,434 @@
+/*
+ * The plan of a merge: what becomes of each write that comes and of each sibling that is here, without changing the
+ * store.
+ *
+ * The pending dots of a removed sibling, and the dots that a dead write replaces, pass to the write that replaced it.
+ * If that one is not here, they pass to a write that is added, else to a sibling that stays; otherwise a removed one
+ * remains as a tombstone.
+ */
+#include "module/kv/store/history.h"
+#include "module/kv/store/merge.h"
+
+#define NOBODY UINT32_MAX
+
+static bool is_sane(const struct br_kv_write *write)
+{
+    bool is_owned = write->life == BR_KV_OWNED;
+    return write->value.size <= BR_KV_VALUE_MAX && write->past_count <= BR_KV_PAST_MAX &&
+           write->owner.size <= BRUIT_NAME_MAX && is_owned == (write->owner.size > 0) &&
+           write->dot.actor != 0 && write->dot.counter != 0 && write->dot.counter <= BR_KV_COUNTER_MAX &&
+           (!write->is_delete || (write->life == BR_KV_FOREVER && write->value.size == 0));
+}
+
+bool br_kv_past_names(const struct br_kv_past *past, struct br_kv_dot dot)
+{
+    if (past->dot.actor != dot.actor)
+        return false;
+    return past->is_prefix ? dot.counter <= past->dot.counter : dot.counter == past->dot.counter;
+}
+
+static bool any_names(const struct br_kv_past *past, uint32_t count, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (br_kv_past_names(&past[i], dot))
+            return true;
+    return false;
+}
+
+uint32_t br_kv_merge_first(const struct br_kv_merge *m)
+{
+    return m->key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(m->s, m->key);
+}
+
+/* Was it said of this dot that it is replaced, by what we hold or by another write of the same merge? */
+static bool is_dead(const struct br_kv_merge *m, uint32_t index)
+{
+    struct br_kv_dot dot = m->writes[index].dot;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at)) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(m->s, at)->pending;
+        if (pending != NULL && any_names(pending->past, pending->count, dot))
+            return true;
+    }
+    for (uint32_t i = 0; i < m->count; i++)
+        if (i != index && any_names(m->writes[i].past, m->writes[i].past_count, dot))
+            return true;
+    return false;
+}
+
+/* The place of a dot in the key's list, and its slot; or BR_KV_NONE. */
+static uint32_t find_place(const struct br_kv_merge *m, struct br_kv_dot dot, uint32_t *slot)
+{
+    uint32_t place = 0;
+    for (*slot = br_kv_merge_first(m); *slot != BR_KV_NONE; *slot = br_kv_store_next(m->s, *slot), place++)
+        if (br_kv_dot_equal(br_kv_store_dot(m->s, *slot), dot))
+            return place;
+    return BR_KV_NONE;
+}
+
+/*
+ * A live sibling that is a tombstone elsewhere was replaced there, and kept for what is pending with it: it is no more.
+ * Two live writes of one dot: somebody runs a copy of our or of another's disk. The later stamp stays, everywhere.
+ */
+static enum br_kv_fate fate_of_held(struct br_kv_merge *m, const struct br_kv_write *write, uint32_t place,
+                                    uint32_t slot)
+{
+    const struct br_kv_sibling *held = br_kv_store_sibling(m->s, slot);
+    if (m->origin != BR_KV_FROM_THEM || held->is_delete)
+        return BR_KV_SKIP;
+    if (!write->is_delete) {
+        if (held->hlc == write->hlc)
+            return BR_KV_SKIP;
+        m->s->stats.clashes++;
+        m->s->is_impersonated = m->s->is_impersonated || write->dot.actor == m->s->actor;
+        if (write->hlc < held->hlc)
+            return BR_KV_SKIP;
+    }
+    m->leaving |= UINT64_C(1) << place;
+    return BR_KV_ADD;
+}
+
+static bool is_repeated(const struct br_kv_merge *m, uint32_t index)
+{
+    for (uint32_t i = 0; i < index; i++)
+        if (br_kv_dot_equal(m->writes[i].dot, m->writes[index].dot))
+            return true;
+    return false;
+}
+
+/*
+ * A write of ours that we have not made: our actor is in use elsewhere, or somebody makes it up. One that we have made
+ * may well be news, when we crashed after the key was written to the disk without it, and before the context was.
+ */
+static bool is_forged(struct br_kv_store *s, struct br_kv_dot dot)
+{
+    if (dot.actor != s->actor || dot.counter <= s->counter)
+        return false;
+    s->is_impersonated = true;
+    return true;
+}
+
+static enum br_kv_refusal plan_write(struct br_kv_merge *m, uint32_t index)
+{
+    const struct br_kv_write *write = &m->writes[index];
+    uint32_t slot, place = find_place(m, write->dot, &slot);
+    m->fates[index] = BR_KV_SKIP;
+    if (!is_sane(write))
+        return BR_KV_MALFORMED;
+    if (is_repeated(m, index))
+        return BR_KV_ACCEPTED;
+    if (place != BR_KV_NONE) {
+        m->fates[index] = fate_of_held(m, write, place, slot);
+        m->is_held[index] = m->origin == BR_KV_FROM_THEM && m->fates[index] == BR_KV_SKIP;
+    } else if (m->origin != BR_KV_FROM_THEM) {
+        m->fates[index] = BR_KV_ADD;
+    } else if (!br_kv_context_covers(&m->s->context, write->dot)) {
+        if (is_forged(m->s, write->dot))
+            return BR_KV_NOT_MINE;
+        for (uint32_t i = 0; i < write->past_count; i++)
+            if (is_forged(m->s, write->past[i].dot))
+                return BR_KV_NOT_MINE;
+        m->fates[index] = is_dead(m, index) ? BR_KV_DEAD : BR_KV_ADD;
+    }
+    return BR_KV_ACCEPTED;
+}
+
+static bool is_gone(const struct br_kv_merge *m, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; m->state != NULL && i < m->state->gone_count; i++)
+        if (br_kv_dot_equal(m->state->gone[i], dot))
+            return true;
+    return false;
+}
+
+/* Does a write of this merge replace it, or do they not have it any more? */
+static bool is_leaving(const struct br_kv_merge *m, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; i < m->count; i++)
+        if ((m->fates[i] != BR_KV_SKIP || m->is_held[i]) &&
+            any_names(m->writes[i].past, m->writes[i].past_count, dot))
+            return true;
+    if (m->state == NULL)
+        return false;
+    for (uint32_t i = 0; i < m->count; i++)
+        if (br_kv_dot_equal(m->writes[i].dot, dot))
+            return false;
+    return is_gone(m, dot) || (m->state->context != NULL && br_kv_context_covers(m->state->context, dot));
+}
+
+/*
+ * It goes because its actor may be forgotten (kv_age.c), but neither side has seen that it was replaced. As a tombstone
+ * it would be a delete for all others. If it comes back, it says again what it replaced.
+ */
+static bool is_dropped(const struct br_kv_merge *m, struct br_kv_dot dot)
+{
+    return is_gone(m, dot) && m->state->joining != NULL && !br_kv_context_covers(&m->s->context, dot) &&
+           !br_kv_context_covers(m->state->joining, dot);
+}
+
+static void plan_leaving(struct br_kv_merge *m)
+{
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), m->places++) {
+        uint64_t bit = UINT64_C(1) << m->places;
+        if (is_leaving(m, br_kv_store_dot(m->s, at)))
+            m->leaving |= bit;
+        if ((m->leaving & bit) != 0 && !br_kv_store_sibling(m->s, at)->is_delete)
+            m->removed++;
+    }
+}
+
+/* Need we not wait for it any more? */
+static bool is_settled(const struct br_kv_merge *m, const struct br_kv_past *past)
+{
+    if (br_kv_keep_is_settled(m->s, past))
+        return true;
+    if (!m->is_tight)
+        return false;
+    return past->is_prefix ? br_kv_context_covers_all(m->state->joining, past->dot)
+                           : br_kv_context_covers(m->state->joining, past->dot);
+}
+
+static bool says_as_much(const struct br_kv_past *past, const struct br_kv_past *other)
+{
+    return br_kv_past_names(past, other->dot) && past->is_prefix >= other->is_prefix;
+}
+
+bool br_kv_past_add(struct br_kv_past *list, uint32_t *count, const struct br_kv_past *past)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < *count; i++)
+        if (says_as_much(&list[i], past))
+            return true;
+    for (uint32_t i = 0; i < *count; i++)
+        if (!says_as_much(past, &list[i]))
+            list[kept++] = list[i];
+    *count = kept;
+    if (kept == BR_KV_PAST_MAX)
+        return false;
+    list[(*count)++] = *past;
+    return true;
+}
+
+void br_kv_plan_settled(struct br_kv_past *list, uint32_t *count, const struct br_kv_past *past,
+                        uint32_t past_count)
+{
+    for (uint32_t i = 0; i < past_count && *count < BR_KV_SETTLED_MAX; i++)
+        (void)br_kv_past_add(list, count, &past[i]);
+}
+
+bool br_kv_plan_pending(const struct br_kv_merge *m, struct br_kv_past *list, uint32_t *count,
+                        const struct br_kv_past *past, uint32_t past_count)
+{
+    bool fits = true;
+    for (uint32_t i = 0; i < past_count && fits; i++)
+        fits = is_settled(m, &past[i]) || br_kv_past_add(list, count, &past[i]);
+    return fits;
+}
+
+/* Is it this write, or does that say to replace it? */
+static bool answers_for(struct br_kv_dot own, const struct br_kv_past *past, uint32_t count,
+                        struct br_kv_dot dot)
+{
+    return br_kv_dot_equal(own, dot) || any_names(past, count, dot);
+}
+
+/* The write that comes or the sibling that stays which is the dot's, or replaces it; or NOBODY. */
+static uint32_t find_heir(const struct br_kv_merge *m, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->fates[i] == BR_KV_ADD &&
+            answers_for(m->writes[i].dot, m->writes[i].past, m->writes[i].past_count, dot))
+            return i;
+    uint32_t heir = BR_KV_HEIR_SIBLING;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), heir++) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(m->s, at)->pending;
+        if ((m->leaving >> (heir - BR_KV_HEIR_SIBLING) & 1) == 0 &&
+            answers_for(br_kv_store_dot(m->s, at), pending == NULL ? NULL : pending->past,
+                        pending == NULL ? 0 : pending->count, dot))
+            return heir;
+    }
+    return NOBODY;
+}
+
+/* What is known must be kept somewhere. */
+static uint32_t any_heir(const struct br_kv_merge *m)
+{
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->fates[i] == BR_KV_ADD)
+            return i;
+    for (uint32_t place = 0; place < m->places; place++)
+        if ((m->leaving >> place & 1) == 0)
+            return BR_KV_HEIR_SIBLING + place;
+    return BR_KV_HEIR_SIBLING;
+}
+
+/*
+ * Who keeps what a write replaced that is not here, or not any more: whoever replaced that one, perhaps by way of
+ * another that is not here either. With another heir, a write that replaces the heir alone would say so to stores that
+ * know nothing of what came after.
+ */
+static uint32_t heir_of(const struct br_kv_merge *m, struct br_kv_dot dot)
+{
+    uint32_t heir = find_heir(m, dot), i = 0;
+    while (heir == NOBODY && i < m->count && !any_names(m->writes[i].past, m->writes[i].past_count, dot))
+        i++;
+    if (heir == NOBODY && i < m->count)
+        heir = find_heir(m, m->writes[i].dot);
+    return heir == NOBODY ? any_heir(m) : heir;
+}
+
+static bool is_inherited(const struct br_kv_merge *m, const struct br_kv_past *past)
+{
+    for (uint32_t i = 0; i < m->past_count; i++)
+        if (br_kv_dot_equal(m->past[i].dot, past->dot) && m->past[i].is_prefix >= past->is_prefix)
+            return true;
+    return false;
+}
+
+/* What the write of that dot replaced, as far as we have to wait for it. False: more than may be pending. */
+static bool inherit(struct br_kv_merge *m, struct br_kv_dot dot, const struct br_kv_past *past,
+                    uint32_t past_count)
+{
+    uint32_t before = m->past_count;
+    for (uint32_t i = 0; i < past_count; i++) {
+        if (is_inherited(m, &past[i]) || is_settled(m, &past[i]))
+            continue;
+        if (m->past_count == BR_KV_PAST_MAX)
+            return false;
+        m->past[m->past_count++] = past[i];
+    }
+    if (m->past_count == before)
+        return true;
+    uint32_t heir = heir_of(m, dot);
+    for (uint32_t i = before; i < m->past_count; i++)
+        m->heirs[i] = heir;
+    if (heir >= BR_KV_HEIR_SIBLING)
+        m->inheriting |= UINT64_C(1) << (heir - BR_KV_HEIR_SIBLING);
+    return true;
+}
+
+static bool is_pending(const struct br_kv_merge *m, const struct br_kv_past *past)
+{
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at)) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(m->s, at)->pending;
+        for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
+            if (br_kv_dot_equal(pending->past[i].dot, past->dot) &&
+                pending->past[i].is_prefix >= past->is_prefix)
+                return true;
+    }
+    return false;
+}
+
+/*
+ * A write that is here, told once more by somebody who knows what it replaced: it may have come by a comparison, which
+ * tells values alone, and that did not come to its end.
+ */
+static bool plan_learning_more(struct br_kv_merge *m, const struct br_kv_write *write)
+{
+    bool fits = true;
+    for (uint32_t i = 0; i < write->past_count; i++)
+        if (!is_pending(m, &write->past[i]))
+            fits = fits && inherit(m, write->dot, &write->past[i], 1);
+    return fits;
+}
+
+static bool plan_inheritance(struct br_kv_merge *m)
+{
+    bool fits = true;
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(m->s, at)->pending;
+        if (pending != NULL && (m->leaving >> place & 1) != 0 && !is_dropped(m, br_kv_store_dot(m->s, at)))
+            fits = fits && inherit(m, br_kv_store_dot(m->s, at), pending->past, pending->count);
+    }
+    uint32_t before = m->past_count;
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->is_held[i])
+            fits = fits && plan_learning_more(m, &m->writes[i]);
+    m->has_more = m->past_count > before;
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->fates[i] == BR_KV_DEAD)
+            fits = fits && inherit(m, m->writes[i].dot, m->writes[i].past, m->writes[i].past_count);
+    return fits;
+}
+
+/* A tombstone that took nothing away here and waits for nothing is not worth a slot. */
+static void plan_learning(struct br_kv_merge *m)
+{
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct br_kv_write *write = &m->writes[i];
+        if (m->fates[i] != BR_KV_ADD || !write->is_delete || m->past_count > 0)
+            continue;
+        bool is_waiting = false;
+        for (uint32_t j = 0; j < write->past_count && !is_waiting; j++)
+            is_waiting = !br_kv_keep_is_settled(m->s, &write->past[j]);
+        if (!is_waiting && (m->removed == 0 || m->s->limits.tombstone_ns == 0))
+            m->fates[i] = BR_KV_LEARN;
+    }
+}
+
+static bool is_waiting(const struct br_kv_merge *m, const struct br_kv_pending *pending)
+{
+    if (pending == NULL || !m->is_tight)
+        return pending != NULL;
+    for (uint32_t i = 0; i < pending->count; i++)
+        if (!is_settled(m, &pending->past[i]))
+            return true;
+    return false;
+}
+
+/* When a key has too many siblings, tombstones that wait for nothing go first. */
+static enum br_kv_refusal plan_room(struct br_kv_merge *m)
+{
+    for (uint32_t i = 0; i < m->count; i++)
+        m->add_count += m->fates[i] == BR_KV_ADD;
+    uint32_t count = m->add_count + m->places - (uint32_t)__builtin_popcountll(m->leaving);
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++) {
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(m->s, at);
+        uint64_t bit = UINT64_C(1) << place;
+        if (count > m->s->limits.siblings_max && sibling->is_delete && (m->leaving & bit) == 0 &&
+            (m->inheriting & bit) == 0 && !is_waiting(m, sibling->pending)) {
+            m->leaving |= bit;
+            count--;
+        }
+    }
+    return m->add_count > 0 && count > m->s->limits.siblings_max ? BR_KV_SIBLINGS_FULL : BR_KV_ACCEPTED;
+}
+
+static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
+{
+    const struct br_kv_store *s = m->s;
+    uint64_t more = 0, less = 0;
+    if (m->key == BR_KV_NONE && m->add_count > 0)
+        more = m->name.size;
+    if (m->places == 0 && m->add_count > 0 &&
+        br_kv_slots_count(&s->keys) - s->empty_keys >= s->limits.keys_max)
+        return BR_KV_KEYS_FULL;
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->fates[i] == BR_KV_ADD)
+            more += m->writes[i].value.size + m->writes[i].owner.size;
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(s, at), place++) {
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
+        if ((m->leaving >> place & 1) != 0)
+            less += sibling->value_size + sibling->owner_size;
+    }
+    return more > less && s->bytes + (more - less) > s->limits.bytes_max ? BR_KV_BYTES_FULL : BR_KV_ACCEPTED;
+}
+
+enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
+{
+    if (m->name.size == 0 || m->name.size > BR_KV_KEY_MAX || m->count > BR_KV_SIBLINGS_MAX)
+        return BR_KV_MALFORMED;
+    for (uint32_t i = 0; i < m->count; i++) {
+        enum br_kv_refusal refusal = plan_write(m, i);
+        if (refusal != BR_KV_ACCEPTED)
+            return refusal;
+    }
+    plan_leaving(m);
+    if (!plan_inheritance(m))
+        return BR_KV_PAST_FULL;
+    plan_learning(m);
+    enum br_kv_refusal refusal = plan_room(m);
+    return refusal != BR_KV_ACCEPTED ? refusal : plan_bytes(m);
+}

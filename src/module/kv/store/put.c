@@ -1,0 +1,130 @@
+/*
+ * A write of our own: what it replaces, and the checks before it is merged like any other.
+ */
+#include "module/kv/store/history.h"
+#include "module/kv/store/merge.h"
+
+#include <bruit/error.h>
+
+static bool is_replaced(const struct br_kv_put *put, struct br_kv_dot dot)
+{
+    if (put->replaces_all)
+        return true;
+    for (uint32_t i = 0; i < put->replaces_count; i++)
+        if (br_kv_dot_equal(put->replaces[i], dot))
+            return true;
+    return false;
+}
+
+/*
+ * May we say "all of that actor's up to this one"? When we have seen them all, and nothing that we hold of the key is
+ * left standing: then whatever replaced one of them came before this write, too.
+ */
+static bool is_whole(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put)
+{
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
+    while (at != BR_KV_NONE && is_replaced(put, br_kv_store_dot(s, at)))
+        at = br_kv_store_next(s, at);
+    return at == BR_KV_NONE;
+}
+
+/* What the write replaces, and what that had pending. */
+static bool describe(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
+                     struct br_kv_write *write, struct br_kv_past *list)
+{
+    bool fits = true;
+    bool whole = is_whole(s, key, put);
+    for (uint32_t i = 0; i < put->replaces_count && !put->replaces_all; i++) {
+        struct br_kv_dot dot = put->replaces[i];
+        if (dot.actor == s->actor && dot.counter > s->counter)
+            continue; /* seen before a crash that took it away: the dot will be another write's */
+        bool is_prefix = whole && br_kv_context_covers_all(&s->context, dot);
+        fits = fits && br_kv_past_add(list, &write->past_count, &(struct br_kv_past){dot, is_prefix});
+    }
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
+    for (; at != BR_KV_NONE; at = br_kv_store_next(s, at)) {
+        struct br_kv_dot dot = br_kv_store_dot(s, at);
+        if (!is_replaced(put, dot))
+            continue;
+        bool is_prefix = whole && br_kv_context_covers_all(&s->context, dot);
+        fits = fits && br_kv_past_add(list, &write->past_count, &(struct br_kv_past){dot, is_prefix});
+        const struct br_kv_pending *pending = br_kv_store_sibling(s, at)->pending;
+        for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
+            if (!br_kv_keep_is_settled(s, &pending->past[i]))
+                fits = fits && br_kv_past_add(list, &write->past_count, &pending->past[i]);
+    }
+    return fits;
+}
+
+/* And what nobody else may know to be replaced by those, as far as there is room. */
+static void describe_settled(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
+                             struct br_kv_write *write, struct br_kv_past *list)
+{
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
+    for (; at != BR_KV_NONE; at = br_kv_store_next(s, at)) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(s, at)->pending;
+        if (pending == NULL || !is_replaced(put, br_kv_store_dot(s, at)) || br_kv_keep_is_shared(s, at))
+            continue;
+        for (uint32_t i = 0; i < pending->count && write->past_count < BR_KV_SETTLED_MAX; i++)
+            if (!br_kv_context_is_retired(&s->context, pending->past[i].dot.actor))
+                (void)br_kv_past_add(list, &write->past_count, &pending->past[i]);
+    }
+}
+
+static int check_put(const struct br_kv_put *put)
+{
+    if (put->value.size > BR_KV_VALUE_MAX)
+        return BRUIT_ETOOBIG;
+    bool is_owned = put->life == BR_KV_OWNED;
+    bool is_timed = put->life == BR_KV_EXPIRES;
+    bool is_good = put->key.size > 0 && put->key.size <= BR_KV_KEY_MAX && is_owned == (put->owner.size > 0) &&
+                   put->owner.size <= BRUIT_NAME_MAX && is_timed == (put->ttl_ms > 0) &&
+                   (!put->is_delete || (put->life == BR_KV_FOREVER && put->value.size == 0));
+    return is_good ? 0 : BRUIT_EINVAL;
+}
+
+/* What was read and is written again lay in the sibling that has just gone: the one that came has the same bytes. */
+static void point_to_ours(const struct br_kv_store *s, uint32_t key, struct br_kv_write *write)
+{
+    if (key == BR_KV_NONE)
+        return;
+    write->key = br_kv_store_name(s, key); /* it may have been a value, too: of the key that it names */
+    uint32_t at = br_kv_store_find_dot(s, key, write->dot);
+    if (at == BR_KV_NONE)
+        return;
+    write->value = br_kv_store_value(s, at);
+    write->owner = br_kv_store_owner(s, at);
+}
+
+int br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_time now,
+                    struct br_kv_write *write, struct br_kv_past *past, struct br_kv_merged *merged)
+{
+    *merged = (struct br_kv_merged){.key = BR_KV_NONE};
+    int status = check_put(put);
+    if (status != 0)
+        return status;
+    uint32_t key = br_kv_store_find(s, put->key);
+    bool has_live = key != BR_KV_NONE && br_kv_store_key(s, key)->live_count > 0;
+    if (put->is_delete && !(put->replaces_all ? has_live : put->replaces_count > 0))
+        return BRUIT_ENOENT;
+    *write = (struct br_kv_write){.key = put->key,
+                                  .dot = {s->actor, s->counter + 1},
+                                  .hlc = put->hlc,
+                                  .is_delete = put->is_delete,
+                                  .life = put->life,
+                                  .ttl_ms = put->ttl_ms,
+                                  .owner = put->owner,
+                                  .value = put->value,
+                                  .past = past};
+    if (!describe(s, key, put, write, past)) {
+        merged->refusal = BR_KV_PAST_FULL;
+        return BRUIT_EFULL;
+    }
+    describe_settled(s, key, put, write, past);
+    struct br_kv_merge m = {
+        .s = s, .origin = BR_KV_FROM_US, .now = now, .name = put->key, .writes = write, .count = 1};
+    status = br_kv_merge_apply(&m, merged);
+    if (status == 0)
+        point_to_ours(s, merged->key, write);
+    return status;
+}

@@ -1,0 +1,483 @@
+/*
+ * The asking side of a comparison: when to compare, with which member, one question after another, and the end.
+ * kv_learn.c handles the answers, and kv_serve.c is the answering side.
+ *
+ * States: idle; *digest*: requested the peer's digest; *branches*: follows the hash tree where it differs; *want*:
+ * requests keys. There is one open question at a time, each with a new number. Answers to older questions are
+ * ignored, and a question without an answer is repeated a few times. Timers: the next comparison, the repetition, and
+ * the maximum duration.
+ *
+ * Why merging the contexts is correct: the peer sends its context at the beginning. Later, each of its keys is found
+ * equal to ours or is merged. So everything in its context has been merged or replaced here. If something was missing
+ * (a limit of ours, a write that is not durable at the peer, a lost message), the received data is kept, but the
+ * contexts are not merged, and the next comparison continues. The same applies if the peer crashes in between: it has
+ * lost the writes that were not on its disk, but its earlier context may contain them. So each answer identifies the
+ * life of the peer.
+ *
+ * Data that the peer lacks is sent to it. At the end it is told that it is its turn. It then finds equal roots and
+ * also merges the contexts.
+ *
+ * Cost: some 80 bytes on each level of a path that differs, and some 60 for each key plus its contents. docs/state.md
+ * has figures.
+ */
+#include "base/bytes.h"
+#include "base/check.h"
+#include "module/kv/core.h"
+
+/* The first repetition; each later one waits twice as long. Long enough for an answer that waits for a budget. */
+#define REPEAT (2 * BRUIT_SECOND)
+#define ATTEMPTS 4
+/* After a comparison that did not come to its end, and to let gossip go first. */
+#define AGAIN (1 * BRUIT_SECOND)
+/* What was pushed comes over a stream, the word that it is their turn as a datagram. */
+#define TURN_DELAY (200 * BRUIT_MILLISECOND)
+/*
+ * Of one comparison: a full store goes through in it at the default budget. What came by then is kept, and the next one
+ * goes on; but nobody who has something new wherever we look can keep us from comparing with others.
+ */
+#define LONGEST (300 * BRUIT_SECOND)
+
+static void finish(struct br_kv *kv, bool is_complete, const char *outcome);
+static void go_on(struct br_kv *kv);
+
+/* ------------------------------------------------------------------ when */
+
+void br_kv_sync_init(struct br_kv *kv)
+{
+    kv->sync.at = BRUIT_NEVER;
+    kv->sync.id = (uint32_t)bruit_host_random(kv->host);
+    kv->sync.state = BRUIT_KV_BEHIND;
+}
+
+static void plan(struct br_kv *kv, bruit_time delay)
+{
+    kv->sync.at = br_time_min(kv->sync.at, br_time_add(br_kv_now(kv), delay));
+}
+
+void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay)
+{
+    if (kv->options.sync_interval == 0)
+        return;
+    if (node != 0)
+        kv->sync.next = node;
+    plan(kv, delay + bruit_host_random_below(kv->host, delay + 1));
+}
+
+void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
+{
+    kv->sync.next = node;
+    kv->sync.next_is_turn = true;
+    plan(kv, TURN_DELAY);
+}
+
+/* The usual interval, a quarter more or less, so that members do not fall into step. */
+static bruit_time usual(struct br_kv *kv)
+{
+    bruit_time interval = kv->options.sync_interval;
+    return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
+}
+
+/* Somebody who carries the module came, or came back: one of us has something for the other. */
+void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+{
+    if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
+        return;
+    br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
+}
+
+/* ------------------------------------------------------------------ questions */
+
+static void drop_question(struct br_kv *kv)
+{
+    br_buf_drop(kv->alloc, kv->sync.question);
+    kv->sync.question = NULL;
+    kv->sync.repeat_at = BRUIT_NEVER;
+}
+
+static void send_question(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    br_kv_budget_take(&kv->budget, sync->question->size);
+    (void)br_kv_send(kv, sync->node, br_buf_bytes(sync->question)); /* lost: repeated */
+    sync->repeat_at = br_time_add(br_kv_now(kv), REPEAT << sync->attempts);
+    sync->attempts++;
+}
+
+static void ask(struct br_kv *kv, enum br_kv_step step, const struct br_writer *w)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    drop_question(kv);
+    sync->question = w->failed ? NULL : br_buf_new(kv->alloc, br_writer_bytes(w));
+    if (sync->question == NULL) {
+        finish(kv, false, "no memory");
+        return;
+    }
+    sync->step = step;
+    sync->attempts = 0;
+    send_question(kv);
+}
+
+static void begin_question(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, size_t size,
+                           uint8_t flags)
+{
+    uint8_t *bytes = br_kv_scratch(kv, size);
+    br_writer_init(w, bytes, bytes == NULL ? 0 : size);
+    if (++kv->sync.id == 0)
+        kv->sync.id = 1;
+    br_kv_begin(kv, w, kind, kv->sync.id, flags);
+}
+
+/* ------------------------------------------------------------------ the beginning */
+
+static void start(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_writer w;
+    bruit_node node = sync->next != 0 && bruit_host_is_peer(kv->host, sync->next) ? sync->next : 0;
+    sync->is_turn = node != 0 && sync->next_is_turn;
+    sync->next = 0;
+    sync->next_is_turn = false;
+    sync->node = node != 0 ? node : br_kv_random_peer(kv);
+    sync->at = BRUIT_NEVER;
+    if (sync->node == 0)
+        return; /* planned again when there is somebody */
+    kv->is_started = true;
+    sync->is_incomplete = false;
+    sync->is_reset = false;
+    sync->with_stale = false;
+    sync->with_new = false;
+    sync->they_forgot = false;
+    sync->salt = bruit_host_random(kv->host);
+    sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
+    sync->ours = br_kv_own_digest(kv, sync->salt);
+    sync->ours_counter = kv->disk.is_on ? kv->disk.durable : kv->store.counter;
+    sync->ours_names = kv->disk.name_count;
+    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_age_flags(kv));
+    br_kv_write_digest(&w, &sync->ours);
+    ask(kv, BR_KV_STEP_DIGEST, &w);
+}
+
+/* ------------------------------------------------------------------ asking for paths and keys */
+
+static void ask_branches(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_writer w;
+    begin_question(kv, &w, BR_KV_BRANCHES, BR_KV_BEGIN_MAX + 8 + BR_KV_PATHS_MAX * 16, 0);
+    br_write_u64(&w, sync->salt);
+    sync->asked_count = 0;
+    while (sync->path_count > 0 && sync->asked_count < BR_KV_PATHS_MAX) {
+        struct br_kv_path path = sync->paths[--sync->path_count];
+        br_kv_write_path(&w, path);
+        sync->asked[sync->asked_count++] = path;
+    }
+    ask(kv, BR_KV_STEP_BRANCHES, &w);
+}
+
+/* Our keys of a hash, by name with what we hold of them; and those of theirs that we may not know. */
+static void write_wants(struct br_kv *kv, struct br_writer *w, const struct br_kv_wanted *wanted)
+{
+    uint32_t keys[BR_KV_LEAVES_MAX];
+    struct br_kv_before ours;
+    struct br_kv_path path = {.prefix = wanted->hash, .depth = 16};
+    uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
+    for (uint32_t i = 0; i < count && count <= BR_KV_LEAVES_MAX; i++) {
+        struct bruit_bytes name = br_kv_store_name(&kv->store, keys[i]);
+        br_kv_dots(kv, name, &ours);
+        br_kv_write_want(w, &(struct br_kv_want){.key = name, .dots = ours.dots, .dot_count = ours.count});
+    }
+    if (count == 0 || wanted->by_hash)
+        br_kv_write_want(w, &(struct br_kv_want){.hash = wanted->hash});
+}
+
+static void ask_keys(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_writer w;
+    begin_question(kv, &w, BR_KV_WANT, BR_KV_CHUNK, 0);
+    uint32_t count = 0;
+    for (uint32_t i = sync->wanted_count; i-- > 0 && count < BR_KV_WANTS_MAX; count++) {
+        size_t before = br_writer_size(&w);
+        write_wants(kv, &w, &sync->wanted[i]);
+        if (w.failed) {
+            br_writer_rewind(&w, before);
+            break;
+        }
+        sync->wanted[i].is_asked = true;
+    }
+    if (count == 0)
+        finish(kv, false, "a key that cannot be asked for");
+    else
+        ask(kv, BR_KV_STEP_WANT, &w);
+}
+
+/* ------------------------------------------------------------------ answers: the digest */
+
+static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    const struct br_kv_store *s = &kv->store;
+    br_kv_read_digest(r, &sync->digest);
+    uint64_t actors = br_kv_context_actors_digest(&s->context);
+    br_kv_context_init(&sync->theirs, kv->alloc, s->limits.actors_max, s->limits.runs_max,
+                       bruit_host_random(kv->host));
+    sync->has_theirs = true;
+    const struct br_kv_context *names = actors == sync->digest.actors ? &s->context : NULL;
+    int status = r->failed ? BRUIT_EFORMAT : br_kv_context_decode(&sync->theirs, br_reader_rest(r), names);
+    if (status != 0) {
+        if (status == BRUIT_EFORMAT && actors == sync->ours.actors)
+            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        finish(kv, false, "their context cannot be read");
+        return;
+    }
+    if (br_kv_is_stale(kv) && (flags & BR_KV_NEW)) {
+        br_kv_met_stale(kv);
+        sync->failures = 3; /* some ten seconds until the next one: there may be nobody else */
+        finish(kv, false, "they know nothing yet");
+        return;
+    }
+    sync->with_stale = (flags & BR_KV_STALE) != 0;
+    sync->with_new = (flags & BR_KV_NEW) != 0;
+    sync->they_forgot = (flags & BR_KV_FORGOT) != 0;
+    sync->is_reset = br_kv_is_stale(kv) && !sync->with_stale && sync->they_forgot;
+    if (sync->is_reset && !br_kv_unlearn(kv, &sync->theirs)) {
+        finish(kv, false, "a write of ours is not durable yet");
+        return;
+    }
+    if (sync->is_reset) {
+        BR_TRACE(kv->tracer, kv_reset, .name = bruit_member_name(bruit_host_engine(kv->host), sync->node));
+        kv->resets++;
+    }
+    if (br_kv_store_root(s) != sync->digest.root)
+        br_kv_learn_about(kv, (struct br_kv_path){0});
+    go_on(kv);
+}
+
+static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
+{
+    struct br_kv_digest theirs;
+    br_kv_read_digest(r, &theirs);
+    if (r->failed) {
+        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        finish(kv, false, "an answer that cannot be read");
+        return;
+    }
+    kv->sync.with_stale = (flags & BR_KV_STALE) != 0;
+    kv->sync.with_new = (flags & BR_KV_NEW) != 0;
+    bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context;
+    if (is_equal && ((flags & BR_KV_FORGOT) || kv->sync.ours.actors != theirs.actors))
+        br_kv_forgot(kv); /* they have, or have retired some that we have never heard of */
+    finish(kv, is_equal, is_equal ? "equal" : "they were away for too long");
+}
+
+/* ------------------------------------------------------------------ answers: paths and keys */
+
+static void on_paths(struct br_kv *kv, struct br_reader *r)
+{
+    if (!br_kv_learn_paths(kv, r)) {
+        finish(kv, false, "an answer that cannot be read");
+        return;
+    }
+    kv->sync.is_incomplete |= kv->sync.asked_count > 0; /* they left some out */
+    go_on(kv);
+}
+
+/* What was asked and not answered is asked again; when there is nothing more to come it cannot be had now. */
+static void settle_wanted(struct br_kv *kv, bool is_last)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < sync->wanted_count; i++) {
+        struct br_kv_wanted wanted = sync->wanted[i];
+        if (is_last && wanted.is_asked) {
+            sync->is_incomplete = true;
+            continue;
+        }
+        wanted.is_asked = false;
+        sync->wanted[kept++] = wanted;
+    }
+    sync->wanted_count = kept;
+}
+
+static void on_keys(struct br_kv *kv, struct br_reader *r, bool is_last)
+{
+    if (!br_kv_learn_keys(kv, r, true, false)) {
+        finish(kv, false, "an answer that cannot be read");
+        return;
+    }
+    settle_wanted(kv, is_last);
+    go_on(kv);
+}
+
+/* ------------------------------------------------------------------ going on */
+
+void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
+                       bruit_node from, struct br_reader *r)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    uint32_t life = session->flags & BR_KV_ANSWER ? br_read_u32(r) : 0;
+    if (kind == BR_KV_KEYS && ((session->flags & BR_KV_PUSH) || session->id == 0)) {
+        (void)br_kv_learn_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
+        return;
+    }
+    if (sync->question == NULL || session->id != sync->id || from != sync->node)
+        return; /* old */
+    drop_question(kv);
+    if (sync->step == BR_KV_STEP_DIGEST)
+        sync->life = life;
+    if (sync->life != life)
+        finish(kv, false, "they began anew meanwhile");
+    else if (sync->step == BR_KV_STEP_DIGEST && kind == BR_KV_DIGEST)
+        on_digest(kv, session->flags, r);
+    else if (sync->step == BR_KV_STEP_DIGEST && kind == BR_KV_CONTEXT)
+        on_context(kv, session->flags, r);
+    else if (sync->step == BR_KV_STEP_BRANCHES && kind == BR_KV_LEAVES)
+        on_paths(kv, r);
+    else if (sync->step == BR_KV_STEP_WANT && kind == BR_KV_KEYS)
+        on_keys(kv, r, (session->flags & BR_KV_LAST) != 0);
+    else
+        finish(kv, false, "an answer to something else");
+}
+
+/* The next question, as soon as the budget allows it; keys first, so that what waits stays short. */
+static void go_on(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    sync->is_due = !br_kv_budget_has(&kv->budget, br_kv_now(kv));
+    if (sync->is_due)
+        return;
+    if (sync->asked == NULL)
+        sync->asked = br_alloc_array(kv->alloc, BR_KV_PATHS_MAX, sizeof *sync->asked);
+    if (sync->asked == NULL)
+        finish(kv, false, "no memory");
+    else if (sync->wanted_count >= BR_KV_WANTS_MAX || (sync->wanted_count > 0 && sync->path_count == 0))
+        ask_keys(kv);
+    else if (sync->path_count > 0)
+        ask_branches(kv);
+    else
+        finish(kv, !sync->is_incomplete, sync->is_incomplete ? "not all of it could be had" : "repaired");
+}
+
+/* ------------------------------------------------------------------ the end */
+
+static void release(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    drop_question(kv);
+    if (sync->has_theirs)
+        br_kv_context_fini(&sync->theirs);
+    (void)bruit_host_resize(kv->host, sync->paths, sync->path_capacity * sizeof *sync->paths, 0);
+    (void)bruit_host_resize(kv->host, sync->wanted, sync->wanted_capacity * sizeof *sync->wanted, 0);
+    (void)bruit_host_resize(kv->host, sync->push, sync->push_capacity, 0);
+    br_alloc_free(kv->alloc, sync->asked, BR_KV_PATHS_MAX * sizeof *sync->asked);
+    sync->has_theirs = false;
+    sync->paths = NULL;
+    sync->wanted = NULL;
+    sync->push = NULL;
+    sync->asked = NULL;
+    sync->path_count = sync->path_capacity = sync->wanted_count = sync->wanted_capacity = sync->asked_count =
+        0;
+    sync->push_size = sync->push_capacity = 0;
+    sync->is_due = false;
+    sync->step = BR_KV_STEP_IDLE;
+}
+
+void br_kv_sync_fini(struct br_kv *kv)
+{
+    release(kv);
+}
+
+/* They lack something of ours, or cover less than we do now: they may compare with us. */
+static void give_turn(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    uint8_t bytes[BR_KV_BEGIN_MAX + 64];
+    struct br_writer w;
+    struct br_kv_digest ours = br_kv_own_digest(kv, sync->salt);
+    if (ours.root == sync->digest.root && ours.context == sync->digest.context)
+        return;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_begin(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
+    br_kv_write_digest(&w, &ours);
+    BR_ASSERT(!w.failed);
+    (void)br_kv_send(kv, sync->node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
+}
+
+static void join(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    uint64_t before = br_kv_context_digest(&kv->store.context);
+    if (br_kv_store_join(&kv->store, &sync->theirs, br_kv_now(kv)) != 0) {
+        kv->is_incomplete = true;
+        br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
+        return;
+    }
+    br_kv_be_unique(kv);
+    kv->is_incomplete = false;
+    if (sync->they_forgot || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
+        br_kv_forgot(kv);
+    if (br_kv_context_digest(&kv->store.context) != before)
+        br_kv_disk_context(kv);
+}
+
+/* Soon at first, since most of what is in the way goes by; but a store that is full must not cost bytes for ever. */
+static bruit_time patience(struct br_kv *kv)
+{
+    bruit_time delay = AGAIN << (kv->sync.failures < 8 ? kv->sync.failures - 1 : 7);
+    bruit_time most = br_time_mul(kv->options.sync_interval, 6);
+    delay = br_time_min(delay, most);
+    return delay + bruit_host_random_below(kv->host, delay + 1);
+}
+
+static void finish(struct br_kv *kv, bool is_complete, const char *outcome)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (!is_complete || sync->has_theirs) /* that nothing differed is not worth a line every ten seconds */
+        BR_TRACE(kv->tracer, kv_compared, .name = bruit_member_name(bruit_host_engine(kv->host), sync->node),
+                 .outcome = outcome);
+    br_kv_push_flush(kv);
+    if (is_complete && sync->has_theirs)
+        join(kv);
+    if (sync->has_theirs && !sync->is_turn)
+        give_turn(kv);
+    if (is_complete && sync->with_stale && br_kv_is_stale(kv))
+        br_kv_met_stale(kv);
+    else if (is_complete)
+        br_kv_met(kv, sync->has_theirs ? &sync->theirs : NULL);
+    sync->count += is_complete;
+    sync->state = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
+    sync->failures = is_complete ? 0 : sync->failures + 1;
+    release(kv);
+    if (kv->options.sync_interval != 0)
+        plan(kv, is_complete ? usual(kv) : patience(kv));
+}
+
+/* ------------------------------------------------------------------ time */
+
+bruit_time br_kv_sync_deadline(const struct br_kv *kv)
+{
+    const struct br_kv_sync *sync = &kv->sync;
+    if (sync->step == BR_KV_STEP_IDLE)
+        return sync->at;
+    if (sync->is_due)
+        return br_time_min(sync->end_at, br_kv_budget_when(&kv->budget));
+    return br_time_min(sync->end_at, sync->repeat_at);
+}
+
+void br_kv_sync_tick(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    bruit_time now = br_kv_now(kv);
+    if (sync->step == BR_KV_STEP_IDLE) {
+        if (sync->at <= now)
+            start(kv);
+    } else if (sync->end_at <= now || !bruit_host_is_peer(kv->host, sync->node)) {
+        finish(kv, false, "it took too long, or they are gone");
+    } else if (sync->is_due) {
+        go_on(kv);
+    } else if (sync->repeat_at <= now && sync->attempts >= ATTEMPTS) {
+        finish(kv, false, "no answer");
+    } else if (sync->repeat_at <= now) {
+        send_question(kv);
+    }
+}

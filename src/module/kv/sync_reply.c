@@ -1,0 +1,373 @@
+/*
+ * Handles the answers of a peer during a comparison (kv_sync.c asks the questions). Leaves and branches show where to
+ * look further and which keys differ. Keys are merged, and data that the peer lacks is sent to it.
+ *
+ * If the peer does not show a key that we have, the writes in its context were deleted, and it lacks the rest. If we
+ * were away beyond the horizon, writes of actors that the peer does not know were deleted too (kv_age.c).
+ */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+/* Sixteen levels of sixteen children for each of the paths asked at once: more is not honest. */
+#define PATHS_WAIT_MAX 32768
+#define WANTED_MAX 8192
+
+/* ------------------------------------------------------------------ what they lack */
+
+void br_kv_push_flush(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (sync->push_size == 0)
+        return;
+    br_kv_budget_take(&kv->budget, sync->push_size);
+    (void)br_kv_send(kv, sync->node,
+                     br_bytes(sync->push, sync->push_size)); /* lost: found by the next comparison */
+    sync->push_size = 0;
+}
+
+static bool grow_push(struct br_kv *kv, size_t size)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (size <= sync->push_capacity)
+        return true;
+    uint8_t *more = bruit_host_resize(kv->host, sync->push, sync->push_capacity, size);
+    if (more == NULL)
+        return false;
+    sync->push = more;
+    sync->push_capacity = size;
+    return true;
+}
+
+static void push(struct br_kv *kv, const struct br_kv_telling *telling)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_writer w;
+    size_t size = br_kv_telling_size(kv, telling);
+    if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
+        br_kv_push_flush(kv);
+    size_t most = sync->push_size + size + BR_KV_BEGIN_MAX;
+    if (!grow_push(kv, most < BR_KV_CHUNK ? BR_KV_CHUNK : most))
+        return; /* they get it by the next comparison */
+    br_writer_init(&w, sync->push, sync->push_capacity);
+    if (sync->push_size == 0)
+        br_kv_begin(kv, &w, BR_KV_KEYS, 0, BR_KV_PUSH);
+    else
+        (void)br_write_space(&w, sync->push_size);
+    br_kv_write_telling(kv, &w, telling);
+    BR_ASSERT(!w.failed);
+    sync->push_size = br_writer_size(&w);
+}
+
+/*
+ * We were away too long, and they do not know the actor of a write that we hold: they may have seen and dropped it, and
+ * forgotten whose it was. A context forgets actors as a whole; one that begins with the first write forgot nothing.
+ * What came since this comparison began is covered again (br_kv_unlearn()): they will hear of it, too.
+ */
+static bool is_forgotten(const struct br_kv *kv, struct br_kv_dot dot)
+{
+    return kv->sync.is_reset && br_kv_context_base(&kv->sync.theirs, dot.actor) == 0 &&
+           !br_kv_context_covers(&kv->store.context, dot);
+}
+
+/* A write that they do not show: did they see it and drop it? */
+static bool is_gone(const struct br_kv *kv, struct br_kv_dot dot)
+{
+    return br_kv_context_covers(&kv->sync.theirs, dot) || is_forgotten(kv, dot);
+}
+
+static bool was_told(const struct br_kv_state *told, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; told != NULL && i < told->write_count; i++)
+        if (br_kv_dot_equal(told->writes[i].dot, dot))
+            return true;
+    return false;
+}
+
+/* What their context does not cover of a key; `told`: what they have just told us. And what of theirs is gone here. */
+static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name, const struct br_kv_state *told,
+                     const struct br_kv_dot *gone, uint32_t gone_count)
+{
+    const struct br_kv_store *s = &kv->store;
+    struct br_kv_telling telling = {.key = key, .name = name, .gone = gone, .gone_count = gone_count};
+    if (key != BR_KV_NONE && !br_kv_key_is_exposed(kv, key)) {
+        kv->sync.is_incomplete = true;
+        return;
+    }
+    uint32_t i = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
+    for (; i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+        struct br_kv_dot dot = br_kv_store_dot(s, i);
+        bool is_theirs = br_kv_context_covers(&kv->sync.theirs, dot) || was_told(told, dot);
+        if (!is_theirs && !is_forgotten(kv, dot))
+            telling.siblings[telling.sibling_count++] = i;
+    }
+    if (telling.sibling_count > 0 || gone_count > 0)
+        push(kv, &telling);
+}
+
+/* ------------------------------------------------------------------ what is to be asked for */
+
+/* The list with room for twice as many, but not for more than `most`; NULL: what was to be added will be missing. */
+static void *grow(struct br_kv *kv, void *list, size_t size, uint32_t *capacity, uint32_t most)
+{
+    uint32_t wanted = *capacity == 0 ? 256 : 2 * *capacity;
+    void *more = wanted > most ? NULL : bruit_host_resize(kv->host, list, *capacity * size, wanted * size);
+    if (more == NULL)
+        kv->sync.is_incomplete = true;
+    else
+        *capacity = wanted;
+    return more;
+}
+
+void br_kv_learn_about(struct br_kv *kv, struct br_kv_path path)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (sync->path_count == sync->path_capacity) {
+        void *more = grow(kv, sync->paths, sizeof path, &sync->path_capacity, PATHS_WAIT_MAX);
+        if (more == NULL)
+            return;
+        sync->paths = more;
+    }
+    sync->paths[sync->path_count++] = path;
+}
+
+static void add_wanted(struct br_kv *kv, uint64_t hash, bool by_hash)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (sync->wanted_count > 0 && sync->wanted[sync->wanted_count - 1].hash == hash) {
+        sync->wanted[sync->wanted_count - 1].by_hash |= by_hash;
+        return;
+    }
+    if (sync->wanted_count == sync->wanted_capacity) {
+        void *more = grow(kv, sync->wanted, sizeof *sync->wanted, &sync->wanted_capacity, WANTED_MAX);
+        if (more == NULL)
+            return;
+        sync->wanted = more;
+    }
+    sync->wanted[sync->wanted_count++] = (struct br_kv_wanted){.hash = hash, .by_hash = by_hash};
+}
+
+/* ------------------------------------------------------------------ branches and leaves */
+
+static bool take_asked(struct br_kv *kv, struct br_kv_path path)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    for (uint32_t i = 0; i < sync->asked_count; i++) {
+        if (sync->asked[i].prefix != path.prefix || sync->asked[i].depth != path.depth)
+            continue;
+        sync->asked[i] = sync->asked[--sync->asked_count];
+        return true;
+    }
+    return false;
+}
+
+/* All children: ours are too many to be looked at one by one. */
+static void split(struct br_kv *kv, struct br_kv_path path)
+{
+    for (uint32_t i = 0; i < 16 && path.depth < 16; i++)
+        if (br_kv_store_sum(&kv->store, br_kv_path_child(path, i)).count > 0)
+            br_kv_learn_about(kv, br_kv_path_child(path, i));
+}
+
+static void on_branch(struct br_kv *kv, const struct br_kv_branch *branch)
+{
+    for (uint32_t i = 0; i < 16; i++) {
+        struct br_kv_path child = br_kv_path_child(branch->path, i);
+        struct br_kv_sum ours = br_kv_store_sum(&kv->store, child);
+        bool theirs = (branch->present >> i & 1) != 0;
+        if (ours.count == 0 && !theirs)
+            continue;
+        if (!theirs || ours.count == 0 || br_kv_short(ours.sum, kv->sync.salt) != branch->hashes[i])
+            br_kv_learn_about(kv, child);
+    }
+}
+
+/* A key that they do not show: what their context covers of it was removed there, the rest they lack. */
+static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
+{
+    if (is_half) {
+        kv->sync.is_incomplete = true;
+        return;
+    }
+    const struct br_kv_store *s = &kv->store;
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    uint8_t name[BR_KV_KEY_MAX];
+    struct bruit_bytes ours = br_kv_store_name(s, key);
+    struct br_kv_state state = {.gone = gone, .joining = &kv->sync.theirs};
+    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i))
+        if (!br_kv_store_sibling(s, i)->is_delete && is_gone(kv, br_kv_store_dot(s, i)))
+            gone[state.gone_count++] = br_kv_store_dot(s, i);
+    memcpy(name, ours.data, ours.size); /* the store's own may go */
+    state.key = br_bytes(name, ours.size);
+    push_key(kv, key, state.key, NULL, NULL, 0);
+    if (state.gone_count > 0 && br_kv_take_key(kv, &state, false) != 0)
+        kv->sync.is_incomplete = true;
+}
+
+/* Both lists ascend by hash. What is equal in both needs nothing. */
+static void on_leaves(struct br_kv *kv, struct br_kv_path path, const struct br_kv_leaf *leaves,
+                      uint32_t count, bool is_half)
+{
+    const struct br_kv_store *s = &kv->store;
+    uint32_t keys[BR_KV_LEAVES_MAX];
+    uint32_t ours = br_kv_store_below(s, path, keys, BR_KV_LEAVES_MAX), at = 0;
+    if (ours > BR_KV_LEAVES_MAX) {
+        split(
+            kv,
+            path); /* what they hold of it will be told again with the children that we have; the rest now */
+        ours = 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        for (; at < ours && br_kv_store_key(s, keys[at])->hash < leaves[i].hash; at++)
+            on_missing(kv, keys[at], is_half);
+        bool is_alone = (i == 0 || leaves[i - 1].hash != leaves[i].hash) &&
+                        (i + 1 == count || leaves[i + 1].hash != leaves[i].hash);
+        bool is_known = at < ours && br_kv_store_key(s, keys[at])->hash == leaves[i].hash;
+        if (!is_known || !is_alone ||
+            br_kv_short(br_kv_store_version(s, keys[at]), kv->sync.salt) != leaves[i].state)
+            add_wanted(kv, leaves[i].hash, !is_known || !is_alone);
+        while (at < ours && br_kv_store_key(s, keys[at])->hash == leaves[i].hash && is_alone)
+            at++;
+    }
+    for (; at < ours; at++)
+        if (count == 0 || br_kv_store_key(s, keys[at])->hash != leaves[count - 1].hash)
+            on_missing(kv, keys[at], is_half);
+}
+
+static bool read_leaves(struct br_kv *kv, struct br_reader *r, bool is_half)
+{
+    struct br_kv_leaf leaves[BR_KV_LEAVES_MAX];
+    struct br_kv_leaf_head head;
+    br_kv_read_leaf_head(r, &head);
+    for (uint32_t i = 0; i < head.key_count && !r->failed; i++) {
+        br_kv_read_leaf(r, head.path, &leaves[i]);
+        if (i > 0 && leaves[i].hash < leaves[i - 1].hash)
+            br_reader_fail(r);
+    }
+    if (r->failed || !take_asked(kv, head.path))
+        return false;
+    on_leaves(kv, head.path, leaves, head.key_count, is_half);
+    return true;
+}
+
+static bool read_branch(struct br_kv *kv, struct br_reader *r)
+{
+    struct br_kv_branch branch;
+    br_kv_read_branch(r, &branch);
+    if (r->failed || !take_asked(kv, branch.path))
+        return false;
+    on_branch(kv, &branch);
+    return true;
+}
+
+static bool read_path(struct br_kv *kv, struct br_reader *r)
+{
+    switch (br_read_u8(r)) {
+    case BR_KV_IS_BRANCH: return read_branch(kv, r);
+    case BR_KV_IS_LEAF: return read_leaves(kv, r, false);
+    case BR_KV_IS_HALF_LEAF: return read_leaves(kv, r, true);
+    default: return false;
+    }
+}
+
+bool br_kv_learn_paths(struct br_kv *kv, struct br_reader *r)
+{
+    while (br_reader_left(r) > 0)
+        if (!read_path(kv, r)) {
+            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+            return false;
+        }
+    return true;
+}
+
+/* ------------------------------------------------------------------ keys */
+
+static void forget_wanted(struct br_kv *kv, uint64_t hash)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    for (uint32_t i = sync->wanted_count; i-- > 0;)
+        if (sync->wanted[i].hash == hash && sync->wanted[i].is_asked) {
+            memmove(&sync->wanted[i], &sync->wanted[i + 1],
+                    (sync->wanted_count - i - 1) * sizeof *sync->wanted);
+            sync->wanted_count--;
+            return;
+        }
+}
+
+/* The same of a key that they hold, too. */
+static int drop_old(struct br_kv *kv, const struct br_kv_state *told)
+{
+    struct br_kv_before ours;
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    struct br_kv_state state = {.key = told->key, .gone = gone, .joining = &kv->sync.theirs};
+    br_kv_dots(kv, told->key, &ours);
+    for (uint32_t i = 0; i < ours.count; i++)
+        if (!br_kv_context_covers(&kv->sync.theirs, ours.dots[i]) && is_forgotten(kv, ours.dots[i]) &&
+            !was_told(told, ours.dots[i]))
+            gone[state.gone_count++] = ours.dots[i];
+    return state.gone_count == 0 ? 0 : br_kv_take_key(kv, &state, false);
+}
+
+/* A key as they hold it; with `is_ours`, an answer to us: what they lack of it is pushed in return. */
+static bool take_item(struct br_kv *kv, const struct br_kv_state *state, bool is_ours, bool tell)
+{
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX], dots[BR_KV_SIBLINGS_MAX];
+    uint32_t gone_count = 0;
+    if (is_ours) {
+        for (uint32_t i = 0; i < state->write_count; i++)
+            dots[i] = state->writes[i].dot;
+        uint32_t key = br_kv_store_find(&kv->store, state->key);
+        gone_count = br_kv_store_gone(&kv->store, key, dots, state->write_count, gone);
+    }
+    if (br_kv_take_key(kv, state, tell) != 0 || (is_ours && kv->sync.is_reset && drop_old(kv, state) != 0))
+        return false;
+    if (is_ours)
+        push_key(kv, br_kv_store_find(&kv->store, state->key), state->key, state, gone, gone_count);
+    return true;
+}
+
+static bool read_siblings(struct br_reader *r, const struct br_kv_key_head *head, struct br_kv_write *writes,
+                          struct br_kv_past *past)
+{
+    for (uint32_t i = 0; i < head->sibling_count && !r->failed; i++)
+        br_kv_read_item(r, head->key, &writes[i], past + (size_t)i * BR_KV_PAST_MAX);
+    return !r->failed;
+}
+
+/* One item: false when it cannot be read. */
+static bool read_key(struct br_kv *kv, struct br_reader *r, bool is_ours, bool tell)
+{
+    struct br_kv_write writes[BR_KV_SIBLINGS_MAX];
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    struct br_kv_key_head head;
+    br_kv_read_key_head(r, &head, gone);
+    if (r->failed)
+        return false;
+    size_t size = head.sibling_count * BR_KV_PAST_MAX * sizeof(struct br_kv_past);
+    struct br_kv_past *past = size == 0 ? NULL : bruit_host_resize(kv->host, NULL, 0, size);
+    if (size > 0 && past == NULL)
+        return false;
+    bool is_read = read_siblings(r, &head, writes, past);
+    struct br_kv_state state = {.key = head.key,
+                                .writes = writes,
+                                .write_count = head.sibling_count,
+                                .gone = gone,
+                                .gone_count = head.gone_count,
+                                .joining = is_ours ? &kv->sync.theirs : NULL};
+    if (is_read && !take_item(kv, &state, is_ours, tell))
+        kv->sync.is_incomplete = true;
+    if (is_read && is_ours)
+        forget_wanted(kv, br_kv_hash(head.key));
+    if (size > 0)
+        (void)bruit_host_resize(kv->host, past, size, 0);
+    return is_read;
+}
+
+bool br_kv_learn_keys(struct br_kv *kv, struct br_reader *r, bool is_ours, bool tell)
+{
+    while (br_reader_left(r) > 0)
+        if (!read_key(kv, r, is_ours, tell)) {
+            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+            return false;
+        }
+    return true;
+}

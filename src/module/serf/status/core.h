@@ -1,0 +1,91 @@
+/*
+ * What the files of the status module share: its state, and what each of them does for the others.
+ *
+ *     status.c          what the engine finds out, timers, leaving, force-leaves; the module's table
+ *     status_intent.c   join and leave intents: from messages, from push/pulls, and our own
+ *     status_api.c      the functions of <bruit/status.h> that only read
+ */
+#ifndef BR_MODULE_STATUS_CORE_H
+#define BR_MODULE_STATUS_CORE_H
+
+#include "module/host.h"
+#include "module/serf/status/recent_intents.h"
+#include "module/serf/lamport.h"
+#include "module/serf/status/namelist.h"
+#include "module/serf/status/member_table.h"
+
+#include <bruit/status.h>
+
+/* Force-leaves under way at once; a further one is refused. Nothing special about 16. */
+#define BR_STATUS_REMOVALS_MAX 16
+
+/* Type byte, map of three keys, a time of 9 bytes and the longest name: 1+1+6+9+5+3+255+6+1, rounded up. */
+#define BR_STATUS_INTENT_SIZE_MAX 320
+
+/* A force-leave that is being told. */
+struct br_status_removal {
+    bruit_handle handle;
+    bruit_time deadline;
+    uint32_t request; /* 0: free */
+};
+
+struct br_status {
+    struct bruit_host *host;
+    const struct br_tracer *tracer;
+    struct bruit_status_options options;
+    struct br_lamport clock;
+    struct br_roll roll;
+    struct br_intents intents;
+    struct br_namelist left; /* the left list of the document that is being merged */
+    struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
+    uint32_t request_last;
+    uint32_t removal_count;
+    uint32_t prune_count; /* entries whose prune_at is set */
+    bruit_handle goodbye;
+    bruit_time goodbye_deadline;
+    bruit_time reap_at;
+    bruit_time reconnect_at;
+    bool leaving;   /* the instance's state, not our member status (section 5.10) */
+    bool is_behind; /* somebody whom the engine knows found no room on the roll */
+};
+
+/* The state of an engine's status module; NULL: it has none. */
+static inline struct br_status *br_status_of(const struct bruit_engine *engine)
+{
+    return bruit_engine_module(engine, &bruit_status_module);
+}
+
+/* Is this entry of the roll about ourselves? */
+static inline bool br_status_is_self(const struct br_status *s, uint32_t entry)
+{
+    bruit_node node = s->roll.entries[entry].node;
+    return node != 0 && node == bruit_member_self(s->roll.engine);
+}
+
+/* ---- status.c ---- */
+
+/* Starts the timers that have something to do now. */
+void br_status_arm_timers(struct br_status *s);
+/* Erases a member from the roll; one that is still leaving gets the time to be seen to leave (section 5.8). */
+void br_status_prune(struct br_status *s, uint32_t entry);
+/* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
+void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
+
+/* ---- status_intent.c ---- */
+
+/* Tells everybody that we are here, with the time that our clock shows. */
+void br_status_announce_join(struct br_status *s);
+/*
+ * Makes a leave intent about the member called `name`, and is the first to hear it. Returns the message to broadcast,
+ * in `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes.
+ */
+struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, struct bruit_bytes name,
+                                        bool prune);
+
+/* Hooks of the module. */
+void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                          const struct bruit_addr *from);
+int br_status_export_section(void *self, struct bruit_document *document, const char *key, bool join);
+void br_status_merge_sections(void *self, const struct bruit_document *document, bool join, bool active);
+
+#endif

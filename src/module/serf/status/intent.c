@@ -1,0 +1,273 @@
+/*
+ * Serf's member status: what members announce of themselves (docs/wire/serf.md, sections 5.6, 5.7 and 6).
+ *
+ * A join or leave *intent* has the Lamport time at which its member made it, and only a newer one than the last changes
+ * anything. Intents come as messages, which are passed on, and with push/pulls, which are not.
+ */
+#include "base/bytes.h"
+#include "base/check.h"
+#include "codec/serf.h"
+#include "module/serf/status/core.h"
+
+/* ------------------------------------------------------------------ intents */
+
+static struct bruit_bytes encode_join(uint8_t *buffer, uint64_t time, struct bruit_bytes name)
+{
+    struct br_writer w;
+    br_writer_init(&w, buffer, BR_STATUS_INTENT_SIZE_MAX);
+    br_serf_join_encode(&w, &(struct br_serf_join){.ltime = time, .node = name});
+    BR_ASSERT(!w.failed);
+    return br_writer_bytes(&w);
+}
+
+static struct bruit_bytes encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name,
+                                       bool prune_too)
+{
+    struct br_writer w;
+    br_writer_init(&w, buffer, BR_STATUS_INTENT_SIZE_MAX);
+    br_serf_leave_encode(&w, &(struct br_serf_leave){.ltime = time, .node = name, .prune = prune_too});
+    BR_ASSERT(!w.failed);
+    return br_writer_bytes(&w);
+}
+
+static bool keep_intent(struct br_status *s, struct bruit_bytes name, bool is_leave, uint64_t time)
+{
+    bool is_newest = br_intents_put(&s->intents, name, is_leave, time, bruit_host_now(s->host));
+    br_status_arm_timers(s);
+    return is_newest;
+}
+
+/* Section 5.6. True: the intent is news and should be passed on. */
+static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes name)
+{
+    br_lamport_witness(&s->clock, time);
+    uint32_t entry = br_roll_find(&s->roll, name);
+    if (entry == BR_ROLL_NONE)
+        return keep_intent(s, name, false, time);
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    if (time <= e->status_time)
+        return false;
+    e->status_time = time;
+    if (e->status == BRUIT_STATUS_LEAVING)
+        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
+    return true;
+}
+
+void br_status_announce_join(struct br_status *s)
+{
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    struct bruit_bytes name = br_host_self(s->host).name;
+    uint64_t time = s->clock.time;
+    handle_join(s, time, name);
+    (void)bruit_host_broadcast(s->host, encode_join(buffer, time, name), 0); /* best effort, as all gossip */
+}
+
+/* Section 5.7, step 6. */
+static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
+{
+    enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
+    if (status == BRUIT_STATUS_NONE)
+        return false;
+    if (status == BRUIT_STATUS_ALIVE)
+        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+    if (status == BRUIT_STATUS_FAILED) {
+        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEFT);
+        br_status_report_leave(s, entry, true);
+    }
+    if (prune_too)
+        br_status_prune(s, entry);
+    return true;
+}
+
+/*
+ * Section 5.7. True: the intent is news and should be passed on. If somebody says that we leave, and we do not, we
+ * answer with a join intent, and our status stays as it is.
+ */
+static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes name, bool prune_too)
+{
+    br_lamport_witness(&s->clock, time);
+    uint32_t entry = br_roll_find(&s->roll, name);
+    if (entry == BR_ROLL_NONE)
+        return keep_intent(s, name, true, time);
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    if (time <= e->status_time)
+        return false;
+    if (br_status_is_self(s, entry) && !s->leaving) {
+        BR_TRACE(s->tracer, refuting_leave, .ltime = time);
+        br_status_announce_join(s);
+        return false;
+    }
+    e->status_time = time;
+    return apply_leave(s, entry, prune_too);
+}
+
+void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                          const struct bruit_addr *from)
+{
+    struct br_status *s = self;
+    struct br_serf_join join;
+    struct br_serf_leave leave;
+    bool is_news = false;
+    if (message.data[0] == BR_SERF_JOIN && br_serf_join_decode(&join, body) == 0) {
+        BR_TRACE(s->tracer, join_intent, .name = join.node, .ltime = join.ltime);
+        is_news = handle_join(s, join.ltime, join.node);
+    } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
+        BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
+        is_news = handle_leave(s, leave.ltime, leave.node, leave.prune);
+    } else {
+        BR_TRACE(s->tracer, bad_intent, .from = *from);
+    }
+    if (is_news)
+        (void)bruit_host_broadcast(s->host, message, 0); /* the bytes as they came; best effort */
+}
+
+struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, struct bruit_bytes name,
+                                        bool prune_too)
+{
+    uint64_t time = s->clock.time;
+    br_lamport_increment(&s->clock);
+    struct bruit_bytes message = encode_leave(buffer, time, name, prune_too);
+    handle_leave(s, time, name, prune_too);
+    return message;
+}
+
+/* ------------------------------------------------------------------ push/pull */
+
+/* A name (or the header of a list) is written through a small buffer: 5 bytes of header, name, 9 of time. */
+#define PIECE_SIZE_MAX (5 + BRUIT_NAME_MAX + 9)
+
+static int write_header(struct bruit_document *document, bool is_map, uint32_t count)
+{
+    uint8_t buffer[5];
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    if (is_map)
+        br_mp_write_map(&w, count);
+    else
+        br_mp_write_array(&w, count);
+    return bruit_document_write(document, br_writer_bytes(&w));
+}
+
+static int write_left_members(const struct br_status *s, struct bruit_document *document)
+{
+    int status = write_header(document, false, s->roll.count[BRUIT_STATUS_LEFT]);
+    for (uint32_t i = 0; i < s->roll.used && status == 0; i++) {
+        if (!s->roll.entries[i].used || s->roll.entries[i].status != BRUIT_STATUS_LEFT)
+            continue;
+        uint8_t buffer[PIECE_SIZE_MAX];
+        struct br_writer w;
+        br_writer_init(&w, buffer, sizeof buffer);
+        br_mp_write_str(&w, br_roll_name(&s->roll, i));
+        status = bruit_document_write(document, br_writer_bytes(&w));
+    }
+    return status;
+}
+
+static int write_status_times(const struct br_status *s, struct bruit_document *document)
+{
+    int status = write_header(document, true, br_roll_count(&s->roll));
+    for (uint32_t i = 0; i < s->roll.used && status == 0; i++) {
+        if (!s->roll.entries[i].used)
+            continue;
+        uint8_t buffer[PIECE_SIZE_MAX];
+        struct br_writer w;
+        br_writer_init(&w, buffer, sizeof buffer);
+        br_mp_write_str(&w, br_roll_name(&s->roll, i));
+        br_mp_write_uint(&w, s->roll.entries[i].status_time);
+        status = bruit_document_write(document, br_writer_bytes(&w));
+    }
+    return status;
+}
+
+int br_status_export_section(void *self, struct bruit_document *document, const char *key, bool join)
+{
+    const struct br_status *s = self;
+    (void)join; /* the same whatever the exchange is part of */
+    if (strcmp(key, "LTime") == 0)
+        return br_lamport_export(&s->clock, document);
+    if (strcmp(key, "LeftMembers") == 0)
+        return write_left_members(s, document);
+    return write_status_times(s, document);
+}
+
+static struct br_mp_list list_of(const struct bruit_document *document, const char *key, bool is_map)
+{
+    struct br_reader r;
+    br_reader_init(&r, bruit_document_find(document, key));
+    if (br_reader_left(&r) == 0)
+        return (struct br_mp_list){0};
+    return is_map ? br_mp_read_pairs(&r) : br_mp_read_list(&r);
+}
+
+/*
+ * The peer lists this member as left. The peer's state of all members was merged just before. So if the member is still
+ * alive here, we know a newer incarnation, and it has come back since. Serf applies the old leave all the same. Then
+ * the member may stay "leaving" for ever, since the times of left members grow by one with each exchange until the
+ * member's own join intent is older. A leave about ourselves is always handled, so that we refute it.
+ */
+static void merge_leave(struct br_status *s, uint64_t time, struct bruit_bytes name)
+{
+    uint32_t entry = br_roll_find(&s->roll, name);
+    bool has_returned = entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_ALIVE &&
+                        !br_status_is_self(s, entry);
+    if (has_returned)
+        br_lamport_witness(&s->clock, time);
+    else
+        (void)handle_leave(s, time, name, false);
+}
+
+/*
+ * The time of a member's latest intent; whether it was a join or a leave is not said. If it is about ourselves and
+ * newer than ours, it is from a former life, and may have been a leave. Members that got that intent, but never saw us
+ * go, would call us "leaving" for ever, as Serf does. A new join intent prevents that.
+ */
+static void merge_time(struct br_status *s, uint64_t time, struct bruit_bytes name)
+{
+    uint32_t entry = br_roll_find(&s->roll, name);
+    bool is_self = entry != BR_ROLL_NONE && br_status_is_self(s, entry);
+    if (!is_self || s->leaving || time <= s->roll.entries[entry].status_time) {
+        (void)handle_join(s, time, name);
+        return;
+    }
+    br_lamport_witness(&s->clock, time);
+    br_status_announce_join(s);
+}
+
+/*
+ * Section 6, steps 3 and 4: every name with a time gets a synthetic intent, a leave with the next time if it
+ * is on the left list; left names without a time count as 0. Results are not passed on.
+ */
+static void merge_intents(struct br_status *s, struct br_mp_list times)
+{
+    struct bruit_bytes name;
+    uint64_t time;
+    while (br_serf_next_status(&times, &name, &time)) {
+        if (br_namelist_take(&s->left, name))
+            merge_leave(s, time == UINT64_MAX ? time : time + 1, name);
+        else
+            merge_time(s, time, name);
+    }
+    while (br_namelist_take_any(&s->left, &name))
+        merge_leave(s, 1, name);
+}
+
+/* Puts the list of left members into a set, so that a long list of a hostile peer takes one look-up for each name. */
+static int load_left(struct br_status *s, struct br_mp_list left)
+{
+    int status = br_namelist_reset(&s->left, left.count);
+    struct bruit_bytes name;
+    while (status == 0 && br_serf_next_name(&left, &name))
+        br_namelist_put(&s->left, name);
+    return status;
+}
+
+void br_status_merge_sections(void *self, const struct bruit_document *document, bool join, bool active)
+{
+    struct br_status *s = self;
+    (void)join;
+    (void)active; /* old events are the event module's concern */
+    (void)br_lamport_merge(&s->clock, document, "LTime");
+    if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
+        merge_intents(s, list_of(document, "StatusLTimes", true));
+    br_namelist_end(&s->left);
+}

@@ -1,0 +1,495 @@
+/*
+ * Serf's member status: a module based on the engine's membership (docs/wire/serf.md, sections 4 to 6 and 13).
+ *
+ * The roll (roll.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left, updated) and
+ * what members announce of themselves (join and leave intents: status_intent.c). A member that stops answering after it
+ * has announced that it leaves has *left*; one that just stops has *failed*.
+ *
+ * Timers, which run only while they have something to do:
+ *   reap        every reap_interval: erases members that failed or left long ago, and old intents; and adds members for
+ *               which there was no memory when they joined
+ *   reconnect   every reconnect_interval: with some probability, one state exchange with a failed member
+ *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
+ *   goodbye     ends the wait for our own leave intent to be told, after broadcast_timeout
+ *   removals    the same for the intent of each force-leave
+ *
+ * Unlike Serf, we wait for a prune with a timer, where Serf sleeps while it holds the lock on its members; and the
+ * numbers of kept intents and of former members are bounded.
+ */
+#include "base/bytes.h"
+#include "base/time.h"
+#include "codec/serf.h"
+#include "module/serf/status/core.h"
+
+static struct bruit_status_member describe(const struct br_status *s, uint32_t entry)
+{
+    struct bruit_status_member member;
+    br_roll_describe(&s->roll, entry, &member);
+    return member;
+}
+
+/* ------------------------------------------------------------------ telling the program and the log */
+
+/* The event's data is a copy of the member, its name and its metadata, since the member may be gone when it is read. */
+#define EVENT_SIZE_MAX (sizeof(struct bruit_status_member) + BRUIT_NAME_MAX + BRUIT_META_MAX)
+
+static void emit(struct br_status *s, uint32_t entry, uint32_t change)
+{
+    uint8_t data[EVENT_SIZE_MAX];
+    struct bruit_status_member member = describe(s, entry);
+    if (member.meta.size > BRUIT_META_MAX)
+        member.meta.size = BRUIT_META_MAX;
+    struct br_writer w;
+    br_writer_init(&w, data, sizeof data);
+    br_write_bytes(&w, br_bytes(&member, sizeof member));
+    br_write_bytes(&w, member.name);
+    br_write_bytes(&w, member.meta);
+    struct bruit_event event = {.type = BRUIT_EVENT_STATUS,
+                                .node = s->roll.entries[entry].node,
+                                .changes = change,
+                                .data = br_writer_bytes(&w)};
+    if (bruit_host_emit(s->host, &event) != 0)
+        BR_TRACE(s->tracer, event_lost, .name = member.name);
+}
+
+static void report_join(struct br_status *s, uint32_t entry)
+{
+    struct bruit_status_member member = describe(s, entry);
+    BR_TRACE(s->tracer, member_join, .name = member.name, .ip = member.addr);
+    emit(s, entry, BRUIT_MEMBER_JOIN);
+}
+
+void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced)
+{
+    struct bruit_status_member member = describe(s, entry);
+    if (forced)
+        BR_TRACE(s->tracer, member_leave_forced, .name = member.name, .ip = member.addr);
+    else
+        BR_TRACE(s->tracer, member_leave, .name = member.name, .ip = member.addr);
+    emit(s, entry, BRUIT_MEMBER_LEAVE);
+}
+
+static void report_failed(struct br_status *s, uint32_t entry)
+{
+    struct bruit_status_member member = describe(s, entry);
+    BR_TRACE(s->tracer, member_failed, .name = member.name, .ip = member.addr);
+    emit(s, entry, BRUIT_MEMBER_FAILED);
+}
+
+static void report_update(struct br_status *s, uint32_t entry)
+{
+    BR_TRACE(s->tracer, member_update, .name = br_roll_name(&s->roll, entry));
+    emit(s, entry, BRUIT_MEMBER_UPDATE);
+}
+
+/* ------------------------------------------------------------------ the timers' grids */
+
+static void arm(bruit_time *timer, bruit_time now, bruit_time interval)
+{
+    if (*timer == BRUIT_NEVER && interval != 0)
+        *timer = br_time_add(now, interval);
+}
+
+void br_status_arm_timers(struct br_status *s)
+{
+    const uint32_t *count = s->roll.count;
+    if (count[BRUIT_STATUS_FAILED] > 0)
+        arm(&s->reconnect_at, bruit_host_now(s->host), s->options.reconnect_interval);
+    if (count[BRUIT_STATUS_FAILED] > 0 || count[BRUIT_STATUS_LEFT] > 0 || s->intents.count > 0 ||
+        s->is_behind)
+        arm(&s->reap_at, bruit_host_now(s->host), s->options.reap_interval);
+}
+
+/* ------------------------------------------------------------------ erasing */
+
+static void set_prune(struct br_status *s, uint32_t entry, bruit_time at)
+{
+    bruit_time *prune_at = &s->roll.entries[entry].prune_at;
+    if (*prune_at != BRUIT_NEVER)
+        s->prune_count--;
+    if (at != BRUIT_NEVER)
+        s->prune_count++;
+    *prune_at = at;
+}
+
+static void erase(struct br_status *s, uint32_t entry, bool forced)
+{
+    struct bruit_status_member member = describe(s, entry);
+    if (forced)
+        BR_TRACE(s->tracer, member_reap_forced, .name = member.name, .ip = member.addr);
+    else
+        BR_TRACE(s->tracer, member_reap, .name = member.name);
+    emit(s, entry, BRUIT_MEMBER_REAP);
+    set_prune(s, entry, BRUIT_NEVER);
+    br_roll_erase(&s->roll, entry);
+}
+
+/* Section 5.8: a member that is still leaving gets the time to be seen to leave. */
+void br_status_prune(struct br_status *s, uint32_t entry)
+{
+    if (s->roll.entries[entry].status == BRUIT_STATUS_LEAVING) {
+        bruit_time wait = br_time_add(s->options.broadcast_timeout, s->options.leave_propagate_delay);
+        set_prune(s, entry, br_time_add(bruit_host_now(s->host), wait));
+        return;
+    }
+    erase(s, entry, true);
+}
+
+static void prune_due(struct br_status *s, bruit_time now)
+{
+    for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++) {
+        struct br_roll_entry *entry = &s->roll.entries[i];
+        if (!entry->used || entry->prune_at > now)
+            continue;
+        set_prune(s, i, BRUIT_NEVER);
+        if (entry->status == BRUIT_STATUS_LEAVING || entry->status == BRUIT_STATUS_LEFT)
+            erase(s, i, true);
+    }
+}
+
+/* ------------------------------------------------------------------ what the engine finds out */
+
+/* Section 5.2: an intent that came before its member gives it its first status time. */
+static void apply_recent_intent(struct br_status *s, uint32_t entry)
+{
+    const struct br_intent *intent = br_intents_find(&s->intents, br_roll_name(&s->roll, entry));
+    if (intent == NULL)
+        return;
+    s->roll.entries[entry].status_time = intent->time;
+    if (intent->is_leave)
+        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+}
+
+/* Section 5.3. The status time of a returning member is kept. */
+static void member_joined(struct br_status *s, bruit_node node)
+{
+    struct bruit_member member;
+    if (bruit_member_get(s->roll.engine, node, &member) != 0)
+        return;
+    uint32_t entry = br_roll_find(&s->roll, member.name);
+    bool is_new = entry == BR_ROLL_NONE;
+    if (is_new)
+        entry = br_roll_add(&s->roll, node);
+    if (entry == BR_ROLL_NONE || br_roll_bind(&s->roll, entry, node) != 0) {
+        BR_TRACE(s->tracer, event_lost, .name = member.name);
+        s->is_behind = true;
+        br_status_arm_timers(s);
+        return;
+    }
+    br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
+    s->roll.entries[entry].leave_time = 0;
+    set_prune(s, entry, BRUIT_NEVER);
+    if (is_new)
+        apply_recent_intent(s, entry);
+    report_join(s, entry);
+}
+
+/* Adds the members that joined while there was no memory for them. The engine tells us of each only once. */
+static void catch_up(struct br_status *s)
+{
+    struct bruit_member member;
+    if (!s->is_behind)
+        return;
+    s->is_behind = false;
+    for (bruit_node node = 0; (node = br_host_next_live(s->host, node, &member)) != 0;)
+        if (br_roll_of_node(&s->roll, node) == BR_ROLL_NONE)
+            member_joined(s, node);
+}
+
+/* Section 5.4: what was announced decides between left and failed. */
+static void member_gone(struct br_status *s, uint32_t entry)
+{
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
+        return;
+    bool announced = e->status == BRUIT_STATUS_LEAVING;
+    br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
+    e->leave_time = bruit_host_now(s->host);
+    if (announced)
+        br_status_report_leave(s, entry, false);
+    else
+        report_failed(s, entry);
+    br_status_arm_timers(s);
+}
+
+/*
+ * The engine forgets a member, but it stays on the roll for a day. There may be as many such members as the engine may
+ * know in all; otherwise somebody who lets made-up names come and go would fill our memory and every state exchange.
+ * When there are too many, a random one is erased, which is most likely a made-up one as well.
+ */
+static void keep_on_roll(struct br_status *s, uint32_t entry)
+{
+    uint32_t other = entry;
+    if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max) {
+        while (!br_roll_is_kept(&s->roll, other))
+            other = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
+        erase(s, other, false);
+    }
+    if (br_roll_unbind(&s->roll, entry) != 0)
+        BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
+}
+
+static void on_member(void *self, bruit_node node, uint32_t changes)
+{
+    struct br_status *s = self;
+    if (changes & BRUIT_CHANGE_JOINED)
+        member_joined(s, node);
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    if (entry == BR_ROLL_NONE)
+        return;
+    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+        member_gone(s, entry);
+    else if (changes & BRUIT_CHANGE_UPDATED)
+        report_update(s, entry);
+    if (changes & BRUIT_CHANGE_FORGOTTEN)
+        keep_on_roll(s, entry);
+}
+
+/* ------------------------------------------------------------------ joining and leaving */
+
+static void on_joined(void *self, uint32_t contacted, uint32_t flags)
+{
+    (void)flags;
+    if (contacted > 0)
+        br_status_announce_join(self);
+}
+
+static bool is_anybody_else_alive(const struct br_status *s)
+{
+    uint32_t self = br_roll_of_node(&s->roll, bruit_member_self(s->roll.engine));
+    bool is_alive = self != BR_ROLL_NONE && s->roll.entries[self].status == BRUIT_STATUS_ALIVE;
+    return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
+}
+
+/* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */
+static bool on_leave(void *self)
+{
+    struct br_status *s = self;
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    s->leaving = true;
+    struct bruit_bytes message = br_status_make_leave(s, buffer, br_host_self(s->host).name, false);
+    if (!is_anybody_else_alive(s))
+        return false;
+    s->goodbye = bruit_host_broadcast(s->host, message, 0);
+    s->goodbye_deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout);
+    return s->goodbye != 0;
+}
+
+static void end_goodbye(struct br_status *s)
+{
+    s->goodbye = 0;
+    s->goodbye_deadline = BRUIT_NEVER;
+    bruit_host_leave_ready(s->host);
+}
+
+/* ------------------------------------------------------------------ force-leave */
+
+static void emit_removal(struct br_status *s, uint32_t request, int error)
+{
+    struct bruit_event event = {.type = BRUIT_EVENT_FORCE_LEAVE, .request = request, .error = error};
+    if (br_host_conclude(s->host, &event) != 0)
+        BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
+}
+
+static void end_removal(struct br_status *s, struct br_status_removal *removal, int error)
+{
+    emit_removal(s, removal->request, error);
+    *removal = (struct br_status_removal){.deadline = BRUIT_NEVER};
+    s->removal_count--;
+}
+
+static struct br_status_removal *free_removal(struct br_status *s)
+{
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+        if (s->removals[i].request == 0)
+            return &s->removals[i];
+    return NULL;
+}
+
+int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool prune_too, uint32_t *request,
+                      bruit_time now)
+{
+    struct br_status *s = br_status_of(engine);
+    if (s == NULL)
+        return BRUIT_ENOENT;
+    br_host_input(s->host, now);
+    struct br_status_removal *removal = free_removal(s);
+    if (name.size == 0 || name.size > BRUIT_NAME_MAX)
+        return BRUIT_EINVAL;
+    if (removal == NULL)
+        return BRUIT_EBUSY;
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
+    *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
+    bruit_handle handle = is_anybody_else_alive(s) ? bruit_host_broadcast(s->host, message, 0) : 0;
+    if (handle == 0) {
+        emit_removal(s, *request, 0);
+        return 0;
+    }
+    *removal = (struct br_status_removal){
+        .handle = handle,
+        .request = *request,
+        .deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout)};
+    s->removal_count++;
+    return 0;
+}
+
+static void on_broadcast_done(void *self, bruit_handle handle, int status)
+{
+    struct br_status *s = self;
+    (void)status; /* given up is as far as it will go */
+    if (handle == s->goodbye)
+        end_goodbye(s);
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+        if (s->removals[i].request != 0 && s->removals[i].handle == handle)
+            end_removal(s, &s->removals[i], 0);
+}
+
+/* ------------------------------------------------------------------ time */
+
+static bruit_time deadline(const void *self)
+{
+    const struct br_status *s = self;
+    bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
+        next = br_time_min(next, s->removals[i].deadline);
+    for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
+        if (s->roll.entries[i].used)
+            next = br_time_min(next, s->roll.entries[i].prune_at);
+    return next;
+}
+
+static bool is_expired(const struct br_status *s, const struct br_roll_entry *entry)
+{
+    bruit_time gone = br_time_since(entry->leave_time, bruit_host_now(s->host));
+    return (entry->status == BRUIT_STATUS_FAILED && gone > s->options.reconnect_timeout) ||
+           (entry->status == BRUIT_STATUS_LEFT && gone > s->options.tombstone_timeout);
+}
+
+static void reap(struct br_status *s)
+{
+    catch_up(s);
+    for (uint32_t i = 0; i < s->roll.used; i++)
+        if (s->roll.entries[i].used && is_expired(s, &s->roll.entries[i]))
+            erase(s, i, false);
+    if (bruit_host_now(s->host) > s->options.intent_timeout)
+        br_intents_expire(&s->intents, bruit_host_now(s->host) - s->options.intent_timeout);
+}
+
+/* The nth of the failed members. */
+static uint32_t failed_at(const struct br_status *s, uint64_t n)
+{
+    for (uint32_t i = 0;; i++) {
+        const struct br_roll_entry *entry = &s->roll.entries[i];
+        if (entry->used && entry->status == BRUIT_STATUS_FAILED && n-- == 0)
+            return i;
+    }
+}
+
+/*
+ * Section 13. Each member tries with a probability of failed / alive, so that the whole cluster makes about one attempt
+ * for each failed member.
+ */
+static void reconnect(struct br_status *s)
+{
+    uint64_t failed = s->roll.count[BRUIT_STATUS_FAILED];
+    uint64_t rest = br_roll_count(&s->roll) - failed - s->roll.count[BRUIT_STATUS_LEFT];
+    if (failed == 0 || (rest > 0 && bruit_host_random_below(s->host, rest) >= failed))
+        return;
+    struct bruit_status_member member = describe(s, failed_at(s, bruit_host_random_below(s->host, failed)));
+    BR_TRACE(s->tracer, reconnecting, .name = member.name, .addr = member.addr);
+    (void)bruit_host_reconnect(s->host, &member.addr); /* there is a next time */
+}
+
+static bool is_due(bruit_time *timer, bruit_time now)
+{
+    if (*timer > now)
+        return false;
+    *timer = BRUIT_NEVER;
+    return true;
+}
+
+static void on_time(void *self)
+{
+    struct br_status *s = self;
+    bruit_time now = bruit_host_now(s->host);
+    if (is_due(&s->goodbye_deadline, now))
+        end_goodbye(s);
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
+        if (s->removals[i].request != 0 && s->removals[i].deadline <= now)
+            end_removal(s, &s->removals[i], BRUIT_ETIMEOUT);
+    prune_due(s, now);
+    if (is_due(&s->reap_at, now))
+        reap(s);
+    if (is_due(&s->reconnect_at, now))
+        reconnect(s);
+    br_status_arm_timers(s);
+}
+
+/* ------------------------------------------------------------------ life */
+
+void bruit_status_options_default(struct bruit_status_options *options)
+{
+    *options = (struct bruit_status_options){
+        .struct_size = sizeof *options,
+        .reconnect_interval = 30 * BRUIT_SECOND,
+        .reconnect_timeout = 24 * 3600 * BRUIT_SECOND,
+        .tombstone_timeout = 24 * 3600 * BRUIT_SECOND,
+        .reap_interval = 15 * BRUIT_SECOND,
+        .intent_timeout = 300 * BRUIT_SECOND,
+        .broadcast_timeout = 5 * BRUIT_SECOND,
+        .leave_propagate_delay = BRUIT_SECOND,
+    };
+}
+
+static int init(void *self, struct bruit_host *host)
+{
+    struct br_status *s = self;
+    struct br_alloc *alloc = br_host_alloc(host);
+    uint8_t key[16];
+    br_store_u64(key, bruit_host_random(host));
+    br_store_u64(key + 8, bruit_host_random(host));
+    s->host = host;
+    s->tracer = br_host_tracer(host);
+    bruit_status_options_default(&s->options);
+    br_lamport_init(&s->clock);
+    br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
+    br_intents_init(&s->intents, alloc, key);
+    br_namelist_init(&s->left, alloc, key);
+    s->goodbye_deadline = s->reap_at = s->reconnect_at = BRUIT_NEVER;
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+        s->removals[i].deadline = BRUIT_NEVER;
+    return 0;
+}
+
+static void fini(void *self)
+{
+    struct br_status *s = self;
+    br_roll_fini(&s->roll);
+    br_intents_fini(&s->intents);
+    br_namelist_fini(&s->left);
+}
+
+static const uint8_t message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
+static const char *const section_keys[] = {"LTime", "LeftMembers", "StatusLTimes"};
+
+const struct bruit_module bruit_status_module = {
+    .struct_size = sizeof bruit_status_module,
+    .name = "status",
+    .state_size = sizeof(struct br_status),
+    .message_types = message_types,
+    .message_type_count = sizeof message_types,
+    .section_keys = section_keys,
+    .section_key_count = sizeof section_keys / sizeof section_keys[0],
+    .init = init,
+    .fini = fini,
+    .on_member = on_member,
+    .on_message = br_status_on_message,
+    .on_broadcast_done = on_broadcast_done,
+    .export_section = br_status_export_section,
+    .merge_sections = br_status_merge_sections,
+    .deadline = deadline,
+    .on_time = on_time,
+    .on_joined = on_joined,
+    .on_leave = on_leave,
+};

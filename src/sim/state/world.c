@@ -1,0 +1,107 @@
+/*
+ * What kind of world a seed of the campaign is. Half of them are plain: short keys, small values, clocks that are right
+ * until a fault sets them, machines that have run for some hours. Each of the others has some of what follows, unless
+ * the cluster is large.
+ *
+ * Drawn from a stream of its own, so that a plain world is the same whatever others there may be.
+ */
+#include "base/bytes.h"
+#include "sim/state/campaign.h"
+
+#include <string.h>
+
+#define DAY (86400 * BRUIT_SECOND)
+#define YEAR INT64_C(31557600)
+
+/* Longer than any fault but an absence lasts, and short enough to be waited for. */
+#define SHORT_HORIZON (120 * BRUIT_SECOND)
+
+/* Larger clusters have plain worlds: few seeds of them are run, and long keys and values would not fit into memory. */
+#define NODES_MAX 100
+
+void br_state_draw_world(struct br_state *state)
+{
+    struct br_state_world *world = &state->world;
+    struct br_rng rng;
+    br_rng_init(&rng, state->config->seed, "world");
+    *world = (struct br_state_world){0};
+    if (br_rng_below(&rng, 2) == 0 || state->config->nodes > NODES_MAX)
+        return;
+    world->keys = (enum br_state_keys)br_rng_below(&rng, BR_STATE_KEYS_END);
+    world->has_large_values = br_rng_below(&rng, 4) == 0;
+    world->has_uptimes = br_rng_below(&rng, 2) == 0;
+    world->has_wrong_clocks = br_rng_below(&rng, 2) == 0;
+    world->has_bad_disks = br_rng_below(&rng, 3) == 0;
+    world->has_hermits = br_rng_below(&rng, 2) == 0;
+    if (br_rng_below(&rng, 2) == 0)
+        world->horizon = SHORT_HORIZON;
+}
+
+void br_state_log_world(const struct br_state *state)
+{
+    static const char *const keys[] = {"short keys", "keys of all lengths", "keys of 512 bytes"};
+    const struct br_state_world *world = &state->world;
+    br_state_log(state, "a world of %s%s%s%s%s%s%s", keys[world->keys],
+                 world->has_large_values ? ", large values" : "",
+                 world->has_uptimes ? ", machines that were started at any time" : "",
+                 world->has_wrong_clocks ? ", wrong clocks" : "", world->has_bad_disks ? ", bad disks" : "",
+                 world->has_hermits ? ", hermits" : "", world->horizon != 0 ? ", a short horizon" : "");
+}
+
+/* ------------------------------------------------------------------ keys */
+
+/* Long names differ in their last bytes alone: in front of the number stand as many zeros as it takes. */
+struct bruit_bytes br_state_key(const struct br_state *state, uint32_t key, char room[BR_STATE_KEY_SIZE])
+{
+    static const uint32_t most = BRUIT_KV_KEY_MAX - 4;
+    uint32_t digits = state->world.keys == BR_STATE_KEYS_SHORT ? 1 : most;
+    if (state->world.keys == BR_STATE_KEYS_MIXED)
+        digits = 1 + key * 89 % most;
+    int size = snprintf(room, BR_STATE_KEY_SIZE, "key-%0*u", (int)digits, (unsigned)key);
+    return br_bytes(room, (size_t)size);
+}
+
+uint32_t br_state_key_number(struct bruit_bytes key)
+{
+    char text[BR_STATE_KEY_SIZE] = "";
+    unsigned number;
+    if (key.size < sizeof text)
+        memcpy(text, key.data, key.size);
+    return sscanf(text, "key-%u", &number) == 1 ? number : BR_STATE_NONE;
+}
+
+/* ------------------------------------------------------------------ clocks */
+
+int64_t br_state_draw_offset(struct br_state *state)
+{
+    static const int64_t offsets[] = {0, 3600, -3600, YEAR, -YEAR};
+    return offsets[br_state_below(state, sizeof offsets / sizeof offsets[0])];
+}
+
+/* Since when a node's machine runs: its clock counts from there. */
+static void set_uptime(struct br_state *state, uint32_t node, bruit_time uptime)
+{
+    bruit_sim_set_clock(state->sim, node, -INT64_MAX, 0);
+    bruit_sim_set_clock(state->sim, node, (int64_t)uptime, 0);
+}
+
+void br_state_set_clocks(struct br_state *state)
+{
+    static const bruit_time uptimes[] = {BRUIT_SECOND, 3600 * BRUIT_SECOND, 8 * DAY, 31 * DAY, 4000 * DAY};
+    for (uint32_t i = 0; i < state->config->nodes; i++) {
+        if (state->world.has_uptimes)
+            set_uptime(state, i, uptimes[br_state_below(state, sizeof uptimes / sizeof uptimes[0])]);
+        if (state->world.has_wrong_clocks)
+            state->nodes[i].wall_offset = br_state_draw_offset(state);
+    }
+}
+
+void br_state_reboot(struct br_state *state, uint32_t node)
+{
+    if (state->world.has_uptimes && br_state_chance(state, 30)) {
+        br_state_log(state, "the machine of n%u was started anew", (unsigned)node);
+        set_uptime(state, node, br_state_between(state, BRUIT_SECOND, 60 * BRUIT_SECOND));
+    }
+    if (state->world.has_wrong_clocks && br_state_chance(state, 20))
+        state->nodes[node].wall_offset = br_state_draw_offset(state);
+}

@@ -1,0 +1,146 @@
+/*
+ * The driver that docs/embedding.md walks through, examples/poll_driver.c, where its own run does not come: people copy
+ * it, so it has to keep the rules that the page gives. Its engine plays along, and its clock is the test's.
+ */
+#include "driver/uv/fake_engine.h"
+
+static bruit_time skipped;
+
+static int clock_of_test(clockid_t clock, struct timespec *out)
+{
+    int status = clock_gettime(clock, out);
+    out->tv_sec += (time_t)(skipped / BRUIT_SECOND);
+    return status;
+}
+
+/* What its main() needs beside the fake engine. */
+int example_main(void);
+
+void bruit_config_local(struct bruit_config *config)
+{
+    *config = (struct bruit_config){.struct_size = sizeof *config};
+}
+
+size_t bruit_member_alive_count(const struct bruit_engine *engine)
+{
+    (void)engine;
+    return 0;
+}
+
+#define main example_main
+#define clock_gettime clock_of_test
+#include "../../../examples/poll_driver.c"
+#undef main
+
+static int entropy(void *context, uint8_t *out, size_t size)
+{
+    (void)context;
+    memset(out, 4, size);
+    return 0;
+}
+
+static struct bruit_addr begin(struct host *host)
+{
+    struct bruit_config config = {.stream_timeout = BRUIT_SECOND};
+    struct bruit_env env = {.entropy = entropy};
+    struct bruit_addr at = addr4(127, 83, 7, 1, 0);
+    *host = (struct host){.stream_timeout = config.stream_timeout};
+    for (int i = 0; i < STREAMS; i++)
+        host->streams[i].fd = -1;
+    open_both(host, &at);
+    assert_int_equal(bruit_engine_new(&host->engine, &config, &env, now()), 0);
+    return at;
+}
+
+static void turn_once(struct host *host)
+{
+    struct pollfd sockets[2 + STREAMS];
+    assert_true(poll(sockets, list_sockets(host, sockets), 1) >= 0);
+    serve(host, sockets);
+}
+
+/* A member with an IPv6 address, to which this driver cannot send: its first four bytes are somebody else's IPv4. */
+static void test_sends_nothing_to_strangers(void **state)
+{
+    static struct host host;
+    struct bruit_addr member = addr_of("[7f53:701::1]:7946"); /* 127.83.7.1 */
+    (void)state;
+    member.port = begin(&host).port;
+    fake_send(fake, &member, 7, "gossip");
+    fake_op(fake, BRUIT_STREAM_OPEN, 5, &member, (struct bruit_bytes){0});
+    for (int i = 0; i < 5; i++)
+        turn_once(&host);
+    assert_int_equal(fake_lines("send_failed 7 "), 1);
+    assert_int_equal(fake_lines("closed 5 "), 1);
+    assert_int_equal(fake_lines("datagram"), 0);
+    assert_int_equal(fake_lines("accepted"), 0);
+    stop(&host);
+}
+
+static void write_more(struct bruit_engine *engine, const char *input, uint32_t stream)
+{
+    static const uint8_t page[65536];
+    if (strcmp(input, "opened") == 0 || strcmp(input, "sent") == 0)
+        fake_op(engine, BRUIT_STREAM_SEND, stream, NULL, br_bytes(page, sizeof page));
+}
+
+/* A peer that accepts and never reads: what was written before the close is offered to it for a while, not for ever. */
+static void test_gives_up_a_peer_that_does_not_read(void **state)
+{
+    static struct host host;
+    struct bruit_addr peer = addr4(127, 83, 7, 2, 0);
+    int listener = open_socket(SOCK_STREAM, &peer);
+    (void)state;
+    (void)begin(&host);
+    fake->hook = write_more;
+    fake_op(fake, BRUIT_STREAM_OPEN, 5, &peer, (struct bruit_bytes){0});
+    for (size_t lines = 0, still = 0; still < 5; still = lines == fake->log_count ? still + 1 : 0) {
+        lines = fake->log_count;
+        turn_once(&host);
+    }
+    fake_op(fake, BRUIT_STREAM_CLOSE, 5, NULL, (struct bruit_bytes){0});
+    turn_once(&host);
+    assert_true(host.streams[0].fd >= 0);
+    skipped += 2 * BRUIT_SECOND;
+    turn_once(&host);
+    assert_int_equal(host.streams[0].fd, -1);
+    stop(&host);
+    close(listener);
+}
+
+static void send_another(struct bruit_engine *engine, const char *input, uint32_t stream)
+{
+    struct host *host = engine->hook_context;
+    struct sockaddr_in self;
+    socklen_t size = sizeof self;
+    (void)stream;
+    if (input[0] != 'd' || engine->datagram_count == 100000)
+        return;
+    assert_int_equal(getsockname(host->udp, (struct sockaddr *)&self, &size), 0);
+    assert_int_equal(sendto(host->udp, "more", 4, 0, (const struct sockaddr *)&self, size), 4);
+}
+
+/* Datagrams that come as fast as they are taken must leave time for everything else. */
+static void test_a_flood_does_not_take_the_loop(void **state)
+{
+    static struct host host;
+    (void)state;
+    struct bruit_addr self = begin(&host);
+    fake->hook = send_another;
+    fake->hook_context = &host;
+    fake_send(fake, &self, 1, "first");
+    turn_once(&host);
+    turn_once(&host);
+    assert_in_range(fake->datagram_count, 1, 10000);
+    stop(&host);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_sends_nothing_to_strangers),
+        cmocka_unit_test(test_gives_up_a_peer_that_does_not_read),
+        cmocka_unit_test(test_a_flood_does_not_take_the_loop),
+    };
+    return cmocka_run_group_tests_name("poll_driver", tests, NULL, NULL);
+}
