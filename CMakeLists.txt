@@ -7,10 +7,10 @@
 #   libbruit          the engine: base, codec, member, detect, spread, module, engine. Needs the C library only.
 #   libbruit-openssl  the cipher of <bruit/cipher.h> (src/cipher), on OpenSSL's libcrypto, loaded when first asked for.
 #   libbruit-uv       the driver of <bruit/uv.h> (src/driver/uv), on libuv.
-#   libbruit-sim      the simulator of <bruit/sim.h> (src/sim), which hosts thousands of engines.
+#   libbruit-sim      the simulator of <bruit/sim.h> (src/sim/world), which hosts thousands of engines.
 #   bruit             the program: agent and command line.
 #
-# New .c files are picked up by themselves; a folder without any is no error.
+# New .c files are picked up by themselves.
 cmake_minimum_required(VERSION 3.21)
 project(bruit VERSION 0.1.0 LANGUAGES C DESCRIPTION "Gossip for C: membership, failure detection, dissemination")
 
@@ -94,61 +94,38 @@ set(BRUIT_BELOW_spread member codec base)
 set(BRUIT_BELOW_module member codec base)
 set(BRUIT_BELOW_engine detect spread module member codec base)
 
-# One layer: a static library br-NAME, or only its headers as long as there is nothing to compile.
-function(bruit_layer name folder)
-    cmake_parse_arguments(arg "" "EXCLUDE;ONLY" "LINK" ${ARGN})
-    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/${folder}/*.c)
-    if(arg_ONLY)
-        list(FILTER sources INCLUDE REGEX "${arg_ONLY}")
-    endif()
-    if(arg_EXCLUDE)
-        list(FILTER sources EXCLUDE REGEX "${arg_EXCLUDE}")
-    endif()
-    if(sources)
-        add_library(br-${name} STATIC ${sources})
-        target_link_libraries(br-${name} PRIVATE bruit-flags PUBLIC ${arg_LINK})
-        target_include_directories(br-${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
-    else()
-        add_library(br-${name} INTERFACE)
-        target_link_libraries(br-${name} INTERFACE ${arg_LINK})
-        target_include_directories(br-${name} INTERFACE $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
-    endif()
-endfunction()
-
-# The objects of the layers named, for the libraries that are installed.
-function(bruit_objects out)
-    set(objects)
-    foreach(layer IN LISTS ARGN)
-        get_target_property(type br-${layer} TYPE)
-        if(type STREQUAL "STATIC_LIBRARY")
-            list(APPEND objects $<TARGET_OBJECTS:br-${layer}>)
-        endif()
-    endforeach()
-    set(${out} ${objects} PARENT_SCOPE)
+# A static library br-NAME of the FOLDERS of src/, with their subfolders. A program's main.c is no part of it.
+function(bruit_layer name)
+    cmake_parse_arguments(arg "" "" "FOLDERS;LINK" ${ARGN})
+    list(TRANSFORM arg_FOLDERS REPLACE ".+" "src/\\0/*.c")
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${arg_FOLDERS})
+    list(FILTER sources EXCLUDE REGEX "/main\\.c$")
+    add_library(br-${name} STATIC ${sources})
+    target_link_libraries(br-${name} PRIVATE bruit-flags PUBLIC ${arg_LINK})
+    target_include_directories(br-${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
 endfunction()
 
 foreach(layer IN LISTS BRUIT_CORE_LAYERS)
     list(TRANSFORM BRUIT_BELOW_${layer} PREPEND br- OUTPUT_VARIABLE below)
-    bruit_layer(${layer} ${layer} LINK ${below})
+    bruit_layer(${layer} FOLDERS ${layer} LINK ${below})
 endforeach()
 if(BRUIT_OPENSSL)
     # Neither building nor linking needs OpenSSL: the library is loaded at run time.
-    bruit_layer(cipher cipher LINK br-base ${CMAKE_DL_LIBS})
+    bruit_layer(cipher FOLDERS cipher LINK br-base ${CMAKE_DL_LIBS})
 endif()
 if(BRUIT_SIM)
-    # The world alone; what else is in the folder belongs to the program bruit-sim.
     find_package(Threads REQUIRED)
-    set(BRUIT_SIM_WORLD "/(fault|host|look|net|node|packet|preload|queue|rule|shard|store|stream|wheel|world)\\.c$")
-    bruit_layer(sim sim ONLY ${BRUIT_SIM_WORLD} LINK br-engine ${CMAKE_THREAD_LIBS_INIT})
+    bruit_layer(sim FOLDERS sim/world LINK br-engine ${CMAKE_THREAD_LIBS_INIT})
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_find(LIBUV libuv1-dev libuv)
-    bruit_layer(uv driver/uv LINK br-engine PkgConfig::LIBUV)
-    get_target_property(type br-uv TYPE)
-    if(type STREQUAL "STATIC_LIBRARY")
-        # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
-        target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
-    endif()
+    bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV)
+    # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
+    target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
+endif()
+if(BRUIT_SIM OR BRUIT_AGENT)
+    bruit_layer(text FOLDERS text LINK br-codec br-base)
+    target_compile_definitions(br-text PRIVATE _GNU_SOURCE=)
 endif()
 
 # ------------------------------------------------------------------------------------- the libraries to be installed
@@ -159,10 +136,7 @@ set(BRUIT_INSTALLED)
 # and nothing else; `tools/symbols` compares that with the committed list.
 function(bruit_library name)
     cmake_parse_arguments(arg "" "" "EXPORTS;LAYERS;LINK;SHARED_ONLY_LINK" ${ARGN})
-    bruit_objects(objects ${arg_LAYERS})
-    if(NOT objects)
-        return()
-    endif()
+    list(TRANSFORM arg_LAYERS REPLACE ".+" "$<TARGET_OBJECTS:br-\\0>" OUTPUT_VARIABLE objects)
     set(map ${CMAKE_CURRENT_BINARY_DIR}/${name}.map)
     list(JOIN arg_EXPORTS "; " exports)
     file(WRITE ${map} "BRUIT_0 { global: ${exports}; local: *; };\n")
@@ -235,21 +209,14 @@ endif()
 
 if(BRUIT_AGENT)
     bruit_find(JANSSON libjansson-dev jansson)
-    set(program_link br-uv br-engine br-cipher PkgConfig::LIBUV PkgConfig::JANSSON)
-    bruit_layer(agent agent LINK ${program_link})
-    bruit_layer(cli cli EXCLUDE "/main\\.c$" LINK br-agent ${program_link})
-    foreach(layer agent cli)
-        get_target_property(type br-${layer} TYPE)
-        if(type STREQUAL "STATIC_LIBRARY")
-            target_compile_definitions(br-${layer} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
-        endif()
+    bruit_layer(agent FOLDERS agent LINK br-text br-uv br-engine br-cipher PkgConfig::JANSSON)
+    bruit_layer(cli FOLDERS cli LINK br-agent)
+    add_executable(bruit src/cli/main.c)
+    target_link_libraries(bruit PRIVATE bruit-flags br-cli)
+    target_link_options(bruit PRIVATE $<$<CONFIG:Release>:-s>)
+    foreach(target br-agent br-cli bruit)
+        target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
     endforeach()
-    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/src/cli/main.c)
-        add_executable(bruit src/cli/main.c)
-        target_link_libraries(bruit PRIVATE bruit-flags br-cli br-agent)
-        target_compile_definitions(bruit PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
-        target_link_options(bruit PRIVATE $<$<CONFIG:Release>:-s>)
-    endif()
 endif()
 
 # The manual page and the completions are printed by the program itself, from its tables. Not where it may not run:

@@ -34,54 +34,49 @@ set(BRUIT_TEST_LINK_spread br-spread br-member br-codec br-cipher br-base)
 set(BRUIT_TEST_LINK_module br-module br-member br-codec br-cipher br-base)
 set(BRUIT_TEST_LINK_engine br-engine br-cipher)
 set(BRUIT_TEST_LINK_sim br-sim-tool br-sim-model br-sim br-engine br-cipher)
-set(BRUIT_TEST_LINK_uv br-uv br-engine br-cipher)
+set(BRUIT_TEST_LINK_text br-text)
+set(BRUIT_TEST_LINK_driver br-uv br-engine br-cipher)
 # The status module calls the engine that hosts it. A test that needs the module alone must take the engine first.
 set(BRUIT_HOSTED -Wl,-u,bruit_engine_new)
 set(BRUIT_TEST_LINK_agent ${BRUIT_HOSTED} br-agent br-uv br-engine br-cipher)
 set(BRUIT_TEST_LINK_cli ${BRUIT_HOSTED} br-cli br-agent br-uv br-engine br-cipher)
-set(BRUIT_TEST_LAYERS base codec cipher member detect spread module engine sim uv agent cli)
 
-foreach(layer IN LISTS BRUIT_TEST_LAYERS)
-    file(GLOB tests CONFIGURE_DEPENDS tests/${layer}/test_*.c)
-    foreach(source IN LISTS tests)
-        get_filename_component(name ${source} NAME_WE)
-        string(REGEX REPLACE "^test_" "" name ${name})
-        set(target test-${layer}-${name})
-        add_executable(${target} ${source})
-        target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/include)
-        target_link_libraries(${target} PRIVATE bruit-test-flags br-support ${BRUIT_TEST_LINK_${layer}}
-            PkgConfig::CMOCKA PkgConfig::JANSSON PkgConfig::MSGPACK m)
-        set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tests/${layer})
-        add_test(NAME ${layer}/${name} COMMAND ${target})
-        set_tests_properties(${layer}/${name} PROPERTIES LABELS unit TIMEOUT 1800)
-        if(layer MATCHES "^(uv|agent|cli)$")
-            # These run in real time over real sockets: a busy neighbour would be judged with them.
-            set_tests_properties(${layer}/${name} PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 900)
-        endif()
-    endforeach()
+# tests/FOLDER/test_NAME.c is the test FOLDER/NAME and the target test-FOLDER-NAME, with dashes for slashes. The target
+# tests-FOLDER builds all tests of that folder.
+file(GLOB_RECURSE tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} tests/test_*.c)
+foreach(source IN LISTS tests)
+    string(REGEX MATCH "^tests/(([^/]+).*)/test_(.+)\\.c$" matched ${source})
+    set(folder ${CMAKE_MATCH_1})
+    set(layer ${CMAKE_MATCH_2})
+    set(name ${folder}/${CMAKE_MATCH_3})
+    string(REPLACE "/" "-" target test-${name})
+    string(REPLACE "/" "-" group tests-${folder})
+    add_executable(${target} ${source})
+    target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/include)
+    target_link_libraries(${target} PRIVATE bruit-test-flags br-support ${BRUIT_TEST_LINK_${layer}}
+        PkgConfig::CMOCKA PkgConfig::JANSSON PkgConfig::MSGPACK m)
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tests/${folder})
+    if(NOT TARGET ${group})
+        add_custom_target(${group})
+    endif()
+    add_dependencies(${group} ${target})
+
+    # A test that defines __wrap_NAME receives the calls to NAME, for example to inject a bug.
+    file(STRINGS ${source} lines REGEX "__wrap_")
+    string(REGEX MATCHALL "__wrap_[a-z0-9_]+" wrapped "${lines}")
+    if(wrapped)
+        list(TRANSFORM wrapped REPLACE "__wrap_" "-Wl,--wrap=")
+        target_link_options(${target} PRIVATE ${wrapped})
+        set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+    endif()
+
+    add_test(NAME ${name} COMMAND ${target})
+    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 1800)
+    if(layer MATCHES "^(driver|agent|cli)$")
+        # These run in real time over real sockets: a busy neighbour would be judged with them.
+        set_tests_properties(${name} PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 900)
+    endif()
 endforeach()
-
-# Deliberate mistakes for the swarm's checks: calls to these functions come to the test first, which may pass them on.
-if(TARGET test-sim-swarm_bugs)
-    foreach(function suspicion_pop_due transition probe_ack claim_reap alloc_free queue_take claim_suspect)
-        target_link_options(test-sim-swarm_bugs PRIVATE -Wl,--wrap=br_${function})
-    endforeach()
-endif()
-
-# And for those of the campaign of replicated state.
-if(TARGET test-sim-state_bugs)
-    foreach(function bruit_host_store br_kv_context_covers br_kv_store_root br_kv_store_put bruit_kv_done_read)
-        target_link_options(test-sim-state_bugs PRIVATE -Wl,--wrap=${function})
-    endforeach()
-endif()
-
-# A client of the RPC for whom there is no memory, and an agent that never answers.
-if(TARGET test-agent-rpc_scarce)
-    target_link_options(test-agent-rpc_scarce PRIVATE -Wl,--wrap=uv_tcp_init)
-endif()
-if(TARGET test-cli-session)
-    target_link_options(test-cli-session PRIVATE -Wl,--wrap=poll)
-endif()
 
 # Same seed, same inputs, same hash: a program that prints it. `check --all` compares four builds of it.
 file(GLOB determinism CONFIGURE_DEPENDS tests/determinism/*.c)
@@ -192,16 +187,16 @@ endif()
 
 # The program's commands as somebody types them.
 if(TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
-    add_test(NAME sim/commands COMMAND Python3::Interpreter
-        ${CMAKE_CURRENT_SOURCE_DIR}/tests/sim/commands.py --bruit-sim $<TARGET_FILE:bruit-sim-program>)
-    set_tests_properties(sim/commands PROPERTIES LABELS unit TIMEOUT 1800 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+    add_test(NAME sim/commands/typed COMMAND Python3::Interpreter
+        ${CMAKE_CURRENT_SOURCE_DIR}/tests/sim/commands/typed.py --bruit-sim $<TARGET_FILE:bruit-sim-program>)
+    set_tests_properties(sim/commands/typed PROPERTIES LABELS unit TIMEOUT 1800 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
 
 # Recorded configurations of real agents, against the program.
 if(TARGET bruit AND NOT BRUIT_FUZZ)
-    add_test(NAME agent/config-cases COMMAND Python3::Interpreter
-        ${CMAKE_CURRENT_SOURCE_DIR}/tests/agent/config_cases.py --bruit $<TARGET_FILE:bruit>)
-    set_tests_properties(agent/config-cases PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 600
+    add_test(NAME agent/config/cases COMMAND Python3::Interpreter
+        ${CMAKE_CURRENT_SOURCE_DIR}/tests/agent/config/cases.py --bruit $<TARGET_FILE:bruit>)
+    set_tests_properties(agent/config/cases PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 600
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
 

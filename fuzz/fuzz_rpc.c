@@ -72,7 +72,7 @@ static void look_at(struct br_rpc_request *request, struct result *result, bool 
     }
 }
 
-/* As rpc.c does it: what came is kept until it was consumed, `piece` bytes more come each time. */
+/* As agent/rpc/server.c does it: what came is kept until it was consumed, `piece` bytes more come each time. */
 static struct result decode(const uint8_t *data, size_t size, size_t piece, bool is_first)
 {
     struct br_rpc_decoder decoder;

@@ -1,4 +1,4 @@
-// One memberlist node, as the receiver of a flood and as one side of a state exchange: what node.c is for bruit.
+// One memberlist node, as the receiver of a flood and as one side of a state exchange: what sim/world/node.c is for bruit.
 //
 //	mlnode -name NAME -addr IP [-key HEX] [-compress=false] [-gossip 0 -rmult 0]
 //

@@ -76,13 +76,13 @@ struct br_agent {
     uv_timer_t tags_timer; /* how long the news of changed tags may take */
     uv_timer_t memory_timer;
     uv_timer_t depth_timer; /* until the depth of the queues is looked at again */
-    uv_timer_t load_timer;  /* rpc_aggregate.c: until this machine's load is looked at again */
+    uv_timer_t load_timer;  /* agent/features/aggregate.c: until this machine's load is looked at again */
     bool has_handles;       /* the twelve above are initialised */
 
     struct br_handlers *handlers;   /* NULL: there are none, and were none */
     struct br_agent_memory *memory; /* NULL: there is no snapshot */
     struct br_agent_store *store;   /* NULL: no -data-dir */
-    bruit_time wall_told_at;        /* rpc_kv.c: when replicated state last heard what time it is */
+    bruit_time wall_told_at;        /* agent/features/kv.c: when replicated state last heard what time it is */
     struct br_mdns *mdns;           /* NULL: no -discover */
     struct br_agent_measure *measure;
     int64_t retries;              /* failures of -retry-join so far */
@@ -103,7 +103,7 @@ int br_agent_leave(struct br_agent *agent);
 /* The joins of the command line are done: tell the world, and begin the ones that are tried again. */
 void br_agent_joined(struct br_agent *agent);
 
-/* ---- memory.c ---- */
+/* ---- agent/features/snapshot.c ---- */
 
 /*
  * The snapshot: opened before there is an engine, restored into it, kept up to date, told of our leave, and stopped
@@ -119,7 +119,7 @@ void br_agent_memory_close(struct br_agent *agent);
 /* Joins one after the other of those the snapshot knows, until one answers; in the background. */
 void br_agent_rejoin(struct br_agent *agent);
 
-/* ---- store.c ---- */
+/* ---- agent/features/store.c ---- */
 
 /*
  * -data-dir: opened before there is an engine, filling in the driver's options; loaded into the engine before
@@ -129,7 +129,7 @@ int br_agent_store_open(struct br_agent *agent, struct bruit_uv_options *uv, cha
 int br_agent_store_load(struct br_agent *agent, char why[BR_WHY_MAX]);
 void br_agent_store_close(struct br_agent *agent);
 
-/* ---- react.c ---- */
+/* ---- agent/features/handlers.c ---- */
 
 /* Event handlers: these from now on. Returns 0 or BRUIT_ENOMEM. */
 int br_agent_set_handlers(struct br_agent *agent, const struct br_scripts *scripts);
@@ -161,13 +161,13 @@ void br_agent_join_found(struct br_agent *agent, const struct bruit_addr *addrs,
 /* Serf's text about a join that reached nobody: every failure on a line of its own. */
 void br_join_error(const struct bruit_uv_joined *joined, struct br_blob *out);
 
-/* ---- discover.c ---- */
+/* ---- agent/features/discover.c ---- */
 
 /* -discover, if it was asked for. Returns 0, or an error that has been told. */
 int br_agent_discover(struct br_agent *agent);
 void br_agent_stop_discovery(struct br_agent *agent);
 
-/* ---- measure.c ---- */
+/* ---- agent/features/metrics.c ---- */
 
 /* Metrics: SIGUSR1, and the sinks that were asked for. Returns 0, or an error that has been told. */
 int br_agent_measure_open(struct br_agent *agent);
@@ -177,7 +177,7 @@ void br_agent_measure_close(struct br_agent *agent);
 void br_agent_measure_event(struct br_agent *agent, const struct bruit_event *event);
 void br_agent_measure_time(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns);
 
-/* ---- news.c ---- */
+/* ---- agent/features/events.c ---- */
 
 /* Before the engine is there. */
 void br_agent_news_init(struct br_agent *agent);
@@ -192,12 +192,12 @@ int br_agent_respond(struct br_agent *agent, uint64_t handle, struct bruit_bytes
 /* Fills in what clients do with events, queries and coordinates. */
 void br_agent_news_backend(struct br_rpc_backend *backend);
 
-/* ---- depth.c ---- */
+/* ---- agent/features/queue_depth.c ---- */
 
 /* Something happened that may have been put into a queue of broadcasts. */
 void br_agent_watch_queues(struct br_agent *agent);
 
-/* ---- keyring.c ---- */
+/* ---- agent/features/keyring.c ---- */
 
 /* Has the ring kept in the keyring file, if there is one. */
 void br_agent_keyring_init(struct br_agent *agent);

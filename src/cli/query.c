@@ -1,4 +1,4 @@
-/* Sending a query through an agent; see asking.h. */
+/* Sending a query through an agent; see query.h. */
 #include "cli/query.h"
 
 #include "agent/config/tags.h"

@@ -1,6 +1,6 @@
 /* Sends a query through an agent and reads the answers one by one, for the commands that need this. */
-#ifndef BR_CLI_ASKING_H
-#define BR_CLI_ASKING_H
+#ifndef BR_CLI_QUERY_H
+#define BR_CLI_QUERY_H
 
 #include "cli/session.h"
 

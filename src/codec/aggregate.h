@@ -34,7 +34,7 @@
 
 /*
  * Epochs at or beyond this are refused: an owner goes up by one to override a forged one, and must always have room
- * to. Lives start below 2^61 (module/aggregate_store.h).
+ * to. Lives start below 2^61 (module/aggregate/store.h).
  */
 #define BR_AGGREGATE_EPOCH_MAX (UINT64_C(1) << 62)
 
@@ -111,7 +111,7 @@ struct br_aggregate_mass {
     double min;
     double max;
     struct bruit_bytes registers; /* BR_AGGREGATE_REGISTERS bytes, each at most 64 */
-    uint8_t resolution;           /* numbers: of the cells (module/aggregate_mass.h) */
+    uint8_t resolution;           /* numbers: of the cells (module/aggregate/mass.h) */
     uint32_t cell_count;
     struct bruit_bytes cells;
     uint32_t top_count;

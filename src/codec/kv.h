@@ -197,10 +197,13 @@ bool br_kv_path_has(struct br_kv_path path, uint64_t hash);
 void br_kv_read_path(struct br_reader *r, struct br_kv_path *path);
 void br_kv_write_path(struct br_writer *w, struct br_kv_path path);
 
-/* Short hashes have 48 bits: why so many, kv_tree.h says. */
+/* Short hashes have 48 bits: why so many, module/kv/store/tree.h says. */
 #define BR_KV_SHORT_MASK ((UINT64_C(1) << 48) - 1)
 
-/* An item of BRANCHES: the children of `path` that are not empty, with their short hashes (salted, see kv_tree.h). */
+/*
+ * An item of BRANCHES: the children of `path` that are not empty, with their short hashes (salted, see
+ * module/kv/store/tree.h).
+ */
 struct br_kv_branch {
     struct br_kv_path path; /* depth below 16 */
     uint64_t key_count;     /* below path in all */
@@ -228,7 +231,8 @@ void br_kv_write_leaf(struct br_writer *w, struct br_kv_path path, const struct 
 /*
  * One actor of a context, in a CONTEXT message or in the record "c" on disk: all dots up to `base`, and `run_count`
  * runs above it, which follow (each from - to, both included, ascending, apart from each other and from base). The
- * whole of it is read and written by kv_context.h; names may be left out in a message to somebody with the same actors.
+ * whole of it is read and written by module/kv/store/context.h; names may be left out in a message to somebody with
+ * the same actors.
  */
 struct br_kv_actor_item {
     uint64_t actor;

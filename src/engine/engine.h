@@ -7,7 +7,7 @@
  *      request.c  join, leave, metadata, keys            event.c    events
  *                       \                                   /
  *      claim.c     carries out what an alive, suspect or dead message says of a member
- *      beat*.c     all that is different with heartbeats; beat.h is the map of it
+ *      heartbeat/  all that is different with heartbeats; engine/heartbeat/core.h is the map of it
  *      exchange.c  writes and merges the push/pull message
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
@@ -211,7 +211,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
-/* ---- beat.c ---- */
+/* ---- engine/heartbeat/round.c ---- */
 
 static inline bool br_beat_is_on(const struct bruit_engine *engine)
 {
@@ -236,12 +236,12 @@ int br_beat_preload(struct bruit_engine *engine, uint32_t from);
 /* A message of the other detector came: counts it, and tells the log once a minute. */
 void br_beat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
 
-/* ---- beat_take.c ---- */
+/* ---- engine/heartbeat/input.c ---- */
 
 /* The message of a datagram, without its type byte: 0, or BRUIT_ENOMEM. */
 int br_beat_take(struct bruit_engine *engine, struct bruit_bytes body);
 
-/* ---- beat_state.c ---- */
+/* ---- engine/heartbeat/exchange.c ---- */
 
 /* Writes the message of a stream: with `join` all we know, else only the document of the modules. */
 int br_beat_state_write(struct bruit_engine *engine, bool join, struct br_buffer *out,

@@ -1,8 +1,8 @@
 /*
  * The last broadcasts of a module, so that a copy of one is recognised when it comes back from another member.
  */
-#ifndef BR_MODULE_TOLD_H
-#define BR_MODULE_TOLD_H
+#ifndef BR_MODULE_BROADCAST_LOG_H
+#define BR_MODULE_BROADCAST_LOG_H
 
 #include <bruit/module.h>
 

@@ -5,8 +5,8 @@
  * the cursors of base/bytes.h: add everything, then check `failed` once. After br_blob_release an empty blob holds no
  * memory, which keeps idle connections small.
  */
-#ifndef BR_AGENT_BLOB_H
-#define BR_AGENT_BLOB_H
+#ifndef BR_TEXT_BLOB_H
+#define BR_TEXT_BLOB_H
 
 #include "base/bytes.h"
 

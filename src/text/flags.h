@@ -5,8 +5,8 @@
  * value or -name=value; switches take a value only as -name=false; flags end at the first word that is not a flag, or
  * after "--".
  */
-#ifndef BR_AGENT_FLAGS_H
-#define BR_AGENT_FLAGS_H
+#ifndef BR_TEXT_FLAGS_H
+#define BR_TEXT_FLAGS_H
 
 #include "text/value.h"
 

@@ -5,8 +5,8 @@
  * These few functions replace a library, because the output must be identical to Serf's, and nothing needs to be read
  * back.
  */
-#ifndef BR_CLI_JSON_H
-#define BR_CLI_JSON_H
+#ifndef BR_TEXT_JSON_H
+#define BR_TEXT_JSON_H
 
 #include "text/blob.h"
 

@@ -2,8 +2,8 @@
  * Prints text from others on a terminal: in quotes with Go's notation, so that one line stays one line, or unchanged
  * where Serf has no quotes.
  */
-#ifndef BR_CLI_QUOTE_H
-#define BR_CLI_QUOTE_H
+#ifndef BR_TEXT_QUOTE_H
+#define BR_TEXT_QUOTE_H
 
 #include "text/blob.h"
 

@@ -5,8 +5,8 @@
  * are trimmed, separated by two blanks, and padded to the widest of their column, except the last of each row. The
  * whole text is trimmed too.
  */
-#ifndef BR_CLI_TABLE_H
-#define BR_CLI_TABLE_H
+#ifndef BR_TEXT_TABLE_H
+#define BR_TEXT_TABLE_H
 
 #include "text/blob.h"
 

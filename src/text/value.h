@@ -4,8 +4,8 @@
  * Errors have the words of the Go libraries that Serf uses (docs/wire/serf-agent.md 3.2), because people search for
  * them. The caller adds what to do.
  */
-#ifndef BR_AGENT_VALUE_H
-#define BR_AGENT_VALUE_H
+#ifndef BR_TEXT_VALUE_H
+#define BR_TEXT_VALUE_H
 
 #include "base/bytes.h"
 

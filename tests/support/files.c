@@ -1,4 +1,4 @@
-/* See files.h. */
+/* See agent/config/saved.h. */
 #include "support/files.h"
 
 #include <setjmp.h>

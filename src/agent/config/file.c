@@ -1,4 +1,4 @@
-/* Configuration files; see config.h. */
+/* Configuration files; see file.h. */
 #include "agent/config/file.h"
 
 #include "text/blob.h"

@@ -6,8 +6,8 @@
  * counts, keys match in any case, null means absent, numbers are truncated to integers, nothing else is converted,
  * unknown keys are refused, and all errors of a file are reported together.
  */
-#ifndef BR_AGENT_CONFIG_H
-#define BR_AGENT_CONFIG_H
+#ifndef BR_AGENT_CONFIG_FILE_H
+#define BR_AGENT_CONFIG_FILE_H
 
 #include "text/flags.h"
 

@@ -2,8 +2,8 @@
  * Reads the values of the flag -heartbeat, such as mode=push and nodes=3. The names are the fields of
  * struct bruit_heartbeat_config.
  */
-#ifndef BR_AGENT_HEARTBEAT_H
-#define BR_AGENT_HEARTBEAT_H
+#ifndef BR_AGENT_CONFIG_HEARTBEAT_H
+#define BR_AGENT_CONFIG_HEARTBEAT_H
 
 #include "text/flags.h"
 

@@ -5,8 +5,8 @@
  * the table in options.c knows them. The checks and their order are those of section 3.4. Error messages begin with
  * Serf's words and add what to do.
  */
-#ifndef BR_AGENT_OPTIONS_H
-#define BR_AGENT_OPTIONS_H
+#ifndef BR_AGENT_CONFIG_OPTIONS_H
+#define BR_AGENT_CONFIG_OPTIONS_H
 
 #include "agent/config/saved.h"
 #include "text/flags.h"

@@ -1,4 +1,4 @@
-/* Tags and keyring files; see files.h. */
+/* Tags and keyring files; see saved.h. */
 #include "agent/config/saved.h"
 
 #include "text/blob.h"

@@ -5,8 +5,8 @@
  * They are JSON, as written by Serf. Existing files are overwritten in place, so that links, mounts and modes remain.
  * New files are readable only by their owner.
  */
-#ifndef BR_AGENT_FILES_H
-#define BR_AGENT_FILES_H
+#ifndef BR_AGENT_CONFIG_SAVED_H
+#define BR_AGENT_CONFIG_SAVED_H
 
 #include "agent/config/tags.h"
 #include "text/value.h"

@@ -1,11 +1,11 @@
 /*
- * Parses event handlers, `[FILTERS=]SCRIPT`, and selects those for an event. handler.c runs them.
+ * Parses event handlers, `[FILTERS=]SCRIPT`, and selects those for an event. agent/events/handler.c runs them.
  *
  * The syntax is Serf's, including its trap: the first `=` ends the filters, so a script that contains `=` and has no
  * filter must be written as `*=script` (docs/wire/serf-agent.md section 5.1).
  */
-#ifndef BR_AGENT_SCRIPT_H
-#define BR_AGENT_SCRIPT_H
+#ifndef BR_AGENT_CONFIG_SCRIPT_H
+#define BR_AGENT_CONFIG_SCRIPT_H
 
 #include "text/value.h"
 

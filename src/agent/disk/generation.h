@@ -4,8 +4,8 @@
  * It is incremented and written to disk before the engine is created. So no two lives have the same number, however a
  * life ends.
  */
-#ifndef BR_AGENT_GENERATION_H
-#define BR_AGENT_GENERATION_H
+#ifndef BR_AGENT_DISK_GENERATION_H
+#define BR_AGENT_DISK_GENERATION_H
 
 #include "text/value.h"
 

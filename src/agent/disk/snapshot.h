@@ -13,8 +13,8 @@
  * There is no clock and no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be
  * waiting.
  */
-#ifndef BR_AGENT_SNAPSHOT_H
-#define BR_AGENT_SNAPSHOT_H
+#ifndef BR_AGENT_DISK_SNAPSHOT_H
+#define BR_AGENT_DISK_SNAPSHOT_H
 
 #include "agent/log/console.h"
 #include "text/value.h"

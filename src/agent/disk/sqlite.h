@@ -12,8 +12,8 @@
  * The library is loaded when a store is opened, so other agents do not need it. The few functions used are declared
  * here, so that the build does not need SQLite. Only one thread at a time may use a store.
  */
-#ifndef BR_AGENT_SQLITE_H
-#define BR_AGENT_SQLITE_H
+#ifndef BR_AGENT_DISK_SQLITE_H
+#define BR_AGENT_DISK_SQLITE_H
 
 #include "text/flags.h"
 

@@ -10,8 +10,8 @@
  *
  * There is no clock and no timer: the caller passes the time and calls again at the deadline.
  */
-#ifndef BR_AGENT_COALESCE_H
-#define BR_AGENT_COALESCE_H
+#ifndef BR_AGENT_EVENTS_COALESCE_H
+#define BR_AGENT_EVENTS_COALESCE_H
 
 #include "base/table.h"
 

@@ -7,8 +7,8 @@
  *
  * There is no clock and no timer: the caller passes the time and calls again at the deadline.
  */
-#ifndef BR_AGENT_COALESCE_USER_H
-#define BR_AGENT_COALESCE_USER_H
+#ifndef BR_AGENT_EVENTS_COALESCE_USER_H
+#define BR_AGENT_EVENTS_COALESCE_USER_H
 
 #include "agent/events/coalesce.h"
 

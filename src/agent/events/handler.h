@@ -9,8 +9,8 @@
  *
  * When idle, there is no process, timer or thread.
  */
-#ifndef BR_AGENT_HANDLER_H
-#define BR_AGENT_HANDLER_H
+#ifndef BR_AGENT_EVENTS_HANDLER_H
+#define BR_AGENT_EVENTS_HANDLER_H
 
 #include "agent/log/console.h"
 #include "agent/config/script.h"

@@ -1,8 +1,8 @@
 /*
  * The event handlers of the agent: passes events to the scripts and returns their answers to queries; see agent.h.
  *
- * handler.c runs the scripts. It is initialized at the first event for a script, so agents without handlers need
- * nothing.
+ * agent/events/handler.c runs the scripts. It is initialized at the first event for a script, so agents without
+ * handlers need nothing.
  */
 #include "agent/agent.h"
 

@@ -1,5 +1,5 @@
 /*
- * Heartbeats for RPC clients (<bruit/heartbeat.h>). These are the commands with their bodies and answers:
+ * Heartbeats for RPC clients (<bruit/agent/config/heartbeat.h>). These are the commands with their bodies and answers:
  *
  *     heartbeat          -> {Members: [{Generation, Heartbeat, Limit, Name, Phi: float, Silence, Status, Version},
  *                        ...]}; Limit and Silence are nanoseconds

@@ -1,5 +1,6 @@
 /*
- * The sources of metrics: events of the engine, and the increase of its counters; see agent.h and metrics.h.
+ * The sources of metrics: events of the engine, and the increase of its counters; see agent.h and
+ * agent/metrics/registry.h.
  *
  * Counters are read when the loop wakes for other reasons in a new interval of ten seconds, so an idle agent is not
  * woken. The increase belongs to the interval before. Serf samples its queues every 30 s; this agent does the same if

@@ -1,6 +1,6 @@
 /*
- * The option -data-dir: stores the state of the engine's modules between two lives of the agent (sqlite.h); see
- * agent.h.
+ * The option -data-dir: stores the state of the engine's modules between two lives of the agent (agent/disk/sqlite.h);
+ * see agent.h.
  *
  * Writing runs on a thread of libuv's pool. That thread may use only the store; log messages are posted to the loop.
  */

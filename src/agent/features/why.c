@@ -1,5 +1,5 @@
 /*
- * The flight recorder (recorder.h) for RPC clients.
+ * The flight recorder (agent/log/recorder.h) for RPC clients.
  *
  *     why    {Name: text} -> {Forgotten, Lines: [{About, Kind, Text, Time}, ...], Now, Status}
  *            Name "": all members. The oldest line comes first. Time and Now are milliseconds since 1970, Text is the

@@ -1,4 +1,4 @@
-/* Console and log of the agent; see log.h. */
+/* Console and log of the agent; see console.h. */
 #include "agent/log/console.h"
 
 #include "text/blob.h"

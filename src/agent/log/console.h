@@ -10,8 +10,8 @@
  * terminal), lines are dropped and their number is reported later. The agent must never block, because its peers
  * would accuse it.
  */
-#ifndef BR_AGENT_LOG_H
-#define BR_AGENT_LOG_H
+#ifndef BR_AGENT_LOG_CONSOLE_H
+#define BR_AGENT_LOG_CONSOLE_H
 
 #include "agent/log/recorder.h"
 #include "base/bytes.h"

@@ -6,8 +6,8 @@
  * BR_RECORDER_LINES of them: one for each change, none for periodic events. It also records senders that were refused
  * because of their keys or label, once a minute for each reason, because some try every second.
  */
-#ifndef BR_AGENT_RECORDER_H
-#define BR_AGENT_RECORDER_H
+#ifndef BR_AGENT_LOG_RECORDER_H
+#define BR_AGENT_LOG_RECORDER_H
 
 #include "base/bytes.h"
 

@@ -4,8 +4,8 @@
  * It writes to the socket without waiting. The C library's function may block, and peers accuse a blocked agent.
  * Lines that the socket does not accept are lost and counted.
  */
-#ifndef BR_AGENT_SYSLOG_H
-#define BR_AGENT_SYSLOG_H
+#ifndef BR_AGENT_LOG_SYSLOG_H
+#define BR_AGENT_LOG_SYSLOG_H
 
 #include "agent/log/console.h"
 #include "text/value.h"

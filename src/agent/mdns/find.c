@@ -1,4 +1,4 @@
-/* Collecting mDNS answers; see mdns_find.h. */
+/* Collecting mDNS answers; see find.h. */
 #include "agent/mdns/find.h"
 
 #include "codec/addr.h"

@@ -1,4 +1,4 @@
-/* Messages of multicast DNS; see mdns_message.h. */
+/* Messages of multicast DNS; see message.h. */
 #include "agent/mdns/message.h"
 
 #include "codec/addr.h"

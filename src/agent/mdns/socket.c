@@ -1,4 +1,4 @@
-/* Discovery by multicast DNS; see mdns.h. */
+/* Discovery by multicast DNS; see socket.h. */
 #include "agent/mdns/socket.h"
 
 #include "agent/mdns/find.h"

@@ -9,8 +9,8 @@
  * Only requests to the group are answered, in IPv6 only on the link, and the number of answers is limited. So
  * strangers cannot use the agent as a reflector. When idle, one timer fires once a minute.
  */
-#ifndef BR_AGENT_MDNS_H
-#define BR_AGENT_MDNS_H
+#ifndef BR_AGENT_MDNS_SOCKET_H
+#define BR_AGENT_MDNS_SOCKET_H
 
 #include "agent/log/console.h"
 #include "agent/mdns/message.h"

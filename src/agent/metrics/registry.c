@@ -1,4 +1,4 @@
-/* Metrics; see metrics.h. */
+/* Metrics; see registry.h. */
 #include "agent/metrics/registry.h"
 
 #include "text/blob.h"

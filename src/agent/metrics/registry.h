@@ -7,8 +7,8 @@
  *
  * There is no clock here: `now` is the wall clock in seconds, because an interval is named after its start.
  */
-#ifndef BR_AGENT_METRICS_H
-#define BR_AGENT_METRICS_H
+#ifndef BR_AGENT_METRICS_REGISTRY_H
+#define BR_AGENT_METRICS_REGISTRY_H
 
 #include "base/bytes.h"
 

@@ -6,8 +6,8 @@
  * connections made in the background. If the receiver does not accept the lines, they are lost: the agent does not
  * wait and keeps only a limited number. A sink exists only if configured.
  */
-#ifndef BR_AGENT_SINK_H
-#define BR_AGENT_SINK_H
+#ifndef BR_AGENT_METRICS_SINK_H
+#define BR_AGENT_METRICS_SINK_H
 
 #include "agent/log/console.h"
 #include "agent/metrics/registry.h"

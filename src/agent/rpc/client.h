@@ -1,9 +1,9 @@
 /*
- * One RPC client: the interface between its connection (rpc.c) and its commands (command.c). No other file includes
+ * One RPC client: the interface between its connection (server.c) and its commands (command.c). No other file includes
  * this.
  */
-#ifndef BR_AGENT_CLIENT_H
-#define BR_AGENT_CLIENT_H
+#ifndef BR_AGENT_RPC_CLIENT_H
+#define BR_AGENT_RPC_CLIENT_H
 
 #include "agent/rpc/server.h"
 #include "base/list.h"
@@ -64,7 +64,7 @@ struct br_rpc {
     struct br_list turns; /* of struct br_client: those whose commands wait for the next turn */
     uint64_t turn;        /* the loop's clock, ms */
     bruit_time spent;     /* on commands in this turn */
-    struct br_list kv_waits, kv_watches; /* rpc_kv.c's */
+    struct br_list kv_waits, kv_watches; /* agent/features/kv.c's */
     bool is_ending;                      /* no further command is carried out */
 };
 
@@ -128,7 +128,7 @@ struct br_rpc_call {
     enum br_rpc_command command;
 };
 
-/* ---- rpc.c: bytes ---- */
+/* ---- server.c: bytes ---- */
 
 /* Sends what is in `out` and leaves it empty. `stream` NULL: an answer; else a record of that stream. */
 void br_client_send(struct br_client *client, struct br_blob *out, struct br_rpc_stream *stream);
@@ -190,7 +190,7 @@ void br_client_query_event(struct br_client *client, const struct bruit_query *q
 void br_client_forget_streams(struct br_client *client);
 void br_client_answer(struct br_client *client, uint64_t seq, const char *error);
 
-/* ---- question.c: what clients ask of the cluster, and answer it ---- */
+/* ---- query.c: what clients ask of the cluster, and answer it ---- */
 
 void br_client_send_event(struct br_client *client, const struct br_rpc_request *request);
 void br_client_query(struct br_client *client, const struct br_rpc_request *request);

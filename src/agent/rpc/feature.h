@@ -6,8 +6,8 @@
  * fields, as request.c does for Serf's commands. The names must differ from those of Serf's commands: a Serf agent
  * answers "Unsupported command", and br_session_call_own() (cli/session.h) explains this to the user.
  */
-#ifndef BR_AGENT_FEATURE_H
-#define BR_AGENT_FEATURE_H
+#ifndef BR_AGENT_RPC_FEATURE_H
+#define BR_AGENT_RPC_FEATURE_H
 
 #include "agent/rpc/client.h"
 
@@ -45,11 +45,11 @@ struct br_feature {
 };
 
 /* One line each, by name. */
-extern const struct br_feature br_feature_aggregate; /* rpc_aggregate.c */
-extern const struct br_feature br_feature_heartbeat; /* rpc_heartbeat.c */
-extern const struct br_feature br_feature_kv;        /* rpc_kv.c */
-extern const struct br_feature br_feature_owner;     /* rpc_owner.c */
-extern const struct br_feature br_feature_why;       /* rpc_why.c */
+extern const struct br_feature br_feature_aggregate; /* agent/features/aggregate.c */
+extern const struct br_feature br_feature_heartbeat; /* agent/features/heartbeat.c */
+extern const struct br_feature br_feature_kv;        /* agent/features/kv.c */
+extern const struct br_feature br_feature_owner;     /* agent/features/owner.c */
+extern const struct br_feature br_feature_why;       /* agent/features/why.c */
 
 /* All of them. */
 extern const struct br_feature *const br_features[];

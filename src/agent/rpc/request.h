@@ -5,8 +5,8 @@
  * MessagePack object in bytes that arrive in pieces of any size. It knows the format but not the meaning of commands.
  * If it refuses a request, the connection is closed without an answer, as with Serf.
  */
-#ifndef BR_AGENT_REQUEST_H
-#define BR_AGENT_REQUEST_H
+#ifndef BR_AGENT_RPC_REQUEST_H
+#define BR_AGENT_RPC_REQUEST_H
 
 #include "text/blob.h"
 #include "codec/msgpack.h"
@@ -44,7 +44,7 @@ enum br_rpc_command {
     BR_RPC_LIST_KEYS,
     BR_RPC_STATS,
     BR_RPC_GET_COORDINATE,
-    BR_RPC_FEATURE, /* one of bruit's own: agent/feature.h */
+    BR_RPC_FEATURE, /* one of bruit's own: agent/rpc/feature.h */
     BR_RPC_COMMANDS,
 };
 

@@ -1,4 +1,4 @@
-/* Connections of the RPC server; see rpc.h. */
+/* Connections of the RPC server; see server.h. */
 #include "agent/rpc/client.h"
 
 #include "agent/rpc/feature.h"

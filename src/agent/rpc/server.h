@@ -7,8 +7,8 @@
  * counted. So no client can block the agent, and all of them together cannot hold more than BR_RPC_HELD_MAX
  * (client.h).
  */
-#ifndef BR_AGENT_RPC_H
-#define BR_AGENT_RPC_H
+#ifndef BR_AGENT_RPC_SERVER_H
+#define BR_AGENT_RPC_SERVER_H
 
 #include "agent/log/console.h"
 #include "agent/rpc/request.h"
@@ -45,7 +45,7 @@ struct br_rpc_backend {
     /* False: unknown. */
     bool (*coordinate)(void *context, struct bruit_bytes node, struct bruit_coordinate *out);
     bruit_time (*now)(void *context);
-    /* What features of bruit's own ask: agent/feature.h. */
+    /* What features of bruit's own ask: agent/rpc/feature.h. */
     struct bruit_engine *(*engine)(void *context);
     bool has_disk; /* -data-dir */
     /* What was asked for may go out; it may report events at once. */

@@ -1,5 +1,5 @@
 /*
- * bruit doctor: finds faults in the cluster, as far as one agent can see them; see doctor.h.
+ * bruit doctor: finds faults in the cluster, as far as one agent can see them; see exam.h.
  *
  * Each check prints a line when it is done. The findings come at the end, the most serious first, with their meaning
  * and what to do. A healthy cluster of any kind must have no findings. So results that may be accidental are checked

@@ -1,14 +1,14 @@
 /*
  * The declarations shared by the files of `bruit doctor`: the members that it checks, and its findings.
  *
- *     cmd_doctor.c       the command: the list of checks, and the output of findings
- *     doctor_answers.c   which members answer, and over which path: datagrams in both directions, gossip, others, TCP
- *     doctor_memory.c    what the agent recorded in the last minutes (agent/recorder.h)
- *     doctor_survey.c    the answers of all members: their keys and their views
- *     doctor_troubles.c  all possible faults, with their meaning and what to do
+ *     command.c   the command: the list of checks, and the output of findings
+ *     answers.c   which members answer, and over which path: datagrams in both directions, gossip, others, TCP
+ *     memory.c    what the agent recorded in the last minutes (agent/log/recorder.h)
+ *     survey.c    the answers of all members: their keys and their views
+ *     troubles.c  all possible faults, with their meaning and what to do
  */
-#ifndef BR_CLI_DOCTOR_H
-#define BR_CLI_DOCTOR_H
+#ifndef BR_CLI_DOCTOR_EXAM_H
+#define BR_CLI_DOCTOR_EXAM_H
 
 #include "cli/command.h"
 
@@ -47,7 +47,7 @@ struct br_patient {
     char address[BRUIT_ADDR_TEXT_MAX];
     char status[12]; /* "alive", "leaving", "left", "failed"; "" when it is not listed any more */
     bool is_self;    /* the agent that is asked */
-    uint8_t ways;    /* by which it answered; see doctor_answers.c */
+    uint8_t ways;    /* by which it answered; see answers.c */
     bool was_knocked_at;
     /* In the last minutes, as far as the agent remembers: how often it failed, and was back after that. */
     uint32_t failures, returns;

@@ -1,5 +1,5 @@
 /*
- * bruit doctor: evaluates the flight recorder of the agent for the last minutes (agent/rpc_why.c).
+ * bruit doctor: evaluates the flight recorder of the agent for the last minutes (agent/features/why.c).
  *
  * Only recent records count. The limit depends on how often a fault appears while it lasts: two agents with one name
  * at every exchange of state (30 s), strangers once a minute, and an unreachable member about every 30 s.

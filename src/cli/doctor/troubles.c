@@ -1,4 +1,4 @@
-/* bruit doctor: all faults that it can find, with their meaning and what to do; see doctor.h. */
+/* bruit doctor: all faults that it can find, with their meaning and what to do; see exam.h. */
 #include "cli/doctor/exam.h"
 
 #define LET_UDP_THROUGH \

@@ -1,4 +1,4 @@
-/* Entries of replicated state; see kv.h. */
+/* Entries of replicated state; see entry.h. */
 #include "cli/kv/entry.h"
 
 #include "text/value.h"

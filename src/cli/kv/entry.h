@@ -1,9 +1,9 @@
 /*
- * Functions shared by the commands for replicated state: prints an entry from an agent (agent/rpc_kv.c) as text or
+ * Functions shared by the commands for replicated state: prints an entry from an agent (agent/features/kv.c) as text or
  * JSON.
  */
-#ifndef BR_CLI_KV_H
-#define BR_CLI_KV_H
+#ifndef BR_CLI_KV_ENTRY_H
+#define BR_CLI_KV_ENTRY_H
 
 #include "text/json.h"
 #include "cli/session.h"

@@ -9,7 +9,7 @@
  *     DELTA     DELTA
  *     PULL      ACK2            yes                       yes
  *
- * Any answer contains what the message asked for, and what wakes a sender that we took for dead (beat_claim.c). It is
+ * Any answer contains what the message asked for, and what wakes a sender that we took for dead (claim.c). It is
  * as long as the budget for answers allows (spread/digest.h).
  */
 #include "codec/addr.h"

@@ -7,7 +7,7 @@
  *     an unknown one     is added once we have its identity, unless the entry is old news of a member that died
  *     we ourselves       if the entry claims more than we have said, we take a greater generation
  *
- * Content that we lack is asked for in the answer (beat_answer.c), and taken over when it comes (beat_content.c).
+ * Content that we lack is asked for in the answer (answer.c), and taken over when it comes (content.c).
  */
 #include "base/time.h"
 #include "engine/heartbeat/core.h"

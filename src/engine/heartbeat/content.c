@@ -3,7 +3,7 @@
  * versions, metadata) and its items (member/items.h).
  *
  * The owner numbers its changes of both with one version. So one number says how much a peer has, and only what is
- * above it is sent. beat_claim.c decides whether an entry is newer than what we have.
+ * above it is sent. claim.c decides whether an entry is newer than what we have.
  */
 #include "engine/heartbeat/core.h"
 

@@ -2,16 +2,16 @@
  * Heartbeat gossip in the engine (docs/heartbeat.md): the declarations shared by its files. engine.h has those for
  * other files.
  *
- *      beat.c          our own part: start and end, rounds, and who is declared dead
- *      beat_take.c     reads the message of a datagram
- *      beat_claim.c    compares what an entry says of a member with what we know, and believes it when it is newer
- *      beat_content.c  a member's *content*, that is, its identity and its items: read and written
- *      beat_answer.c   writes the one answer to a message
- *      beat_state.c    reads and writes the message of a stream
- *      beat_api.c      the functions of <bruit/heartbeat.h>
+ *      round.c     our own part: start and end, rounds, and who is declared dead
+ *      input.c     reads the message of a datagram
+ *      claim.c     compares what an entry says of a member with what we know, and believes it when it is newer
+ *      content.c   a member's *content*, that is, its identity and its items: read and written
+ *      answer.c    writes the one answer to a message
+ *      exchange.c  reads and writes the message of a stream
+ *      api.c       the functions of <bruit/heartbeat.h>
  */
-#ifndef BR_ENGINE_BEAT_H
-#define BR_ENGINE_BEAT_H
+#ifndef BR_ENGINE_HEARTBEAT_CORE_H
+#define BR_ENGINE_HEARTBEAT_CORE_H
 
 #include "engine/engine.h"
 
@@ -29,7 +29,7 @@ struct br_beat_exchange {
     uint32_t spoken_of;      /* how many members its buckets had so far, as far as we know */
 };
 
-/* ---- beat.c ---- */
+/* ---- round.c ---- */
 
 /*
  * Adds a live member and takes over the hold of `record`. Returns its slot; 0 without memory, when nothing has changed.
@@ -41,14 +41,14 @@ uint32_t br_beat_add(struct bruit_engine *engine, uint32_t record, uint32_t gene
  */
 void br_beat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state);
 
-/* ---- beat_claim.c ---- */
+/* ---- claim.c ---- */
 
 /* An entry came, which claims something about a member or asks for it: 0, or BRUIT_ENOMEM. */
 int br_beat_claim(struct br_beat_exchange *x, const struct br_beat_entry *entry);
 /* Only a heartbeat came: the sender and we agree on everything else about this member. */
 void br_beat_claim_heartbeat(struct br_beat_exchange *x, uint32_t slot, uint32_t heartbeat);
 
-/* ---- beat_content.c ---- */
+/* ---- content.c ---- */
 
 /* Memory for encoded items until their entry is written. */
 struct br_beat_content {
@@ -76,7 +76,7 @@ void br_beat_forget_content(struct bruit_engine *engine, uint32_t slot);
 int br_beat_take_identity(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry);
 int br_beat_take_items(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry);
 
-/* ---- beat_answer.c ---- */
+/* ---- answer.c ---- */
 
 /* Begins an answer. `buffer` has BR_BEAT_ANSWER_MAX bytes, and must live until br_beat_answer_send(). */
 void br_beat_answer_begin(struct br_beat_exchange *x, uint8_t *buffer);
@@ -101,7 +101,7 @@ void br_beat_list_bucket(struct br_beat_exchange *x, const struct br_beat_bucket
 /* Asks for the content above `version` of the member of `entry`, if the kind of the message allows questions. */
 void br_beat_want(struct br_beat_exchange *x, const struct br_beat_entry *entry, uint32_t version);
 
-/* ---- beat_api.c ---- */
+/* ---- api.c ---- */
 
 /* Deletes our own items that have expired, and drops our oldest tombstones. */
 void br_beat_end_items(struct bruit_engine *engine);

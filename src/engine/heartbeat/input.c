@@ -1,14 +1,14 @@
 /*
  * Heartbeat gossip: reads the message of a datagram (docs/heartbeat.md; the format is in codec/heartbeat.h).
  *
- * An *entry* is about one member: see beat_claim.c. A *bucket* is about all members whose ids begin with the same bits,
+ * An *entry* is about one member: see claim.c. A *bucket* is about all members whose ids begin with the same bits,
  * and has a checksum:
  *
  *     we get the same checksum   we take over its heartbeats, and answer with the greater ones that we know
  *     we get another one         we answer with a *list*: entries of all members that we know there
  *
  * The entries of a list that comes are treated like any others; then we answer with the members that are not in it. All
- * of this goes into one answer (beat_answer.c).
+ * of this goes into one answer (answer.c).
  */
 #include "engine/heartbeat/core.h"
 

@@ -1,5 +1,5 @@
 /*
- * The figures; see aggregate_figure.h. Sorting uses heapsort, which works in place and never needs more than n log n
+ * The figures; see figure.h. Sorting uses heapsort, which works in place and never needs more than n log n
  * steps, whatever a peer publishes.
  */
 #include "module/aggregate/figure.h"

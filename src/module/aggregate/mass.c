@@ -1,5 +1,5 @@
 /*
- * The data of estimates; see aggregate_mass.h.
+ * The data of estimates; see mass.h.
  *
  * The sum over all members must not change. So the message contains exactly what is taken from one side, and what
  * does not fit into the message is not taken. Cells are rounded to 32 bits before they are taken, not after.

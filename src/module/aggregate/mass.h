@@ -1,5 +1,5 @@
 /*
- * Mass: what two nodes average in an estimate (aggregate_epoch.c). For each name it is a vector that fits into a
+ * Mass: what two nodes average in an estimate (epoch.c). For each name it is a vector that fits into a
  * datagram.
  *
  * Averaged are (Jelasity, Montresor and Babaoglu 2005): `has`, which is 1 at a node that publishes the name and 0 at

@@ -1,11 +1,11 @@
 /*
  * The state of the aggregate module, shared by its files:
  *
- *     aggregate.c          hooks, options, our own values
- *     aggregate_tell.c     exact mode: gossip, comparison, ownership of values
- *     aggregate_epoch.c    estimate mode: epochs and exchanges
- *     aggregate_ask.c      answers
- *     aggregate_survey.c   comparison of the views of all members
+ *     module.c  hooks, options, our own values
+ *     tell.c    exact mode: gossip, comparison, ownership of values
+ *     epoch.c   estimate mode: epochs and exchanges
+ *     ask.c     answers
+ *     survey.c  comparison of the views of all members
  *
  * aggregate_store, aggregate_figure and aggregate_mass need neither time nor network.
  */
@@ -150,7 +150,7 @@ struct br_aggregate {
     struct br_mass gift;
 };
 
-/* ---- aggregate.c ---- */
+/* ---- module.c ---- */
 
 /* Our own node, which counts from the first call on; 0 without memory. */
 bruit_node br_aggregate_self(struct br_aggregate *a);
@@ -171,7 +171,7 @@ void br_aggregate_send(struct br_aggregate *a, bruit_node to, const struct br_wr
 /* A live peer drawn at random, not ourselves and not `not`; 0: nobody. */
 bruit_node br_aggregate_draw(struct br_aggregate *a, bruit_node not );
 
-/* ---- aggregate_tell.c ---- */
+/* ---- tell.c ---- */
 
 void br_aggregate_tell_init(struct br_aggregate *a);
 bruit_time br_aggregate_tell_deadline(const struct br_aggregate *a);
@@ -192,7 +192,7 @@ void br_aggregate_on_have(struct br_aggregate *a, const struct br_aggregate_mess
 void br_aggregate_on_want(struct br_aggregate *a, const struct br_aggregate_message *message,
                           bruit_node sender);
 
-/* ---- aggregate_epoch.c ---- */
+/* ---- epoch.c ---- */
 
 void br_aggregate_epoch_init(struct br_aggregate *a);
 void br_aggregate_epoch_fini(struct br_aggregate *a);
@@ -209,7 +209,7 @@ void br_aggregate_on_give(struct br_aggregate *a, const struct br_aggregate_mess
 void br_aggregate_on_done(struct br_aggregate *a, const struct br_aggregate_message *message,
                           bruit_node sender);
 
-/* ---- aggregate_survey.c ---- */
+/* ---- survey.c ---- */
 
 void br_aggregate_survey_init(struct br_aggregate *a);
 void br_aggregate_survey_fini(struct br_aggregate *a);

@@ -1,5 +1,5 @@
 /*
- * The published values of all members; see aggregate_store.h.
+ * The published values of all members; see store.h.
  *
  * Owners are in an array by node number. Those that count are also in a list ordered by key, which is the same at
  * every member. Iterations use this order and never node numbers, which differ between engines.

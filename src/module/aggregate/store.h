@@ -5,7 +5,7 @@
  * and Thomas 2008): one version says how much a peer has of an owner. We differ in two ways. An owner has 16 slots for
  * values, so that it cannot fill others' memory; and a name that is withdrawn leaves an empty slot, so that there are
  * no tombstones to collect. Above the version stands an *epoch*, which grows when the owner starts anew, or has to
- * correct forged records (aggregate_tell.c).
+ * correct forged records (tell.c).
  *
  * The store also knows which values are news that has to be told, and has a hash for each of BR_AGGREGATE_BUCKETS
  * buckets, by which stores are compared. It has no time and no network of its own.
@@ -42,7 +42,7 @@ struct br_aggregate_owner {
     uint64_t complete; /* we have everything up to this version */
     uint64_t newest;   /* the highest version we have seen: `complete`, unless something is missing */
     uint64_t hash;     /* what it adds to the store's, while it counts */
-    uint64_t listed;   /* the last message whose list it was in (aggregate_tell.c) */
+    uint64_t listed;   /* the last message whose list it was in (tell.c) */
     struct br_aggregate_slot *slots;
     bool is_counted;
     uint8_t slot_count;

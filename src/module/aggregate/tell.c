@@ -19,7 +19,7 @@
  * keeps any state between these messages, except that the one which sent HAVE notes the time: once all parts of the
  * answer have come, it knows everything that the other one knew then.
  *
- * Forged records. Each owner numbers its changes, and above these versions stands an epoch (aggregate_store.h). If
+ * Forged records. Each owner numbers its changes, and above these versions stands an epoch (store.h). If
  * somebody holds a record about us that we did not make, forged or from a former life, we publish our values again in a
  * higher epoch. A record whose epoch is too far ahead is refused and counted, unless it comes from the owner itself,
  * from its own address, which is believed in any epoch. So a forged epoch that somebody accepted, since it knew nothing

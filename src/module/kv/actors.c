@@ -2,12 +2,12 @@
  * The horizon: how long a store may be away and still be merged, and what can be forgotten because of it.
  *
  * An actor is *retired* when there are many actors, it has no values in the store, and it wrote nothing for a
- * horizon. After another horizon it is forgotten (kv_context.h). A store that has forgotten an actor would take an
- * old value of it for a new one. So a store that has forgotten any, or has learnt from one that did, says so. A store
- * that was not equal with any other for a horizon is *stale*. It does not answer stores that have forgotten actors.
- * When it compares itself with one of them, it drops the values of actors that the other does not know, because these
- * were dropped and forgotten there. It keeps only its own writes that nobody is known to have seen, because nobody
- * can have dropped those.
+ * horizon. After another horizon it is forgotten (module/kv/store/context.h). A store that has forgotten an actor
+ * would take an old value of it for a new one. So a store that has forgotten any, or has learnt from one that did,
+ * says so. A store that was not equal with any other for a horizon is *stale*. It does not answer stores that have
+ * forgotten actors. When it compares itself with one of them, it drops the values of actors that the other does not
+ * know, because these were dropped and forgotten there. It keeps only its own writes that nobody is known to have
+ * seen, because nobody can have dropped those.
  *
  * Each store measures its own absence: with its monotonic clock while it runs, and with the wall clock over a
  * restart. Clocks of different members are never compared. If a store meets only stale or new stores in several

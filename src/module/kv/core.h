@@ -1,20 +1,20 @@
 /*
  * The state of the key-value module, shared by its files:
  *
- *     kv.c          table, options, hooks; distribution of messages
- *     kv_api.c      reading and writing for the program (<bruit/kv.h>)
- *     kv_spread.c   writes as messages: sent to all, forwarded, announced and fetched if they are large
- *     kv_request.c  our writes that the program waits for: durable here, held by k members
- *     kv_disk.c     writes records in an order that is safe at a crash
- *     kv_load.c     reads the records after a restart
- *     kv_outage.c   disk errors, and the return to a working disk
- *     kv_sync.c     comparison with a peer: the asking side
- *     kv_learn.c    comparison with a peer: handles the answers, and sends what the peer lacks
- *     kv_serve.c    comparison with a peer: the answering side, within its budget
- *     kv_age.c      the horizon: long absences, and actors that can be forgotten
- *     kv_life.c     expired values, values of members that are gone, tombstones
+ *     module.c      table, options, hooks; distribution of messages
+ *     api.c         reading and writing for the program (<bruit/kv.h>)
+ *     spread.c      writes as messages: sent to all, forwarded, announced and fetched if they are large
+ *     request.c     our writes that the program waits for: durable here, held by k members
+ *     disk.c        writes records in an order that is safe at a crash
+ *     load.c        reads the records after a restart
+ *     outage.c      disk errors, and the return to a working disk
+ *     sync.c        comparison with a peer: the asking side
+ *     sync_reply.c  comparison with a peer: handles the answers, and sends what the peer lacks
+ *     serve.c       comparison with a peer: the answering side, within its budget
+ *     actors.c      the horizon: long absences, and actors that can be forgotten
+ *     expiry.c      expired values, values of members that are gone, tombstones
  *
- * The store itself (kv_store.h) uses neither time nor network nor disk.
+ * The store itself (module/kv/store/map.h) uses neither time nor network nor disk.
  *
  * One rule applies everywhere: our own write is shown to nobody before it is durable here. After a crash its number
  * would be used again, and then one dot would identify two writes. br_kv_is_exposed() is false for such a key. It is
@@ -304,7 +304,7 @@ bool br_kv_key_is_exposed(const struct br_kv *kv, uint32_t key);
 /* The store changed: those who watch are told. */
 void br_kv_changed(struct br_kv *kv);
 
-/* ---- kv_disk.c ---- */
+/* ---- disk.c ---- */
 
 /*
  * The dots of a key, remembered before a change so that those which went can be told from those which stayed; and those
@@ -349,7 +349,7 @@ uint64_t br_kv_disk_wall_ms(const struct br_kv *kv);
 /* Is some key below the path deleted by us, but not durably yet? Rather yes than no. */
 bool br_kv_disk_hides(const struct br_kv *kv, struct br_kv_path path);
 
-/* ---- kv_outage.c ---- */
+/* ---- outage.c ---- */
 
 void br_kv_disk_stored(struct br_kv *kv, uint64_t token, int status);
 bruit_time br_kv_disk_deadline(const struct br_kv *kv);
@@ -358,7 +358,7 @@ void br_kv_disk_tick(struct br_kv *kv);
 void br_kv_outage_before(const struct br_kv *kv, struct bruit_bytes key, struct br_kv_before *before);
 void br_kv_outage_key(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_before *before);
 
-/* ---- kv_spread.c ---- */
+/* ---- spread.c ---- */
 
 /* A write as bytes, with its key: what messages carry. First room for it, which may be refused; then the bytes. */
 struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put);
@@ -376,7 +376,7 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
 /* Merges one key as somebody told it, with all that follows. `tell`: what was learnt goes on to everybody. */
 int br_kv_take_key(struct br_kv *kv, const struct br_kv_state *state, bool tell);
 
-/* ---- kv_request.c ---- */
+/* ---- request.c ---- */
 
 void br_kv_requests_fini(struct br_kv *kv);
 /* A number for a write that somebody waits for; 0: too many, or no memory. */
@@ -390,7 +390,7 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
                          uint8_t status);
 void br_kv_requests_tick(struct br_kv *kv);
 
-/* ---- kv_sync.c, kv_learn.c and kv_serve.c ---- */
+/* ---- sync.c, sync_reply.c and serve.c ---- */
 
 /* The flags of a session. */
 enum {
@@ -455,7 +455,7 @@ struct br_kv_telling {
 size_t br_kv_telling_size(const struct br_kv *kv, const struct br_kv_telling *telling);
 void br_kv_write_telling(const struct br_kv *kv, struct br_writer *w, const struct br_kv_telling *telling);
 
-/* ---- kv_age.c ---- */
+/* ---- actors.c ---- */
 
 /* What we say of ourselves in that respect: flags of a session. */
 uint8_t br_kv_age_flags(const struct br_kv *kv);
@@ -477,7 +477,7 @@ void br_kv_met_stale(struct br_kv *kv);
 /* Actors may be missing from our context from now on. */
 void br_kv_forgot(struct br_kv *kv);
 
-/* ---- kv_life.c ---- */
+/* ---- expiry.c ---- */
 
 void br_kv_life_fini(struct br_kv *kv);
 void br_kv_life_member(struct br_kv *kv, bruit_node node, uint32_t changes);
@@ -486,7 +486,7 @@ void br_kv_life_added(struct br_kv *kv, struct bruit_bytes key);
 bruit_time br_kv_life_deadline(const struct br_kv *kv);
 void br_kv_life_tick(struct br_kv *kv);
 
-/* ---- kv_api.c ---- */
+/* ---- api.c ---- */
 
 /* A write of our own, from the store to the disk, the request and the others. */
 int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request);

@@ -6,7 +6,7 @@
  *     c         the whole context; all earlier d are deleted
  *     a         the number of this store as an actor; when it was last equal with another one, and how
  *               many of its writes were seen by then
- *     f         exists if actors were forgotten (kv_age.c)
+ *     f         exists if actors were forgotten (actors.c)
  *
  * If the context contains a write that no record shows, the write was replaced or deleted. So the context must never
  * be written before the keys: first the key is written, then a context that contains it. If the new record of a key
@@ -14,7 +14,7 @@
  * brought a write that is not shown (a delete that left nothing), its dot is written after the record. When loading,
  * all writes in records of keys are added to the context. So a new write needs only the record of its key.
  *
- * kv_load.c reads the records, and kv_outage.c handles disk errors.
+ * load.c reads the records, and outage.c handles disk errors.
  */
 #include "base/bytes.h"
 #include "base/check.h"

@@ -1,5 +1,5 @@
 /*
- * Loading key-value state after a restart: bruit_kv_load() accepts the records of kv_disk.c in any order. Writes in
+ * Loading key-value state after a restart: bruit_kv_load() accepts the records of disk.c in any order. Writes in
  * the context that no record shows were deleted. Writes in records are added to the context.
  */
 #include "base/bytes.h"
@@ -17,7 +17,7 @@ static void age(const struct br_kv *kv, struct br_kv_write *write, uint64_t save
 /*
  * How long we were away is known from a wall clock that may be wrong. It hides what expired meanwhile; to be removed
  * for everybody, by us, a value must have lived as long as it was to, without the time that we were away. When all are
- * started anew at once, they would all remove it at once: so each does at some moment within a grace (kv_life.c).
+ * started anew at once, they would all remove it at once: so each does at some moment within a grace (expiry.c).
  */
 static int put_off(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *write, uint64_t ttl_ms)
 {

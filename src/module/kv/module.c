@@ -1,5 +1,5 @@
 /*
- * Replicated key-value state as a module: its table, its options, and the distribution of messages. kv_core.h lists
+ * Replicated key-value state as a module: its table, its options, and the distribution of messages. core.h lists
  * the other files.
  *
  * Timers, which exist only when needed:

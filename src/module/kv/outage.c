@@ -1,7 +1,7 @@
 /*
  * Disk errors, and the return to a disk that works again.
  *
- * Meanwhile the module continues in memory. No other member has seen our writes that were not durable (kv_core.h).
+ * Meanwhile the module continues in memory. No other member has seen our writes that were not durable (core.h).
  * After a restart from the old disk, their dots could be used again. So these writes are made again under a new
  * actor.
  *

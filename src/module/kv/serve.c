@@ -10,7 +10,7 @@
  *
  * sync_budget limits the bytes a second for answers. Questions beyond it wait, up to a limit.
  *
- * Writes that are not yet durable are not shown (kv_core.h). The context in the answer is that of our last durable
+ * Writes that are not yet durable are not shown (core.h). The context in the answer is that of our last durable
  * write. KEYS omits a key with a later write, and a leaf with a later delete is marked as incomplete. The hash of
  * such a key may be part of a path; it reveals nothing.
  */

@@ -3,7 +3,7 @@
  * it forwards the received bytes. A write that does not fit into a datagram is only announced. A member that lacks it
  * requests it from the announcing member, receives it over a stream, and announces it in turn.
  *
- * Comparisons repair losses (kv_sync.c). A gap in the writes of one actor triggers a comparison.
+ * Comparisons repair losses (sync.c). A gap in the writes of one actor triggers a comparison.
  *
  *     write      ack item [name, when ack is not 0]     name: the member that gets the acknowledgement
  *     announce   key dot size name                      name: the member to ask

@@ -1,6 +1,6 @@
 /*
  * The asking side of a comparison: when to compare, with which member, one question after another, and the end.
- * kv_learn.c handles the answers, and kv_serve.c is the answering side.
+ * sync_reply.c handles the answers, and serve.c is the answering side.
  *
  * States: idle; *digest*: requested the peer's digest; *branches*: follows the hash tree where it differs; *want*:
  * requests keys. There is one open question at a time, each with a new number. Answers to older questions are

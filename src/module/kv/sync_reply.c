@@ -1,9 +1,9 @@
 /*
- * Handles the answers of a peer during a comparison (kv_sync.c asks the questions). Leaves and branches show where to
+ * Handles the answers of a peer during a comparison (sync.c asks the questions). Leaves and branches show where to
  * look further and which keys differ. Keys are merged, and data that the peer lacks is sent to it.
  *
  * If the peer does not show a key that we have, the writes in its context were deleted, and it lacks the rest. If we
- * were away beyond the horizon, writes of actors that the peer does not know were deleted too (kv_age.c).
+ * were away beyond the horizon, writes of actors that the peer does not know were deleted too (actors.c).
  */
 #include "base/check.h"
 #include "module/kv/core.h"

@@ -1,4 +1,4 @@
-/* Weighted rendezvous hashing; see owner_map.h. */
+/* Weighted rendezvous hashing; see map.h. */
 #include "module/owner/map.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
 /*
- * Weighted rendezvous hashing over a list of members: the arithmetic of ownership. owner.c provides the members.
+ * Weighted rendezvous hashing over a list of members: the arithmetic of ownership. module.c provides the members.
  *
  * For each key, every member draws a time from the exponential distribution whose rate is its weight. The random
  * input is a hash of key and member. The earliest time wins. The probability of each member to be the earliest is

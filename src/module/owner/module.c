@@ -1,6 +1,6 @@
 /*
  * Ownership: a module that says which members own a key (<bruit/owner.h>). It keeps the table of live members that
- * owner_map.h needs.
+ * map.h needs.
  *
  * The table is rebuilt when somebody asks for an owner and members have joined, gone or changed since the last time. So
  * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys.

@@ -4,8 +4,8 @@
  * The parts are copied into the event one after the other, since they may be gone when the program reads it. When the
  * struct is read back, its pointers are set to the copies.
  */
-#ifndef BR_MODULE_PARTS_H
-#define BR_MODULE_PARTS_H
+#ifndef BR_MODULE_SERF_PARTS_H
+#define BR_MODULE_SERF_PARTS_H
 
 #include "module/host.h"
 

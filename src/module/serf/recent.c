@@ -1,5 +1,5 @@
 /*
- * Recall: see recall.h.
+ * Recall: see recent.h.
  */
 #include "module/serf/recent.h"
 

@@ -8,8 +8,8 @@
  *
  * An item is any bytes of the caller's. An empty ring takes no memory.
  */
-#ifndef BR_MODULE_RECALL_H
-#define BR_MODULE_RECALL_H
+#ifndef BR_MODULE_SERF_RECENT_H
+#define BR_MODULE_SERF_RECENT_H
 
 #include "base/alloc.h"
 

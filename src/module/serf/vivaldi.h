@@ -5,8 +5,8 @@
  * whose rest lengths are the round-trip times. It uses plain IEEE arithmetic in a fixed order, so the same inputs
  * give the same position on every machine.
  */
-#ifndef BR_MODULE_VIVALDI_H
-#define BR_MODULE_VIVALDI_H
+#ifndef BR_MODULE_SERF_VIVALDI_H
+#define BR_MODULE_SERF_VIVALDI_H
 
 #include "base/rng.h"
 

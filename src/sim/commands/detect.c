@@ -1,6 +1,6 @@
 /*
  * bruit-sim detect: time to detect a crash, false verdicts and cost, for SWIM, each part of Lifeguard, memberlist's
- * parameters and bruit, under the same faults (detect.h).
+ * parameters and bruit, under the same faults (sim/study/detect.h).
  */
 #include "base/num.h"
 #include "sim/study/detect.h"

@@ -1,6 +1,6 @@
 /* The parameters of `bruit-sim spread`, shared by its two parts. */
-#ifndef BR_SIM_SPREAD_H
-#define BR_SIM_SPREAD_H
+#ifndef BR_SIM_COMMANDS_SPREAD_H
+#define BR_SIM_COMMANDS_SPREAD_H
 
 #include "sim/tool/command.h"
 
@@ -13,13 +13,13 @@ struct br_spread_question {
     uint64_t trials;                               /* 0: as many as is usual */
     uint64_t seed;
     bool in_rounds;
-    bool has_heartbeats;                /* the news of a new member (rumour.h), and not an event; then */
+    bool has_heartbeats;                /* the news of a new member (sim/study/rumour.h), and not an event; then */
     enum bruit_heartbeat_mode modes[3]; /* in these ways */
     size_t mode_count;                  /* at least 1; without heartbeats 1 that means nothing */
     struct br_tool_output output;
 };
 
-/* Asks real engines (rumour.h). Returns the exit code. */
+/* Asks real engines (sim/study/rumour.h). Returns the exit code. */
 int br_spread_on_engines(const struct br_spread_question *question);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * bruit-sim tune: finds a configuration for given goals, with evidence, or names goals that exclude each other
- * (tune.h).
+ * (sim/study/tune.h).
  *
  * The search starts with the LAN profile and its suspicion multiplier. If that is too expensive, it tries smaller
  * multipliers, which allow slower probes. If too many healthy nodes would be declared dead, it tries larger ones.

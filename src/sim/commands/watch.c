@@ -1,4 +1,4 @@
-/* bruit-sim watch: shows a cluster in the terminal, one character for each node (watch.h). */
+/* bruit-sim watch: shows a cluster in the terminal, one character for each node (sim/watch/view.h). */
 #include "sim/tool/machine.h"
 #include "sim/scenario/run.h"
 #include "sim/tool/command.h"

@@ -1,5 +1,5 @@
 /*
- * Building a report; see report.h. Printing is in report_text.c, report_data.c and report_html.c.
+ * Building a report; see document.h. Printing is in text.c, data.c and html.c.
  */
 #include "sim/report/parts.h"
 

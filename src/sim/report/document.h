@@ -22,8 +22,8 @@
  * All texts are copied. The returned pointers are valid as long as the report and are never NULL: reports are small,
  * and if there is no memory for one, the program ends with an error message.
  */
-#ifndef BR_SIM_REPORT_H
-#define BR_SIM_REPORT_H
+#ifndef BR_SIM_REPORT_DOCUMENT_H
+#define BR_SIM_REPORT_DOCUMENT_H
 
 #include <bruit/types.h>
 

@@ -1,6 +1,6 @@
 /*
- * The declarations shared by the files of the parser: scenario_parse.c (lines and settings), scenario_keys.c (the
- * engine's keys and the links), scenario_acts.c (actions), scenario_wants.c (expectations).
+ * The declarations shared by the files of the parser: parse.c (lines and settings), keys.c (the
+ * engine's keys and the links), acts.c (actions), wants.c (expectations).
  */
 #ifndef BR_SIM_SCENARIO_PARTS_H
 #define BR_SIM_SCENARIO_PARTS_H

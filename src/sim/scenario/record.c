@@ -174,7 +174,7 @@ void br_recorder_stopped(struct br_recorder *r, uint32_t node, const struct brui
     r->is_alive = false;
 }
 
-/* As preload.c invites them: in the order of their numbers, the first of each name. */
+/* As sim/world/preload.c invites them: in the order of their numbers, the first of each name. */
 void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
 {
     uint32_t count = bruit_sim_count(sim);

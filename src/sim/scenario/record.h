@@ -6,8 +6,8 @@
  * other nodes. Simulated memory shortage is not recorded (the replay has enough memory), nor are nonces, which do not
  * affect decisions.
  */
-#ifndef BR_SIM_RECORD_H
-#define BR_SIM_RECORD_H
+#ifndef BR_SIM_SCENARIO_RECORD_H
+#define BR_SIM_SCENARIO_RECORD_H
 
 #include <bruit/sim.h>
 #include <bruit/trace.h>

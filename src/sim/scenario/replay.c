@@ -89,7 +89,7 @@ static bool pull_events(struct replay *p)
     struct bruit_query query;
     bruit_time now = p->engine->core.now;
     while (bruit_next_event(p->engine, &event)) {
-        any = true; /* the runner's program answers queries at once (scenario_ask.c) */
+        any = true; /* the runner's program answers queries at once (ask.c) */
         if (event.type == BRUIT_EVENT_QUERY && bruit_query_read(&event, &query) == 0 && !query.is_internal)
             (void)bruit_query_respond(p->engine, query.handle, br_bytes(NULL, 0), now);
     }
@@ -104,7 +104,7 @@ static void pull_store(struct replay *p)
         ;
 }
 
-/* As host.c pulls: datagrams, then stream operations, then writes, then events, until there is nothing. */
+/* As sim/world/host.c pulls: datagrams, then stream operations, then writes, then events, until there is nothing. */
 static void pull(struct replay *p, bruit_time now)
 {
     struct bruit_stream_op op;
@@ -250,7 +250,7 @@ static void know(struct replay *p)
     free(capabilities);
     struct bruit_event event;
     while (bruit_next_event(p->engine, &event))
-        ; /* as preload.c: it has been so for long */
+        ; /* as sim/world/preload.c: it has been so for long */
 }
 
 static void set_clocks(struct replay *p)

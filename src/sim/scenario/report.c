@@ -1,4 +1,4 @@
-/* The report of a run; see scenario_report.h. */
+/* The report of a run; see report.h. */
 #include "sim/scenario/report.h"
 
 #include "base/text.h"

@@ -1,4 +1,4 @@
-/* One run of a scenario; see scenario_run.h. */
+/* One run of a scenario; see run.h. */
 #include "sim/scenario/run.h"
 
 #include "base/num.h"

@@ -2,7 +2,7 @@
  * One run of a scenario: the simulation, the actions, the expectations and the findings.
  *
  * A record says for each node whether it has a simulated fault, and since when there is none at all. Only the checks
- * (scenario_check.h) read it. Runs use one shard, because they observe everything.
+ * (check.h) read it. Runs use one shard, because they observe everything.
  */
 #ifndef BR_SIM_SCENARIO_RUN_H
 #define BR_SIM_SCENARIO_RUN_H
@@ -132,7 +132,7 @@ bruit_time br_run_calm_since(const struct br_run *run);
 /* The same, and nobody was started, stopped or asked to leave either. */
 bruit_time br_run_still_since(const struct br_run *run);
 
-/* Whether all who run believe exactly those here who run (check_convergence.c). */
+/* Whether all who run believe exactly those here who run (sim/scenario/checks/convergence.c). */
 bool br_run_agrees(const struct br_run *run);
 
 /* True time. */
@@ -152,17 +152,17 @@ bruit_time br_run_detection_max(const struct br_run *run);
 /* The first node of a set that is not `but`; BRUIT_SIM_NOBODY when there is none. */
 uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, uint32_t but);
 
-/* scenario_do.c */
+/* do.c */
 int br_run_schedule(struct br_run *run);
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event);
 void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
 
-/* scenario_ask.c */
+/* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);
 void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event *event);
 
-/* scenario_judge.c */
+/* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);
 void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_trace_record *record);
 /* Looks at what is expected now; at the end of the run, nothing is left to hope for. */

@@ -11,11 +11,11 @@
  *     at 2m  expect one view within 1m
  *     never failed n20 from 3m
  *
- * The parser (scenario_parse.c and related files) creates a `struct br_scenario`, and scenario_run.h runs it. A file
+ * The parser (parse.c and related files) creates a `struct br_scenario`, and run.h runs it. A file
  * is limited to 1 MiB and 10,000 statements.
  */
-#ifndef BR_SIM_SCENARIO_H
-#define BR_SIM_SCENARIO_H
+#ifndef BR_SIM_SCENARIO_SCRIPT_H
+#define BR_SIM_SCENARIO_SCRIPT_H
 
 #include <bruit/sim.h>
 

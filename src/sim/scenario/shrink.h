@@ -6,8 +6,8 @@
  * removed or the number of runs is used up. "The same way" means the same kind of result from the same check or the
  * same line.
  */
-#ifndef BR_SIM_SHRINK_H
-#define BR_SIM_SHRINK_H
+#ifndef BR_SIM_SCENARIO_SHRINK_H
+#define BR_SIM_SCENARIO_SHRINK_H
 
 #include "sim/scenario/swarm.h"
 

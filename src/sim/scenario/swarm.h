@@ -4,8 +4,8 @@
  * A seed becomes the text of a scenario, and only this text is run. So a failing seed can be read, reduced (shrink.h)
  * and kept. The faults run, then `calm` ends them, and then the cluster must recover.
  */
-#ifndef BR_SIM_SWARM_H
-#define BR_SIM_SWARM_H
+#ifndef BR_SIM_SCENARIO_SWARM_H
+#define BR_SIM_SCENARIO_SWARM_H
 
 #include "sim/scenario/run.h"
 

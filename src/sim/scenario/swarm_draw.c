@@ -1,7 +1,7 @@
 /*
  * Turns a seed into a scenario: a cluster, its network, and its faults.
  *
- * The scenario meets the conditions of the checks (scenario_run.c): links lose at most a tenth outside of faults,
+ * The scenario meets the conditions of the checks (run.c): links lose at most a tenth outside of faults,
  * Serf's reconnect is present, and processes join a node when they start. Everything else is random.
  */
 #include "sim/scenario/swarm.h"

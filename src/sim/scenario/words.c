@@ -1,4 +1,4 @@
-/* The words of one line; see scenario_words.h. */
+/* The words of one line; see words.h. */
 #include "sim/scenario/words.h"
 
 #include <stdarg.h>

@@ -1,18 +1,20 @@
 /*
  * The test campaign for replicated state: a cluster that writes under faults, and the checks.
  *
- *     state_history.c   every write, with what its writer had seen      state_fault.c   the faults
- *     state_run.c       the cluster and its writes                      state_check.c   the checks
- *     state_world.c     keys, clocks and horizon of a seed              cmd_state.c     the command
- *     state_measure.c   speed and cost
+ *     history.c  every write, with what its writer had seen
+ *     fault.c    the faults
+ *     run.c      the cluster and its writes
+ *     check.c    the checks
+ *     world.c    keys, clocks and horizon of a seed
+ *     measure.c  speed and cost
  *
  * A seed is one run of some epochs. In each, nodes write, overwrite, delete and compare-and-set the same few keys,
  * while the network and the nodes fail. After each epoch the faults end, and when the stores have settled they are
  * compared with the history. The checks do not trust the stores: a write has seen what its writer was shown before
  * it.
  */
-#ifndef BR_SIM_STATE_H
-#define BR_SIM_STATE_H
+#ifndef BR_SIM_STATE_CAMPAIGN_H
+#define BR_SIM_STATE_CAMPAIGN_H
 
 #include "base/rng.h"
 #include "sim/scenario/swarm.h"
@@ -25,7 +27,7 @@
 /* Siblings that a key can have (<bruit/kv.h>). */
 #define BR_STATE_SHOWN_MAX 64
 
-/* ------------------------------------------------------------------ history (state_history.c) */
+/* ------------------------------------------------------------------ history (history.c) */
 
 enum br_write_outcome {
     BR_WRITE_PENDING, /* nobody was told of its end: it may or may not have been */
@@ -90,7 +92,7 @@ bool br_history_saw(const struct br_history *history, uint32_t later, uint32_t e
 /* Which write of the key has this name; deletes leave nothing else. BR_STATE_NONE: none. */
 uint32_t br_history_named(const struct br_history *history, uint32_t key, uint64_t actor, uint64_t counter);
 
-/* ------------------------------------------------------------------ what is peculiar (state_world.c) */
+/* ------------------------------------------------------------------ what is peculiar (world.c) */
 
 enum br_state_keys {
     BR_STATE_KEYS_SHORT,
@@ -109,7 +111,7 @@ struct br_state_world {
     bruit_time horizon;    /* 0: the default, which no run reaches; else the others forget who is absent */
 };
 
-/* ------------------------------------------------------------------ a run (state_run.c) */
+/* ------------------------------------------------------------------ a run (run.c) */
 
 /* What a run comes to, in br_judgement.figures. */
 enum br_state_figure {
@@ -261,7 +263,7 @@ int64_t br_state_draw_offset(struct br_state *state);
 void br_state_set_clocks(struct br_state *state);
 void br_state_reboot(struct br_state *state, uint32_t node);
 
-/* ------------------------------------------------------------------ faults (state_fault.c) */
+/* ------------------------------------------------------------------ faults (fault.c) */
 
 /* One more, drawn. */
 void br_state_fault(struct br_state *state);
@@ -277,7 +279,7 @@ void br_state_calm(struct br_state *state, bool all);
 /* A write was acknowledged by several: k - 1 of those who hold it lose their disks. */
 void br_state_assassinate(struct br_state *state, uint32_t write);
 
-/* ------------------------------------------------------------------ what must hold (state_check.c) */
+/* ------------------------------------------------------------------ what must hold (check.c) */
 
 /* A node shows other values of a key than before. */
 void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key);

@@ -1,4 +1,4 @@
-/* The cost of replicated state; see state_measure.c. */
+/* The cost of replicated state; see measure.c. */
 #ifndef BR_SIM_STATE_MEASURE_H
 #define BR_SIM_STATE_MEASURE_H
 

@@ -8,8 +8,8 @@
  * The same seed gives the same crashes and impaired nodes for every configuration, so that configurations can be
  * compared. Trials are independent and run on several threads, which does not change the results.
  */
-#ifndef BR_SIM_DETECT_H
-#define BR_SIM_DETECT_H
+#ifndef BR_SIM_STUDY_DETECT_H
+#define BR_SIM_STUDY_DETECT_H
 
 #include <bruit/sim.h>
 

@@ -1,6 +1,6 @@
 /* One trial of detect.h: its parameters and results. */
-#ifndef BR_SIM_DETECT_TRIAL_H
-#define BR_SIM_DETECT_TRIAL_H
+#ifndef BR_SIM_STUDY_DETECT_TRIAL_H
+#define BR_SIM_STUDY_DETECT_TRIAL_H
 
 #include "sim/study/detect.h"
 

@@ -16,8 +16,8 @@
  * Heartbeats always have rounds and nothing early. As shipped, the rounds of the nodes have different phases, so news
  * can pass several nodes within one round, and results include fractions of rounds.
  */
-#ifndef BR_SIM_RUMOUR_H
-#define BR_SIM_RUMOUR_H
+#ifndef BR_SIM_STUDY_RUMOUR_H
+#define BR_SIM_STUDY_RUMOUR_H
 
 #include <bruit/engine.h>
 

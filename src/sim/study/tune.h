@@ -12,8 +12,8 @@
  * loss, with its error. Each packet that must be lost for a false death contributes one power of the loss. Saturation
  * at high loss makes the curve flatter there than at low loss, so the power law gives too many rather than too few.
  */
-#ifndef BR_SIM_TUNE_H
-#define BR_SIM_TUNE_H
+#ifndef BR_SIM_STUDY_TUNE_H
+#define BR_SIM_STUDY_TUNE_H
 
 #include "sim/study/detect.h"
 

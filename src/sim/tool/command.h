@@ -5,8 +5,8 @@
  * stderr. An error is one sentence that says what to do. Exit codes: 0 for a result, 1 for no result or an invalid
  * request, 130 for Ctrl-C (the results so far are printed).
  */
-#ifndef BR_SIM_TOOL_H
-#define BR_SIM_TOOL_H
+#ifndef BR_SIM_TOOL_COMMAND_H
+#define BR_SIM_TOOL_COMMAND_H
 
 #include "sim/report/document.h"
 

@@ -1,7 +1,7 @@
 /*
- * The flags of bruit-sim; see tool.h. One or two dashes, `--name value` or `--name=value`.
+ * The flags of bruit-sim; see command.h. One or two dashes, `--name value` or `--name=value`.
  *
- * The agent's parser (agent/flags.h) is not used, because it implements Go's syntax and belongs to a higher layer.
+ * The agent's parser (text/flags.h) is not used, because it implements Go's syntax and belongs to a higher layer.
  */
 #include "sim/tool/command.h"
 

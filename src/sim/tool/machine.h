@@ -1,6 +1,6 @@
 /* The resources of this machine that an experiment can use. */
-#ifndef BR_SIM_MACHINE_H
-#define BR_SIM_MACHINE_H
+#ifndef BR_SIM_TOOL_MACHINE_H
+#define BR_SIM_TOOL_MACHINE_H
 
 #include <stdint.h>
 

@@ -1,4 +1,4 @@
-/* Long runs: progress bar, Ctrl-C, and the beginning and end of a report; see tool.h. */
+/* Long runs: progress bar, Ctrl-C, and the beginning and end of a report; see command.h. */
 #include "sim/tool/command.h"
 
 #include <signal.h>

@@ -1,5 +1,5 @@
 /*
- * The terminal of bruit-sim watch (watch.h).
+ * The terminal of bruit-sim watch (view.h).
  *
  * Each frame is one write(): the cursor moves to the top left, and each line clears the rest of the old one. The
  * settings of the terminal are restored at exit, and by a handler for every signal that ends or stops the program.
@@ -73,7 +73,7 @@ static void on_signal(int number)
 
 void br_watch_screen_open(void)
 {
-    /* SIGINT and SIGTERM end the command in good order (tool.h). */
+    /* SIGINT and SIGTERM end the command in good order (sim/tool/command.h). */
     static const int signals[] = {SIGHUP, SIGQUIT, SIGTSTP, SIGABRT, SIGSEGV,
                                   SIGBUS, SIGFPE,  SIGILL,  SIGPIPE};
     struct sigaction action = {.sa_handler = on_signal};

@@ -1,11 +1,11 @@
 /*
  * The live cluster of bruit-sim watch.
  *
- * The world (watch_world.c) knows the state of each node and what the others believe; the screen (watch_screen.c)
- * draws it with ANSI escape sequences; the command (cmd_watch.c) advances the time and reads keys.
+ * The world (world.c) knows the state of each node and what the others believe; the screen (screen.c)
+ * draws it with ANSI escape sequences; the command (sim/commands/watch.c) advances the time and reads keys.
  */
-#ifndef BR_SIM_WATCH_H
-#define BR_SIM_WATCH_H
+#ifndef BR_SIM_WATCH_VIEW_H
+#define BR_SIM_WATCH_VIEW_H
 
 #include <bruit/sim.h>
 

@@ -1,4 +1,4 @@
-/* The cluster for bruit-sim watch (watch.h): its own one, or that of a scenario. */
+/* The cluster for bruit-sim watch (view.h): its own one, or that of a scenario. */
 #include "sim/scenario/run.h"
 #include "sim/watch/view.h"
 

@@ -4,8 +4,8 @@
  * Engines get the time of this clock. Their deadlines are converted to true time so that the clock then shows the
  * deadline or a nanosecond more, never less. Otherwise a tick would come too early and have to be repeated.
  */
-#ifndef BR_SIM_CLOCK_H
-#define BR_SIM_CLOCK_H
+#ifndef BR_SIM_WORLD_CLOCK_H
+#define BR_SIM_WORLD_CLOCK_H
 
 #include "base/time.h"
 #include "sim/world/core.h"

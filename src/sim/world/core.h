@@ -1,7 +1,7 @@
 /*
- * The internal declarations of the simulation. <bruit/sim.h> is the manual.
+ * The internal declarations of the simulation. <bruit/core.h> is the manual.
  *
- *     world.c    configuration, creation and end       node.c     nodes: identity, address, start and stop
+ *     life.c     configuration, creation and end       node.c     nodes: identity, address, start and stop
  *     host.c     the driver loop of one engine         stream.c   connections between engines
  *     net.c      the way of a datagram                 rule.c     faults of the network
  *     fault.c    faults of nodes                       preload.c  gives all nodes the full view
@@ -12,8 +12,8 @@
  * Nothing may depend on the distribution of nodes over shards. Each node has its own random stream and counts what it
  * sends. It learns of other nodes only through packets, whose order is time, sender, counter.
  */
-#ifndef BR_SIM_SIM_H
-#define BR_SIM_SIM_H
+#ifndef BR_SIM_WORLD_CORE_H
+#define BR_SIM_WORLD_CORE_H
 
 #include "base/rng.h"
 #include "base/table.h"

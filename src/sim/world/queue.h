@@ -5,8 +5,8 @@
  * consists of the number of the sender and its own counter. So the order does not depend on the distribution of nodes
  * over shards.
  */
-#ifndef BR_SIM_QUEUE_H
-#define BR_SIM_QUEUE_H
+#ifndef BR_SIM_WORLD_QUEUE_H
+#define BR_SIM_WORLD_QUEUE_H
 
 #include <bruit/types.h>
 

@@ -5,8 +5,8 @@
  * heap for all would cost more than the rest of the driver. The nodes in a slot are an unordered list; the heap
  * orders them when the slot becomes current. Timers beyond one turn of the wheel are in a separate list.
  */
-#ifndef BR_SIM_WHEEL_H
-#define BR_SIM_WHEEL_H
+#ifndef BR_SIM_WORLD_WHEEL_H
+#define BR_SIM_WORLD_WHEEL_H
 
 #include "base/heap.h"
 

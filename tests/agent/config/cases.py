@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Replays the recorded configurations of real Serf agents (tests/vectors/serf/config) against `bruit agent`.
 
-    tests/agent/config_cases.py --bruit build/release/bruit [--only TEXT] [--verbose]
+    tests/agent/config/cases.py --bruit build/release/bruit [--only TEXT] [--verbose]
 
 Each case has files, a command line, what the real agent said and how it ended. Ours must end with the same exit code
 and say the same lines: notices and details in the same order, log lines as a set, since the real agent's come from
@@ -22,7 +22,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-VECTORS = os.path.join(os.path.dirname(HERE), "vectors", "serf", "config")
+VECTORS = os.path.join(HERE, "..", "..", "vectors", "serf", "config")
 PATIENCE = 30.0
 
 # Cases that cannot be the same, and what must hold instead: a line we say, and the exit code.

@@ -1,6 +1,6 @@
 /*
  * The RPC server over real connections: what the recorded conversations with a real agent got, who may do what, and
- * what each command does. What hostile and slow clients do to it is in test_rpc_hostile.c and test_rpc_slow.c.
+ * what each command does. What hostile and slow clients do to it is in test_hostile.c and test_slow.c.
  */
 #include "agent/rpc/lab.h"
 

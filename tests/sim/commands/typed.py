@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The commands run, replay, swarm and shrink of bruit-sim, as somebody types them.
 
-    commands.py --bruit-sim PROGRAM
+    typed.py --bruit-sim PROGRAM
 
 Each function is a story; a failed assertion ends the test with its traceback.
 """

@@ -1,10 +1,10 @@
 /*
  * The model of rumours is checked against the shipped engine, at 1,000 and 10,000 nodes.
  *
- * Engines in rounds (sim/rumour.h) tell a user event; the model plays push with the same fan-out, and with a counter
- * that gives each node as many messages. They differ on purpose in two things, which the bands have to hold: one of an
- * engine's targets is its successor on a ring, and nobody is told in two rounds running; and after two rounds the
- * copies that an engine hears count as if it had sent them, so it sends fewer.
+ * Engines in rounds (sim/study/rumour.h) tell a user event; the model plays push with the same fan-out, and with a
+ * counter that gives each node as many messages. They differ on purpose in two things, which the bands have to hold:
+ * one of an engine's targets is its successor on a ring, and nobody is told in two rounds running; and after two
+ * rounds the copies that an engine hears count as if it had sent them, so it sends fewer.
  *
  * And the same model against engines with heartbeats that come to know a new member, in all three modes.
  */

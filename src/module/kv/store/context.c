@@ -1,5 +1,5 @@
 /*
- * Contexts; see kv_context.h.
+ * Contexts; see context.h.
  *
  * The dots of an actor are [1, base] and its runs, in ascending order, with at least one missing dot before each run.
  * All operations keep this form, so equal sets have equal runs and equal digests.

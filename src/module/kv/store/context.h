@@ -12,8 +12,8 @@
  * long is *retired*: its dots stay in the context, but no longer count for the digest, and others are told to retire
  * it too. Later it is forgotten.
  */
-#ifndef BR_MODULE_KV_CONTEXT_H
-#define BR_MODULE_KV_CONTEXT_H
+#ifndef BR_MODULE_KV_STORE_CONTEXT_H
+#define BR_MODULE_KV_STORE_CONTEXT_H
 
 #include "base/alloc.h"
 #include "base/table.h"

@@ -1,4 +1,4 @@
-/* Adding and removing keys and siblings; see kv_keep.h. */
+/* Adding and removing keys and siblings; see history.h. */
 #include "module/kv/store/history.h"
 
 #include "base/check.h"

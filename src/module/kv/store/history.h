@@ -1,9 +1,9 @@
 /*
- * Adding and removing keys and siblings: the basic operations of kv_store.h. Each keeps tables, order, hash tree,
+ * Adding and removing keys and siblings: the basic operations of map.h. Each keeps tables, order, hash tree,
  * heaps, counts and the context consistent. They cannot fail, because the memory is reserved before.
  */
-#ifndef BR_MODULE_KV_KEEP_H
-#define BR_MODULE_KV_KEEP_H
+#ifndef BR_MODULE_KV_STORE_HISTORY_H
+#define BR_MODULE_KV_STORE_HISTORY_H
 
 #include "module/kv/store/map.h"
 

@@ -1,6 +1,6 @@
 /* The data that the store of replicated state keeps for each key and sibling, and the names of its errors. */
-#ifndef BR_MODULE_KV_ITEM_H
-#define BR_MODULE_KV_ITEM_H
+#ifndef BR_MODULE_KV_STORE_ITEM_H
+#define BR_MODULE_KV_STORE_ITEM_H
 
 #include "codec/kv.h"
 
@@ -51,14 +51,14 @@ struct br_kv_key {
     uint64_t hash; /* br_kv_hash() */
     uint64_t sum;  /* the exclusive or of the hashes of its live siblings */
     uint8_t *name;
-    uint32_t left, right;          /* by name (kv_order.h) */
+    uint32_t left, right;          /* by name (order.h) */
     uint32_t leaf_prev, leaf_next; /* of one leaf of the hash tree */
     uint32_t first;                /* sibling */
     uint32_t change_count;         /* in the ring */
     uint16_t name_size;            /* 0: a free slot */
     uint16_t sibling_count;
     uint16_t live_count; /* siblings that are no tombstones */
-    bool is_recorded;    /* the disk may have a record of it (kv_disk.c) */
+    bool is_recorded;    /* the disk may have a record of it (module/kv/disk.c) */
 };
 
 #endif

@@ -1,4 +1,4 @@
-/* Creation of the store, functions that read it, and changes over time. kv_merge.c has merging. */
+/* Creation of the store, functions that read it, and changes over time. merge.c has merging. */
 #include "module/kv/store/map.h"
 
 #include "base/check.h"

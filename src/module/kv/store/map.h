@@ -2,7 +2,7 @@
  * The replicated store of one member: a causal map, without time, network or disk.
  *
  * A key has siblings: writes that have not seen each other. Each write names the writes that it replaces and removes
- * exactly those. It has a permanent identity, its dot (codec/kv.h). The context of the store (kv_context.h) contains
+ * exactly those. It has a permanent identity, its dot (codec/kv.h). The context of the store (context.h) contains
  * all dots that it has seen. Two stores that have merged the same writes, in any order and in any parts, have the
  * same contents:
  *
@@ -17,14 +17,14 @@
  * hash tree. It is kept for a while (`tombstone_ns`), and as long as it has pending dots. Tombstones are needed only
  * for this, because a dot that is in the context but in no key cannot come back.
  *
- * The hash tree (kv_tree.h) is over br_kv_hash(key). Its branches are sums over live siblings, so they do not depend
+ * The hash tree (tree.h) is over br_kv_hash(key). Its branches are sums over live siblings, so they do not depend
  * on the history of the tree or on tombstones. Root hashes are equal if and only if the stores show the same values.
  *
  * Functions validate, then reserve memory, then change the store: a call that fails has changed nothing. Pointers
  * into the store are valid until the next call that changes it.
  */
-#ifndef BR_MODULE_KV_STORE_H
-#define BR_MODULE_KV_STORE_H
+#ifndef BR_MODULE_KV_STORE_MAP_H
+#define BR_MODULE_KV_STORE_MAP_H
 
 #include "base/alloc.h"
 #include "base/heap.h"
@@ -169,7 +169,7 @@ uint32_t br_kv_store_walk(const struct br_kv_store *s, struct bruit_bytes after,
 uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner,
                                 uint32_t budget);
 
-/* ---- the hash tree; see kv_tree.h for short hashes ----------------------------------------------------- */
+/* ---- the hash tree; see tree.h for short hashes ----------------------------------------------------- */
 
 uint64_t br_kv_store_root(const struct br_kv_store *s);
 

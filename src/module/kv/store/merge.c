@@ -3,7 +3,7 @@
  *
  * A write of our own, a write of another member, a whole key from another store, and a key from the disk are handled
  * in the same way: as some writes of one key, and possibly a list of deleted ones. First the merge is planned without
- * changing the store (kv_plan.c). Then all memory is reserved. Then it is carried out and cannot fail.
+ * changing the store (plan.c). Then all memory is reserved. Then it is carried out and cannot fail.
  */
 #include "module/kv/store/merge.h"
 #include "module/kv/store/history.h"

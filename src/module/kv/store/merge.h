@@ -1,9 +1,9 @@
 /*
- * A merge under way: what comes, the plan, and the memory for it. kv_plan.c decides, kv_merge.c reserves and carries
- * out, kv_put.c makes a write of our own.
+ * A merge under way: what comes, the plan, and the memory for it. plan.c decides, merge.c reserves and carries
+ * out, put.c makes a write of our own.
  */
-#ifndef BR_MODULE_KV_MERGE_H
-#define BR_MODULE_KV_MERGE_H
+#ifndef BR_MODULE_KV_STORE_MERGE_H
+#define BR_MODULE_KV_STORE_MERGE_H
 
 #include "module/kv/store/map.h"
 

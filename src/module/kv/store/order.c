@@ -1,5 +1,5 @@
 /*
- * Keys in the order of their names; see kv_order.h. The priority of a parent is never lower than that of its
+ * Keys in the order of their names; see order.h. The priority of a parent is never lower than that of its
  * children.
  */
 #include "module/kv/store/order.h"

@@ -4,8 +4,8 @@
  * Priorities are hashes with a secret. So the shape depends only on the keys, not on their history, and nobody can
  * choose keys that make the tree deep. The expected cost of each call is O(log keys) comparisons of names.
  */
-#ifndef BR_MODULE_KV_ORDER_H
-#define BR_MODULE_KV_ORDER_H
+#ifndef BR_MODULE_KV_STORE_ORDER_H
+#define BR_MODULE_KV_STORE_ORDER_H
 
 #include "module/kv/store/slots.h"
 

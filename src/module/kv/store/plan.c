@@ -156,8 +156,8 @@ static bool is_leaving(const struct br_kv_merge *m, struct br_kv_dot dot)
 }
 
 /*
- * It goes because its actor may be forgotten (kv_age.c), but neither side has seen that it was replaced. As a tombstone
- * it would be a delete for all others. If it comes back, it says again what it replaced.
+ * It goes because its actor may be forgotten (module/kv/actors.c), but neither side has seen that it was replaced. As
+ * a tombstone it would be a delete for all others. If it comes back, it says again what it replaced.
  */
 static bool is_dropped(const struct br_kv_merge *m, struct br_kv_dot dot)
 {

@@ -1,5 +1,5 @@
 /*
- * Pages of slots; see kv_slots.h.
+ * Pages of slots; see slots.h.
  */
 #include "module/kv/store/slots.h"
 

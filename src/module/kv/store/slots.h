@@ -3,8 +3,8 @@
  *
  * The slot that was freed last is used first, so the numbers depend only on the history.
  */
-#ifndef BR_MODULE_KV_SLOTS_H
-#define BR_MODULE_KV_SLOTS_H
+#ifndef BR_MODULE_KV_STORE_SLOTS_H
+#define BR_MODULE_KV_STORE_SLOTS_H
 
 #include "base/alloc.h"
 #include "module/kv/store/item.h"

@@ -1,5 +1,5 @@
 /*
- * The hash tree; see kv_tree.h.
+ * The hash tree; see tree.h.
  *
  * Level l is an array of 16^l sums that begins at (16^l - 1) / 15. Each leaf is a list through its keys. When there
  * are too many keys for the leaves, the tree is built again with one more level.

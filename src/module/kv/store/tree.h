@@ -10,8 +10,8 @@
  * worse than a delay: the comparison ends as complete, and the skipped writes count as seen. With 32 bits this would
  * lose one write in ten days among 1,000 busy members, and with 48 bits one in some two thousand years.
  */
-#ifndef BR_MODULE_KV_TREE_H
-#define BR_MODULE_KV_TREE_H
+#ifndef BR_MODULE_KV_STORE_TREE_H
+#define BR_MODULE_KV_STORE_TREE_H
 
 #include "base/alloc.h"
 #include "module/kv/store/item.h"

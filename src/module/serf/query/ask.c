@@ -143,7 +143,7 @@ static int launch(struct br_queries *q, struct br_collector *c, const struct bru
     if (status == 0)
         status = br_query_take(q, query, message, has_others && !p->is_direct, &handle);
     if (status != 0)
-        return status == BRUIT_EEXIST ? BRUIT_EFULL : status; /* a clock at its end: see lamport.h */
+        return status == BRUIT_EEXIST ? BRUIT_EFULL : status; /* a clock at its end: see module/serf/lamport.h */
     if (p->is_direct)
         send_to_each(q, message);
     if (handle != 0 && br_query_is_internal(query->name))

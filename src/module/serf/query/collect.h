@@ -6,8 +6,8 @@
  *
  * Unlike Serf's, a query may end as soon as everybody for whom it was meant has answered.
  */
-#ifndef BR_MODULE_COLLECT_H
-#define BR_MODULE_COLLECT_H
+#ifndef BR_MODULE_SERF_QUERY_COLLECT_H
+#define BR_MODULE_SERF_QUERY_COLLECT_H
 
 #include "base/alloc.h"
 #include "base/buf.h"

@@ -1,15 +1,15 @@
 /*
  * The state of the query module, shared by its files:
  *
- *     query.c          the module's table, hooks, options and clock
- *     query_ask.c      our own queries, and the answers to them until their end
- *     query_answer.c   queries that come: passed on, given to the program, answered; and answers that we relay
+ *     module.c  the module's table, hooks, options and clock
+ *     ask.c     our own queries, and the answers to them until their end
+ *     answer.c  queries that come: passed on, given to the program, answered; and answers that we relay
  *
  * Our own queries are put to ourselves as well, and our answers to them travel as datagrams like all others. So no hook
  * of a module is ever called while another module calls a function of the host.
  */
-#ifndef BR_MODULE_QUERY_CORE_H
-#define BR_MODULE_QUERY_CORE_H
+#ifndef BR_MODULE_SERF_QUERY_CORE_H
+#define BR_MODULE_SERF_QUERY_CORE_H
 
 #include "base/ring.h"
 #include "base/token_bucket.h"
@@ -42,7 +42,7 @@ struct br_queries {
     struct br_token_bucket filter_budget; /* what the filters of others' queries may cost */
 };
 
-/* ---- query.c ---- */
+/* ---- module.c ---- */
 
 /* The state of an engine's query module; NULL: it has none. */
 struct br_queries *br_query_of(const struct bruit_engine *engine);
@@ -58,7 +58,7 @@ static inline bool br_query_is_internal(struct bruit_bytes name)
     return name.size >= size && memcmp(name.data, BR_QUERY_INTERNAL, size) == 0;
 }
 
-/* ---- query_ask.c ---- */
+/* ---- ask.c ---- */
 
 /* Sends a module's question: see struct br_carrier. */
 int br_query_ask(void *self, uint32_t asker, const char *name, struct bruit_bytes payload, bool until_all,
@@ -68,7 +68,7 @@ void br_query_hear_response(struct br_queries *q, struct bruit_bytes body, const
 /* Ends queries whose time is up, and puts our modules' questions to our own modules. */
 void br_query_on_time(void *self);
 
-/* ---- query_answer.c ---- */
+/* ---- answer.c ---- */
 
 void br_query_answer_init(struct br_queries *q);
 void br_query_answer_fini(struct br_queries *q);

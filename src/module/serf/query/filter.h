@@ -4,8 +4,8 @@
  * A member has to pass all of them. They come from the network, so their number and the cost of matching are bounded.
  * As with Serf, nobody passes a filter that cannot be understood.
  */
-#ifndef BR_MODULE_FILTER_H
-#define BR_MODULE_FILTER_H
+#ifndef BR_MODULE_SERF_QUERY_FILTER_H
+#define BR_MODULE_SERF_QUERY_FILTER_H
 
 #include "base/pattern.h"
 #include "codec/serf.h"

@@ -1,7 +1,7 @@
 /*
  * Queries: a module (docs/wire/serf.md, sections 4, 7.2 to 7.5 and 8).
  *
- * This file has the module's table, options and clock. query_ask.c sends our queries, and query_answer.c answers those
+ * This file has the module's table, options and clock. ask.c sends our queries, and answer.c answers those
  * of others. The module also carries the questions of other modules: see br_host_carry().
  */
 #include "module/serf/query/core.h"

@@ -1,12 +1,12 @@
 /*
  * What the files of the status module share: its state, and what each of them does for the others.
  *
- *     status.c          what the engine finds out, timers, leaving, force-leaves; the module's table
- *     status_intent.c   join and leave intents: from messages, from push/pulls, and our own
- *     status_api.c      the functions of <bruit/status.h> that only read
+ *     module.c  what the engine finds out, timers, leaving, force-leaves; the module's table
+ *     intent.c  join and leave intents: from messages, from push/pulls, and our own
+ *     api.c     the functions of <bruit/status.h> that only read
  */
-#ifndef BR_MODULE_STATUS_CORE_H
-#define BR_MODULE_STATUS_CORE_H
+#ifndef BR_MODULE_SERF_STATUS_CORE_H
+#define BR_MODULE_SERF_STATUS_CORE_H
 
 #include "module/host.h"
 #include "module/serf/status/recent_intents.h"
@@ -62,7 +62,7 @@ static inline bool br_status_is_self(const struct br_status *s, uint32_t entry)
     return node != 0 && node == bruit_member_self(s->roll.engine);
 }
 
-/* ---- status.c ---- */
+/* ---- module.c ---- */
 
 /* Starts the timers that have something to do now. */
 void br_status_arm_timers(struct br_status *s);
@@ -71,7 +71,7 @@ void br_status_prune(struct br_status *s, uint32_t entry);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 
-/* ---- status_intent.c ---- */
+/* ---- intent.c ---- */
 
 /* Tells everybody that we are here, with the time that our clock shows. */
 void br_status_announce_join(struct br_status *s);

@@ -1,5 +1,5 @@
 /*
- * The roll: see roll.h.
+ * The roll: see member_table.h.
  */
 #include "module/serf/status/member_table.h"
 

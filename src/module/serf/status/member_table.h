@@ -5,8 +5,8 @@
  * (docs/wire/serf.md, 5.1 and 13). Name, metadata and address are read from the engine as long as it knows the member,
  * and copied to the roll when it forgets it.
  */
-#ifndef BR_MODULE_ROLL_H
-#define BR_MODULE_ROLL_H
+#ifndef BR_MODULE_SERF_STATUS_MEMBER_TABLE_H
+#define BR_MODULE_SERF_STATUS_MEMBER_TABLE_H
 
 #include "base/alloc.h"
 #include "base/table.h"

@@ -1,9 +1,9 @@
 /*
  * Serf's member status: a module based on the engine's membership (docs/wire/serf.md, sections 4 to 6 and 13).
  *
- * The roll (roll.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left, updated) and
- * what members announce of themselves (join and leave intents: status_intent.c). A member that stops answering after it
- * has announced that it leaves has *left*; one that just stops has *failed*.
+ * The roll (member_table.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left,
+ * updated) and what members announce of themselves (join and leave intents: intent.c). A member that stops answering
+ * after it has announced that it leaves has *left*; one that just stops has *failed*.
  *
  * Timers, which run only while they have something to do:
  *   reap        every reap_interval: erases members that failed or left long ago, and old intents; and adds members for

@@ -1,8 +1,8 @@
 /*
  * A set of names, for finding the names of one list in another. The bytes are borrowed.
  */
-#ifndef BR_MODULE_NAMELIST_H
-#define BR_MODULE_NAMELIST_H
+#ifndef BR_MODULE_SERF_STATUS_NAMELIST_H
+#define BR_MODULE_SERF_STATUS_NAMELIST_H
 
 #include "base/alloc.h"
 #include "base/table.h"

@@ -1,5 +1,5 @@
 /*
- * Recent intents: see intents.h.
+ * Recent intents: see recent_intents.h.
  */
 #include "module/serf/status/recent_intents.h"
 

@@ -5,8 +5,8 @@
  * known (docs/wire/serf.md, 5.2). Of each name only the intent with the greatest Lamport time is kept. Their number is
  * bounded, since anybody can make up names.
  */
-#ifndef BR_MODULE_INTENTS_H
-#define BR_MODULE_INTENTS_H
+#ifndef BR_MODULE_SERF_STATUS_RECENT_INTENTS_H
+#define BR_MODULE_SERF_STATUS_RECENT_INTENTS_H
 
 #include "base/alloc.h"
 #include "base/table.h"

@@ -15,7 +15,7 @@
  */
 #define BYTES_ALONE (UINT64_C(192) * 1024)
 #define BYTES_A_MEMBER UINT64_C(4096)
-/* What the event module remembers of events by default, and what a query module may (module/recall.h). */
+/* What the event module remembers of events by default, and what a query module may (module/serf/recent.h). */
 #define BYTES_OF_EVENTS (UINT64_C(2) << 20)
 
 static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine *engine, bool is_quiet)
