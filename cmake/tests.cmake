@@ -73,8 +73,8 @@ foreach(source IN LISTS tests)
     add_test(NAME ${name} COMMAND ${target})
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 1800)
     if(layer MATCHES "^(driver|agent|cli)$")
-        # These run in real time over real sockets: a busy neighbour would be judged with them.
-        set_tests_properties(${name} PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 900)
+        # These run in real time over real sockets.
+        set_tests_properties(${name} PROPERTIES LABELS "unit;realtime" TIMEOUT 900)
     endif()
 endforeach()
 
@@ -196,7 +196,7 @@ endif()
 if(TARGET bruit AND NOT BRUIT_FUZZ)
     add_test(NAME agent/config/cases COMMAND Python3::Interpreter
         ${CMAKE_CURRENT_SOURCE_DIR}/tests/agent/config/cases.py --bruit $<TARGET_FILE:bruit>)
-    set_tests_properties(agent/config/cases PROPERTIES LABELS "unit;realtime" RUN_SERIAL TRUE TIMEOUT 600
+    set_tests_properties(agent/config/cases PROPERTIES LABELS "unit;realtime" TIMEOUT 600
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
 

@@ -4,6 +4,7 @@
     tests/interop/run.py                      all but the long ones, against build/release/bruit
     BRUIT=/usr/bin/serf tests/interop/run.py  the rehearsal: serf plays our part too, so the tests themselves are tested
     tests/interop/run.py --only PATTERN       those whose name contains it (or matches it as a regular expression)
+    tests/interop/run.py --short              the short set of ./check, named in tests/sets/short-interop
     tests/interop/run.py --long --list        what there is
 
 Every test is a process of its own, with its own addresses, so several run side by side; those whose subject is time
@@ -24,7 +25,6 @@ import traceback
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
-sys.dont_write_bytecode = True
 sys.modules.setdefault("run", sys.modules[__name__])
 
 import support  # noqa: E402  (the path above comes first)
@@ -33,16 +33,19 @@ SKIPPED = 77        # the exit code of a test process that cannot run here, as a
 LOG_LINES = 20      # of each agent, in the output of a failure
 AGAIN_MAX = 6       # of some 240, that many failures may be chance; more are not, nor is a crash or a loss of ours
 AGAIN_PATIENCE = 2  # and deadlines are that much longer then: the machine may be slow as well as busy
-CRASH = re.compile(r"\(ours\) at .*, ended with -(4|6|7|8|11),")
+CRASH = re.compile(r"\(ours\) at .*, ended with -(4|6|7|8|11),|Sanitizer|runtime error")
 
 
 def main():
     options = parse_options()
-    for path in sorted(glob.glob(os.path.join(HERE, "test_*.py"))):
+    area = options.one.partition(":")[0] if options.one else "*"
+    for path in sorted(glob.glob(os.path.join(HERE, "test_%s.py" % area))):
         importlib.import_module(os.path.basename(path)[:-3])
     if options.one:
         run_one(options)
     tests = [test for test in support.TESTS if matches(test, options)]
+    if options.short:
+        tests = short_set(tests)
     if options.list:
         for test in tests:
             print(test.name + (" (long)" if test.is_long else "") + (" (alone)" if test.is_alone else ""))
@@ -58,6 +61,7 @@ def parse_options():
                         help="the real one (environment SERF; default: serf in PATH)")
     parser.add_argument("--only", metavar="PATTERN", help="run only tests whose name contains this")
     parser.add_argument("--long", action="store_true", help="run the long tests too")
+    parser.add_argument("--short", action="store_true", help="run only the short set")
     parser.add_argument("--jobs", type=int, default=6, help="how many tests run side by side (default 6)")
     parser.add_argument("--list", action="store_true", help="list the tests and stop")
     parser.add_argument("--verbose", action="store_true", help="show the steps of tests that pass, too")
@@ -80,6 +84,15 @@ def find_program(name):
     if found is None and "/" not in name and os.access("/usr/sbin/" + name, os.X_OK):
         found = "/usr/sbin/" + name
     return found
+
+
+def short_set(tests):
+    with open(os.path.join(HERE, "..", "sets", "short-interop"), encoding="utf-8") as file:
+        prefixes = tuple(line.strip() for line in file if line.strip() and not line.startswith("#"))
+    for prefix in prefixes:
+        if not any(test.name.startswith(prefix) for test in support.TESTS):
+            sys.exit("tests/sets/short-interop: no test's name begins with '%s'; --list names them" % prefix)
+    return [test for test in tests if test.name.startswith(prefixes)]
 
 
 def matches(test, options):
@@ -155,6 +168,7 @@ class Runner:
         self.selector = selectors.DefaultSelector()
         self.jobs = []
         self.again = []         # those that failed once
+        self.passed_late = []   # the names of those that passed then
         self.is_second_time = False
         self.passed = self.failed = self.skipped = 0
 
@@ -170,8 +184,8 @@ class Runner:
                 job.process.wait()
         if self.skipped:
             print("%d skipped (reasons above)" % self.skipped)
-        if self.again:
-            print("%d ran again, alone (reasons above)" % len(self.again))
+        if self.passed_late:
+            print("Passed only the second time: " + "; ".join(self.passed_late))
         print("%d passed, %d failed" % (self.passed, self.failed))
         return 1 if self.failed else 0
 
@@ -249,6 +263,8 @@ class Runner:
         """The word for how a test ended, after it has been counted."""
         if code == 0:
             self.passed += 1
+            if self.is_second_time:
+                self.passed_late.append(test.name)
             return "ok"
         is_chance = len(self.again) < AGAIN_MAX and not test.is_once and not CRASH.search(text)
         if is_chance and not self.is_second_time:

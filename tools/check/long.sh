@@ -1,0 +1,89 @@
+# shellcheck shell=sh
+# The steps that only `./check --all` runs. Needs steps.sh.
+: "${logs:?}" "${jobs:?}" "${is_ci:?}"
+
+# fuzz_all SECONDS: of fuzzing in all, shared evenly by the targets, two at a time. Findings stay in build/check/.
+fuzz_all() {
+    fuzz_total=${BRUIT_FUZZ_SECONDS:-$1}
+    set -- build/fuzz/fuzz/fuzz_*
+    [ -x "$1" ] || { echo "there is no fuzz target"; return 1; }
+    fuzz_each=$((fuzz_total / $#))
+    [ $fuzz_each -gt 0 ] || fuzz_each=1
+    printf '%s\n' "$@" | xargs -P 2 -n 1 sh tools/fuzz-one $fuzz_each "$logs" || return 1
+    echo "$# targets, $fuzz_each s each"
+}
+
+# The program that prints the trace hash, built four ways: all say the same.
+determinism() {
+    rm -f "$logs"/hash-*
+    for compiler in gcc clang; do
+        for level in 0 3; do
+            folder=build/determinism-$compiler-O$level
+            cmake -S . -B "$folder" -G Ninja -DCMAKE_C_COMPILER=$compiler -DCMAKE_BUILD_TYPE=None \
+                -DCMAKE_C_FLAGS=-O$level -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF &&
+                cmake --build "$folder" --target determinism --parallel "$jobs" &&
+                "$folder/determinism" >"$logs/hash-$compiler-O$level" || return 1
+        done
+    done
+    [ -s "$logs/hash-gcc-O0" ] || { echo "it printed nothing"; return 1; }
+    for other in gcc-O3 clang-O0 clang-O3; do
+        diff "$logs/hash-gcc-O0" "$logs/hash-$other" || { echo "gcc -O0 and $other differ"; return 1; }
+    done
+    echo "four builds, one trace: $(wc -l <"$logs/hash-gcc-O0") lines"
+}
+
+# The same on a big-endian processor, emulated: a shorter story, without the cipher, whose library is not there.
+big_endian() {
+    compiler=s390x-linux-gnu-gcc libraries=/usr/s390x-linux-gnu
+    if ! { command -v $compiler && command -v qemu-s390x && [ -e $libraries/include/stdio.h ]; } >/dev/null; then
+        echo "needs gcc-s390x-linux-gnu, libc6-dev-s390x-cross and qemu-user"
+        if [ "$is_ci" = yes ]; then return 1; else return 77; fi
+    fi
+    folder=$PWD/build/determinism-s390x
+    cmake -S . -B "$folder" -G Ninja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_C_COMPILER=$compiler -DCMAKE_BUILD_TYPE=None \
+        -DCMAKE_C_FLAGS=-O1 -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF -DBRUIT_TESTS=OFF &&
+        cmake --build "$folder" --target br-sim br-cipher --parallel "$jobs" || return 1
+    (cd "$folder" && $compiler -std=c17 -O1 -D_GNU_SOURCE= -I../../include -I../../src -I../../tests -o determinism \
+        ../../tests/determinism/*.c ../../tests/support/world.c ../../tests/support/memory.c \
+        libbr-sim.a libbr-engine.a libbr-detect.a libbr-spread.a libbr-module.a libbr-member.a libbr-codec.a \
+        libbr-cipher.a libbr-base.a) || return 1
+    set -- compressed "heartbeats and state"
+    build/dev/determinism "$@" >"$logs/hash-short" &&
+        qemu-s390x -L $libraries "$folder/determinism" "$@" >"$logs/hash-s390x" &&
+        diff "$logs/hash-short" "$logs/hash-s390x" || return 1
+    echo "s390x says the same: $(wc -l <"$logs/hash-s390x") lines"
+}
+
+# Reads of uninitialised memory, which the sanitizers do not see: what reaches the wire or a hash must be written.
+under_valgrind() {
+    # Not those of uv, agent and cli, which run in real time. Random tests make two runs instead of hundreds, but for
+    # those of kv_store and the virtual hours of kv_horizon, which would still take minutes: engine/test-kv* run the
+    # same code.
+    find build/dev/tests/base build/dev/tests/codec build/dev/tests/member build/dev/tests/detect \
+        build/dev/tests/spread build/dev/tests/module build/dev/tests/engine -name 'test-*' \
+        -not -name test-module-kv-store-map -not -name test-engine-kv-horizon 2>/dev/null | sort |
+        BRUIT_TEST_RUNS=2 xargs -P "$jobs" -n 1 timeout 900 \
+        valgrind --quiet --error-exitcode=9 --leak-check=full || return 1
+    echo "clean"
+}
+
+# The largest worlds take ten minutes each. The exit code 4 says that none ended in time, which is no fault.
+largest_worlds() {
+    build/release/bruit-sim state --nodes 1000 --keys 10000 --writes 1000 --seeds 5 --minutes 25
+    largest_rc=$?
+    if [ $largest_rc = 4 ]; then return 77; else return $largest_rc; fi
+}
+
+long_steps() {
+    if build asan; then
+        units "virtual time" asan -LE realtime
+        units "real time" asan -L realtime -j 1
+        step "swarm under asan" at_fixed_addresses build/asan/bruit-sim swarm --seeds 1000 --into "$logs"
+    fi
+    if build tsan; then units "driver" tsan -R '^driver/' -j 1; fi
+    step "valgrind" under_valgrind
+    step "determinism" determinism
+    step "determinism, big endian" big_endian
+    if build fuzz; then step "fuzzing" fuzz_all 600; fi
+    step "state, 5 seeds of 1000 nodes" largest_worlds
+}

@@ -1,0 +1,137 @@
+# shellcheck shell=sh
+# Runs, counts and reports the steps of ./check. The caller sets $logs, the folder for the logs.
+
+jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
+[ "$jobs" -gt 1 ] || jobs=2
+passed=0 failed=0 started=$(date +%s)
+case ${CI:-} in '' | false | 0) is_ci=no ;; *) is_ci=yes ;; esac
+rm -rf "${logs:?}"
+mkdir -p "$logs"
+: >"$logs/skipped.txt"
+: >"$logs/second-try.txt"
+
+seconds_since() { echo $(($(date +%s) - $1)); }
+
+# report RESULT NAME SECONDS [DETAIL]
+report() {
+    [ ! -t 1 ] || printf '\r\033[K'
+    printf '%-5s %5s s  %s%s\n' "$1" "$3" "$2" "${4:+: $4}"
+}
+
+# Shows the running step on a terminal; report overwrites the line.
+busy() { [ ! -t 1 ] || printf '               %s ...' "$1"; }
+
+log_of() { echo "$logs/$(echo "$1" | tr -s ' /,' '-').log"; }
+
+# The last line of a log, when it is a short summary.
+summary_of() { tail -n 1 "$1" | grep -E '^[a-z0-9 :/.,()-]{1,70}$' || true; }
+
+# The sanitizers of some compilers cannot map their shadow memory when the kernel randomises addresses widely.
+at_fixed_addresses() {
+    if setarch "$(uname -m)" -R true 2>/dev/null; then setarch "$(uname -m)" -R "$@"; else "$@"; fi
+}
+
+# step NAME COMMAND...: counts as one test. The exit code 77 means that the command cannot run here.
+step() {
+    step_name=$1 step_start=$(date +%s) step_log=$(log_of "$1")
+    shift
+    busy "$step_name"
+    "$@" >"$step_log" 2>&1 </dev/null
+    case $? in
+    0)
+        passed=$((passed + 1))
+        report ok "$step_name" "$(seconds_since "$step_start")" "$(summary_of "$step_log")" ;;
+    77)
+        echo "$step_name: $(tail -n 1 "$step_log")" >>"$logs/skipped.txt"
+        report skip "$step_name" 0 "$(tail -n 1 "$step_log")" ;;
+    *)
+        failed=$((failed + 1))
+        report FAIL "$step_name" "$(seconds_since "$step_start")" "see $step_log"
+        tail -n 25 "$step_log" | sed 's/^/    /'
+        return 1 ;;
+    esac
+}
+
+build_preset() { cmake --preset "$@" && cmake --build --preset "$1" --parallel "$jobs" && echo built; }
+
+# build PRESET [CMAKE ARGUMENT...]: counts as one test.
+build() { step "build $1" build_preset "$@"; }
+
+# tests_with STATUS XML: the names of the tests that have this status in a report of ctest.
+tests_with() { sed -n "s/.*<testcase name=\"\([^\"]*\)\".*status=\"$1\".*/\1/p" "$2" 2>/dev/null; }
+
+# has_finding LOG: a program crashed, or a sanitizer found something. cmocka reports a crash as an exception.
+has_finding() { grep -qE '\*\*\*Exception|failed with exception|Sanitizer|runtime error|cannot happen' "$1"; }
+
+# retry_realtime PRESET: runs up to three failed real-time tests again, except those that look for lost writes.
+retry_realtime() {
+    again=$(tests_with fail "$units_xml" | grep -vE 'disk|kv|store' | paste -s -d '|' -)
+    if [ -z "$again" ] || [ "$units_bad" -gt 3 ] || has_finding "$units_log"; then return; fi
+    at_fixed_addresses ctest --test-dir "build/$1" --output-on-failure --output-junit "$units_xml.again" \
+        -L realtime -R "^($again)\$" >>"$units_log" 2>&1 </dev/null
+    units_bad=$((units_bad - $(tests_with run "$units_xml.again" | tee -a "$logs/second-try.txt" | wc -l)))
+}
+
+# units NAME PRESET [CTEST ARGUMENT...]: counts as many tests as ctest ran.
+units() {
+    units_name="$1, $2" units_preset=$2 units_start=$(date +%s)
+    shift 2
+    units_log=$(log_of "$units_name")
+    units_xml=$PWD/${units_log%.log}.xml
+    busy "$units_name"
+    CTEST_PARALLEL_LEVEL=$jobs at_fixed_addresses ctest --test-dir "build/$units_preset" --output-on-failure \
+        --no-tests=error --output-junit "$units_xml" "$@" >"$units_log" 2>&1 </dev/null
+    units_rc=$?
+    units_ran=$(tests_with '[a-z]*' "$units_xml" | wc -l)
+    units_bad=$((units_ran - $(tests_with run "$units_xml" | wc -l)))
+    if [ $units_rc != 0 ] && [ $units_bad = 0 ]; then units_bad=1 units_ran=$((units_ran + 1)); fi
+    retry_realtime "$units_preset"
+    failed=$((failed + units_bad)) passed=$((passed + units_ran - units_bad))
+    if [ $units_bad = 0 ]; then
+        report ok "$units_name" "$(seconds_since "$units_start")" "$units_ran programs"
+    else
+        report FAIL "$units_name" "$(seconds_since "$units_start")" "$units_bad of $units_ran, see $units_log"
+        grep -E '\*\*\*(Failed|Timeout|Exception|Not Run)|\[  (ERROR|FAILED)|ERROR: |runtime error|error:' \
+            "$units_log" | head -n 25 | sed 's/^/    /'
+    fi
+    grep -o '\[  SKIPPED \] test.*' "$units_xml" 2>/dev/null | sed 's/.*\] //' | sort -u |
+        sed "s|^|$units_name, |; s|\$|: it says why in $units_xml|" >>"$logs/skipped.txt"
+}
+
+# interop [ARGUMENT...]: counts as many tests as tests/interop/run.py ran.
+interop() {
+    interop_log=$logs/interop.log interop_start=$(date +%s)
+    [ $is_ci = no ] || set -- "$@" --require-serf
+    busy "among real agents"
+    python3 tests/interop/run.py --bruit build/release/bruit "$@" >"$interop_log" 2>&1 </dev/null
+    interop_rc=$?
+    sed -nE 's/^skip +([0-9.]+ s +)?/interop /p' "$interop_log" >>"$logs/skipped.txt"
+    sed -n 's/^Passed only the second time: //p' "$interop_log" >>"$logs/second-try.txt"
+    interop_good=$(sed -n '$s/^\([0-9]*\) passed, [0-9]* failed$/\1/p' "$interop_log")
+    interop_bad=$(sed -n '$s/^[0-9]* passed, \([0-9]*\) failed$/\1/p' "$interop_log")
+    if [ -z "$interop_good" ] || { [ $interop_rc != 0 ] && [ "$interop_bad" = 0 ]; }; then
+        interop_good=${interop_good:-0} interop_bad=1
+        tail -n 15 "$interop_log" | sed 's/^/    /'
+    fi
+    passed=$((passed + interop_good)) failed=$((failed + interop_bad))
+    if [ "$interop_bad" = 0 ]; then
+        report ok "among real agents" "$(seconds_since "$interop_start")" "$interop_good tests"
+    else
+        report FAIL "among real agents" "$(seconds_since "$interop_start")" "$interop_bad tests, see $interop_log"
+    fi
+    grep -E '^(FAIL|again) ' "$interop_log" | sed 's/^/    /'
+}
+
+# Prints the closing lines; fails if a test failed.
+conclude() {
+    echo
+    if [ -s "$logs/skipped.txt" ]; then
+        echo "Skipped:"
+        sed 's/^/  /' "$logs/skipped.txt"
+    fi
+    echo "Took $(seconds_since "$started") s."
+    second=$(paste -s -d ';' "$logs/second-try.txt" | sed 's/; */; /g')
+    echo "Passed only the second time: ${second:-none}"
+    echo "$passed passed, $failed failed"
+    [ $failed = 0 ]
+}
