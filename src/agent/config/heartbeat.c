@@ -1,6 +1,9 @@
 /* The flag -heartbeat: see heartbeat.h. */
 #include "agent/config/heartbeat.h"
 
+#include "agent/config/why.h"
+#include "base/check.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,24 +31,22 @@ _Static_assert(sizeof(enum bruit_heartbeat_mode) == sizeof(unsigned), "read as o
 
 static int read_word(const char *const *words, size_t count, const char *value, void *at, char *why)
 {
+    BR_ASSERT(count == 2 || count == 3);
     for (unsigned i = 0; i < count; i++)
         if (strcmp(value, words[i]) == 0) {
             memcpy(at, &i, sizeof i);
             return 0;
         }
-    (void)snprintf(why, BR_WHY_MAX, "write %s%s%s or %s", words[0], count > 2 ? ", " : "",
-                   count > 2 ? words[1] : "", words[count - 1]);
-    return BRUIT_EINVAL;
+    return br_why(why, BRUIT_EINVAL, "write %s%s%s or %s", words[0], count > 2 ? ", " : "",
+                  count > 2 ? words[1] : "", words[count - 1]);
 }
 
 static int read_number(const char *value, uint32_t *out, char *why)
 {
     char *end;
     unsigned long number = strtoul(value, &end, 10);
-    if (value[0] < '0' || value[0] > '9' || *end != 0 || number > UINT32_MAX) {
-        (void)snprintf(why, BR_WHY_MAX, "write a whole number");
-        return BRUIT_EINVAL;
-    }
+    if (value[0] < '0' || value[0] > '9' || *end != 0 || number > UINT32_MAX)
+        return br_why(why, BRUIT_EINVAL, "write a whole number");
     *out = (uint32_t)number;
     return 0;
 }
@@ -63,29 +64,15 @@ static int read_value(const struct name *name, const char *value, struct bruit_h
     return read_word(rules, sizeof rules / sizeof rules[0], value, at, why);
 }
 
-static int read_one(const char *word, struct bruit_heartbeat_config *out, char *why)
+int br_heartbeat_read(const char *pair, struct bruit_heartbeat_config *out, char why[BR_WHY_MAX])
 {
-    char reason[BR_WHY_MAX] = "";
-    size_t size = strcspn(word, "=");
-    for (size_t i = 0; i < sizeof names / sizeof names[0] && word[size] == '='; i++) {
-        if (strlen(names[i].text) != size || memcmp(word, names[i].text, size) != 0)
-            continue;
-        int error = read_value(&names[i], word + size + 1, out, reason);
-        if (error != 0)
-            (void)snprintf(why, BR_WHY_MAX, "Invalid heartbeat setting %.100s: %.600s", word, reason);
-        return error;
-    }
-    size_t used = (size_t)snprintf(why, BR_WHY_MAX,
-                                   "Invalid heartbeat setting %.100s: write name=value, with one of", word);
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        used += (size_t)snprintf(why + used, BR_WHY_MAX - used, "%s %s", i == 0 ? "" : ",", names[i].text);
-    return BRUIT_EINVAL;
-}
-
-int br_heartbeat_read(const struct br_values *words, struct bruit_heartbeat_config *out, char why[BR_WHY_MAX])
-{
-    int error = 0;
-    for (size_t i = 0; i < words->count && error == 0; i++)
-        error = read_one(words->items[i], out, why);
-    return error;
+    const size_t count = sizeof names / sizeof names[0];
+    struct bruit_bytes name, value;
+    int error = br_why(why, BRUIT_EINVAL, "write name=value, with one of %s", names[0].text);
+    for (size_t i = 1; i < count; i++)
+        error = br_why(why, error, "%s, %s", why, names[i].text);
+    for (size_t i = 0; i < count && br_pair_split(pair, &name, &value); i++)
+        if (br_bytes_equal(name, br_bytes_string(names[i].text)))
+            error = read_value(&names[i], (const char *)value.data, out, why);
+    return error == 0 ? 0 : br_why(why, error, "Invalid heartbeat setting %.100s: %s", pair, why);
 }

@@ -10,10 +10,9 @@
 #include <bruit/config.h>
 
 /*
- * Changes `out` as the words say, each name=value. Returns 0, or BRUIT_EINVAL with a sentence in `why`.
+ * Applies one name=value to `out`. Returns 0, or BRUIT_EINVAL with a sentence in `why`.
  * bruit_config_check() checks the ranges.
  */
-int br_heartbeat_read(const struct br_values *words, struct bruit_heartbeat_config *out,
-                      char why[BR_WHY_MAX]);
+int br_heartbeat_read(const char *pair, struct bruit_heartbeat_config *out, char why[BR_WHY_MAX]);
 
 #endif

@@ -19,7 +19,7 @@
 #define BR_GOSSIP_PORT 7946
 
 struct br_options {
-    /* As typed: texts are borrowed from argv, or `owned`. After br_options_read, the merge of all sources. */
+    /* Texts point into argv or `owned`. After br_options_merge a text is never empty: NULL means not given. */
     const char *node, *bind, *advertise, *iface, *profile, *encrypt, *log_level, *role, *rpc_addr, *rpc_auth,
         *label, *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface,
         *statsite_addr, *statsd_addr, *detector, *generation_file;
@@ -30,12 +30,13 @@ struct br_options {
     bool disable_compression, rejoin, replay, leave_on_terminate, skip_leave_on_interrupt, syslog,
         disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6;
 
-    const char *stray; /* the first word on the command line that is no flag; or NULL */
+    bool ignored;      /* the target of keys without effect */
+    const char *stray; /* the first word on the command line that is not a flag; or NULL */
 
-    /* What br_options_read makes of it. */
+    /* Set by br_options_read. */
     struct br_scripts scripts;
 
-    /* What br_options_check makes of it. */
+    /* Set by the checks. */
     char name[BRUIT_NAME_MAX + 1];
     struct bruit_addr bind_addr, advertise_addr; /* advertise_addr.size 0: not given */
     struct bruit_addr rpc_bind;
@@ -48,7 +49,7 @@ struct br_options {
 };
 
 /*
- * Reads the words behind `bruit agent`, and no file yet. On failure `why` is the sentence; call
+ * Parses the arguments of `bruit agent` without reading files. On failure `why` is the sentence; call
  * br_options_release in any case.
  */
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv,
@@ -57,16 +58,19 @@ void br_options_release(struct br_options *options);
 
 struct br_syslog;
 
-/* What is said while checking: warnings, each a sentence. */
+/* Receives a warning. */
 typedef void (*br_options_note_fn)(void *context, const char *sentence);
 
+/* Reads the configuration files and merges defaults, files and flags. Part of br_options_read. */
+int br_options_merge(struct br_options *options, char why[BR_WHY_MAX]);
+
 /*
- * After br_options_parse, once: reads the configuration files and merges defaults, files and flags. It makes the
- * checks that a reload makes, too. Returns 0, or an error with a sentence in `why`.
+ * Merges the options, once after br_options_parse, and makes the checks that a reload repeats. Returns 0, or an error
+ * with a sentence in `why`.
  */
 int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX]);
 
-/* -log-level to enum bruit_trace_level, or -1 with a sentence in `why`. */
+/* Returns -log-level as enum bruit_trace_level, or an error with a sentence in `why`. */
 int br_options_level(const struct br_options *options, char why[BR_WHY_MAX]);
 
 /*
@@ -78,7 +82,7 @@ int br_options_check(struct br_options *options, br_options_note_fn note, void *
                      struct br_syslog *syslog, char why[BR_WHY_MAX]);
 int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX]);
 
-/* Where to listen for RPC clients, into rpc_bind: Serf looks at it last of all. */
+/* Resolves -rpc-addr into rpc_bind. Serf checks this address last. */
 int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX]);
 
 /* What br_options_load found in files. */
@@ -97,17 +101,17 @@ int br_options_load(struct br_options *options, struct br_options_restored *rest
 /* Whether -data-dir was given. */
 bool br_options_has_data(const struct br_options *options);
 
-/* The metadata that the configured tags make, into meta and meta_size. Part of br_options_check_start. */
+/* Encodes the tags into `meta`, unless a tags file provides them. Part of br_options_check_start. */
 int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX]);
 
-/* Fills the engine's configuration: the profile, and what was asked for. It borrows from `options` and `keys`. */
+/* Fills the engine's configuration. It borrows from `options` and `keys`. */
 void br_options_config(const struct br_options *options, struct bruit_config *config,
                        struct bruit_bytes keys[BR_KEYRING_KEYS_MAX]);
 
 struct br_blob;
 void br_options_help(struct br_blob *out);
 
-/* The flags, as many as there is room for. Returns how many. */
+/* Copies up to `room` flags and returns their number. */
 size_t br_options_flags(struct br_flag *out, size_t room);
 
 #endif

@@ -1,65 +1,22 @@
 /* Tags and keyring files; see saved.h. */
 #include "agent/config/saved.h"
 
+#include "agent/config/options.h"
+#include "agent/config/why.h"
+#include "base/check.h"
 #include "text/blob.h"
 #include "agent/config/file.h"
+#include "text/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 /* ------------------------------------------------------------------ writing */
-
-/* As Go writes a text in JSON: what HTML minds is escaped, too. Invalid UTF-8 becomes U+FFFD. */
-static size_t utf8_size(struct bruit_bytes text, size_t at)
-{
-    uint8_t first = text.data[at];
-    size_t size = first < 0x80                     ? 1
-                  : first >= 0xc2 && first <= 0xdf ? 2
-                  : first >= 0xe0 && first <= 0xef ? 3
-                  : first >= 0xf0 && first <= 0xf4 ? 4
-                                                   : 0;
-    if (size == 0 || size > text.size - at)
-        return 0;
-    for (size_t i = 1; i < size; i++)
-        if ((text.data[at + i] & 0xc0) != 0x80)
-            return 0;
-    uint8_t second = size > 1 ? text.data[at + 1] : 0x80;
-    if ((first == 0xe0 && second < 0xa0) || (first == 0xed && second > 0x9f) ||
-        (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f))
-        return 0;
-    return size;
-}
-
-static void write_char(struct br_blob *out, struct bruit_bytes text, size_t *at)
-{
-    uint8_t c = text.data[*at];
-    size_t size = utf8_size(text, *at);
-    if (size == 0)
-        br_blob_text(out, "\\ufffd");
-    else if (size == 3 && c == 0xe2 && text.data[*at + 1] == 0x80 && (text.data[*at + 2] | 1) == 0xa9)
-        br_blob_text(out, text.data[*at + 2] == 0xa8 ? "\\u2028" : "\\u2029");
-    else if (c == '"' || c == '\\')
-        br_blob_printf(out, "\\%c", c);
-    else if (c == '\n' || c == '\r' || c == '\t')
-        br_blob_text(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
-    else if (c < 0x20 || c == '<' || c == '>' || c == '&')
-        br_blob_printf(out, "\\u%04x", c);
-    else
-        br_blob_add(out, br_bytes(text.data + *at, size));
-    *at += size == 0 ? 1 : size;
-}
-
-static void write_text(struct br_blob *out, struct bruit_bytes text)
-{
-    br_blob_text(out, "\"");
-    for (size_t at = 0; at < text.size;)
-        write_char(out, text, &at);
-    br_blob_text(out, "\"");
-}
 
 bool br_file_write(int fd, struct bruit_bytes bytes)
 {
@@ -105,9 +62,8 @@ static int write_file(const char *path, struct br_blob *text, const char *what, 
         return 0;
     if (fd >= 0 && is_new)
         (void)unlink(path); /* an empty file is worse than none */
-    (void)snprintf(why, BR_WHY_MAX, "Failed to write %s file: open %.300s: %s", what, path,
-                   text->failed ? "out of memory" : strerror(reason));
-    return BRUIT_EIO;
+    return br_why(why, BRUIT_EIO, "Failed to write %s file: open %.300s: %s", what, path,
+                  text->failed ? "out of memory" : strerror(reason));
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -125,10 +81,9 @@ static const char *json_type_name(const json_t *value)
 
 static int cannot_decode(const char *what, const json_t *value, const char *go_type, char why[BR_WHY_MAX])
 {
-    (void)snprintf(why, BR_WHY_MAX,
-                   "Failed to decode %s file: json: cannot unmarshal %s into Go value of type %s", what,
-                   json_type_name(value), go_type);
-    return BRUIT_EINVAL;
+    return br_why(why, BRUIT_EINVAL,
+                  "Failed to decode %s file: json: cannot unmarshal %s into Go value of type %s", what,
+                  json_type_name(value), go_type);
 }
 
 /* All of it must be one value. NULL with the sentence in `why`. */
@@ -168,10 +123,8 @@ static int collect_tags(const json_t *root, struct br_tag_set *set, char why[BR_
     {
         if (!json_is_string(value) && !json_is_null(value))
             return cannot_decode("tags", value, "string", why);
-        if (br_tag_set_put(set, br_bytes_string(key), json_bytes(value)) != 0) {
-            (void)snprintf(why, BR_WHY_MAX, "Failed to decode tags file: more than %d tags", BR_TAGS_MAX);
-            return BRUIT_EFULL;
-        }
+        if (br_tag_set_put(set, br_bytes_string(key), json_bytes(value)) != 0)
+            return br_why(why, BRUIT_EFULL, "Failed to decode tags file: more than %d tags", BR_TAGS_MAX);
     }
     return 0;
 }
@@ -184,12 +137,8 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
     *is_there = stat(path, &status) == 0 || errno != ENOENT;
     json_t *root = *is_there ? load(path, "tags", why) : json_object();
     int error = root == NULL ? BRUIT_EINVAL : collect_tags(root, &set, why);
-    if (error == 0) {
-        error = br_tag_set_encode(&set, protocol, meta, meta_size);
-        if (error != 0)
-            (void)snprintf(why, BR_WHY_MAX, "Encoded length of tags exceeds limit of %d bytes",
-                           BRUIT_META_MAX);
-    }
+    if (error == 0 && br_tag_set_encode(&set, protocol, meta, meta_size) != 0)
+        error = br_why(why, BRUIT_ETOOBIG, BR_TAGS_TOO_LONG);
     *count = set.count;
     json_decref(root);
     return error;
@@ -197,17 +146,15 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
 
 int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[BR_WHY_MAX])
 {
-    struct br_blob text = BR_BLOB_EMPTY;
-    br_blob_text(&text, "{");
+    struct br_json json = {.depth = 0};
+    br_json_open(&json, '{');
     for (size_t i = 0; i < set->count; i++) {
-        br_blob_text(&text, i == 0 ? "\n  " : ",\n  ");
-        write_text(&text, set->tags[i].key);
-        br_blob_text(&text, ": ");
-        write_text(&text, set->tags[i].value);
+        br_json_key(&json, set->tags[i].key);
+        br_json_text(&json, set->tags[i].value);
     }
-    br_blob_text(&text, set->count == 0 ? "}" : "\n}");
-    int error = write_file(path, &text, "tags", why);
-    br_blob_release(&text);
+    br_json_close(&json, '}');
+    int error = write_file(path, &json.out, "tags", why);
+    br_blob_release(&json.out);
     return error;
 }
 
@@ -215,6 +162,7 @@ int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[
 
 static int decode_key(const json_t *text, struct br_keyring_file *out, char why[BR_WHY_MAX])
 {
+    BR_ASSERT(out->count < BR_KEYRING_KEYS_MAX);
     char reason[BR_WHY_MAX];
     size_t size = BRUIT_KEY_MAX;
     if (!json_is_string(text) && !json_is_null(text))
@@ -236,26 +184,18 @@ static int decode_keys(const json_t *root, struct br_keyring_file *out, char why
     if (!json_is_array(root) && !json_is_null(root))
         return cannot_decode("keyring", root, "[]string", why);
     for (size_t i = 0; i < json_array_size(root); i++) {
-        if (out->count == BR_KEYRING_KEYS_MAX) {
-            (void)snprintf(why, BR_WHY_MAX, "Failed to restore keyring: more than %d keys",
-                           BR_KEYRING_KEYS_MAX);
-            return BRUIT_EFULL;
-        }
+        if (out->count == BR_KEYRING_KEYS_MAX)
+            return br_why(why, BRUIT_EFULL, "Failed to restore keyring: more than %d keys",
+                          BR_KEYRING_KEYS_MAX);
         int error = decode_key(json_array_get(root, i), out, why);
         if (error != 0)
             return error;
     }
-    if (out->count == 0) {
-        (void)snprintf(why, BR_WHY_MAX, "Keyring file contains no keys");
-        return BRUIT_EINVAL;
-    }
-    for (size_t i = 0; i < out->count; i++) {
-        size_t size = out->keys[i].size;
-        if (size == 16 || size == 24 || size == 32)
-            continue;
-        (void)snprintf(why, BR_WHY_MAX, "Failed to restore keyring: key size must be 16, 24 or 32 bytes");
-        return BRUIT_EINVAL;
-    }
+    if (out->count == 0)
+        return br_why(why, BRUIT_EINVAL, "Keyring file contains no keys");
+    for (size_t i = 0; i < out->count; i++)
+        if (!br_is_key_size(out->keys[i].size))
+            return br_why(why, BRUIT_EINVAL, "Failed to restore keyring: " BR_KEY_SIZES);
     return 0;
 }
 
@@ -263,12 +203,10 @@ int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why
 {
     struct stat status;
     out->count = 0;
-    if (stat(path, &status) != 0) {
-        (void)snprintf(why, BR_WHY_MAX,
-                       "stat %.300s: %s: write a JSON list of keys, which \"bruit keygen\" makes", path,
-                       errno == ENOENT ? "no such file or directory" : strerror(errno));
-        return BRUIT_ENOENT;
-    }
+    if (stat(path, &status) != 0)
+        return br_why(why, BRUIT_ENOENT,
+                      "stat %.300s: %s: write a JSON list of keys, which \"bruit keygen\" makes", path,
+                      errno == ENOENT ? "no such file or directory" : strerror(errno));
     json_t *root = load(path, "keyring", why);
     int error = root == NULL ? BRUIT_EINVAL : decode_keys(root, out, why);
     json_decref(root);
@@ -291,5 +229,31 @@ int br_keyring_file_write(const char *path, const struct bruit_engine *engine, c
         explicit_bzero(text.data, text.size);
     explicit_bzero(encoded, sizeof encoded);
     br_blob_release(&text);
+    return error;
+}
+
+/* ------------------------------------------------------------------ both files at the start */
+
+int br_options_load(struct br_options *options, struct br_options_restored *restored, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(options->keyring == NULL);
+    int error = 0;
+    *restored = (struct br_options_restored){.tags = 0};
+    if (options->tags_file != NULL && (options->tags.count > 0 || options->role != NULL))
+        return br_why(why, BRUIT_EINVAL, "Tags config not allowed while using tag files");
+    if (options->tags_file != NULL)
+        error = br_tags_file_read(options->tags_file, (unsigned)options->protocol, options->meta,
+                                  &options->meta_size, &restored->tags, &restored->has_tags, why);
+    if (error != 0 || options->keyring_file == NULL)
+        return error;
+    if (options->key_size > 0)
+        return br_why(why, BRUIT_EINVAL, "Encryption key not allowed while using a keyring");
+    options->keyring = calloc(1, sizeof *options->keyring);
+    if (options->keyring == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    error = br_keyring_file_read(options->keyring_file, options->keyring, why);
+    restored->keys = options->keyring->count;
+    options->key_size = options->keyring->keys[0].size;
+    memcpy(options->key, options->keyring->keys[0].bytes, options->key_size);
     return error;
 }

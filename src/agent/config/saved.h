@@ -14,8 +14,15 @@
 #include <bruit/config.h>
 #include <bruit/engine.h>
 
-/* More keys than this cost every stranger's packet too much: the engine's own limit. */
+/* The engine's limit: it tries every key on a packet that it cannot decrypt. */
 #define BR_KEYRING_KEYS_MAX 64
+
+#define BR_KEY_SIZES "key size must be 16, 24 or 32 bytes"
+
+static inline bool br_is_key_size(size_t size)
+{
+    return size == 16 || size == 24 || size == 32;
+}
 
 struct br_keyring_file {
     size_t count;

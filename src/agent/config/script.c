@@ -1,6 +1,9 @@
 /* Parsing event handlers; see script.h. */
 #include "agent/config/script.h"
 
+#include "agent/config/why.h"
+#include "base/check.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -30,30 +33,28 @@ static void split_name(struct br_script *script)
     }
 }
 
-static int refuse(const struct br_script *script, char why[BR_WHY_MAX])
+static int refuse_script(const struct br_script *script, char why[BR_WHY_MAX])
 {
-    (void)snprintf(
-        why, BR_WHY_MAX,
+    return br_why(
+        why, BRUIT_EINVAL,
         "Invalid event script: Event '%.*s%s%.*s' invoking '%.200s': the event is one of member-join, "
         "member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME "
         "and *",
         (int)(script->event.size > 100 ? 100 : script->event.size), (const char *)script->event.data,
         script->name.size > 0 ? ":" : "", (int)(script->name.size > 100 ? 100 : script->name.size),
         (const char *)script->name.data, script->command);
-    return BRUIT_EINVAL;
 }
 
-static int add(struct br_scripts *scripts, const struct br_script *script, char why[BR_WHY_MAX])
+static int add_script(struct br_scripts *scripts, const struct br_script *script, char why[BR_WHY_MAX])
 {
+    BR_ASSERT(script->command != NULL);
     if (!is_kind(script->event))
-        return refuse(script, why);
+        return refuse_script(script, why);
     struct br_script *items = NULL;
     if (scripts->count < BR_SCRIPTS_MAX)
         items = realloc(scripts->items, (scripts->count + 1) * sizeof *items);
-    if (items == NULL) {
-        (void)snprintf(why, BR_WHY_MAX, "Invalid event script: more than %d filters", BR_SCRIPTS_MAX);
-        return BRUIT_EFULL;
-    }
+    if (items == NULL)
+        return br_why(why, BRUIT_EFULL, "Invalid event script: more than %d filters", BR_SCRIPTS_MAX);
     scripts->items = items;
     scripts->items[scripts->count++] = *script;
     return 0;
@@ -72,7 +73,7 @@ int br_scripts_add(struct br_scripts *scripts, const char *text, char why[BR_WHY
                                    .name = br_bytes("", 0),
                                    .command = sign == NULL ? text : sign + 1};
         split_name(&script);
-        error = add(scripts, &script, why);
+        error = add_script(scripts, &script, why);
         if (comma == NULL)
             break;
         at = comma;

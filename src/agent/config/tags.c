@@ -1,11 +1,14 @@
 /* Sets of tags; see tags.h. */
 #include "agent/config/tags.h"
 
+#include "base/check.h"
+
 #include <bruit/error.h>
 
-/* Where `key` is or belongs. */
-static size_t find(const struct br_tag_set *set, struct bruit_bytes key, bool *is_there)
+/* Returns the index of `key`, or the index at which to insert it. */
+static size_t find_tag(const struct br_tag_set *set, struct bruit_bytes key, bool *is_there)
 {
+    BR_ASSERT(set->count <= BR_TAGS_MAX);
     size_t low = 0, high = set->count;
     *is_there = false;
     while (low < high) {
@@ -26,7 +29,7 @@ static size_t find(const struct br_tag_set *set, struct bruit_bytes key, bool *i
 int br_tag_set_put(struct br_tag_set *set, struct bruit_bytes key, struct bruit_bytes value)
 {
     bool is_there;
-    size_t place = find(set, key, &is_there);
+    size_t place = find_tag(set, key, &is_there);
     if (!is_there) {
         if (set->count == BR_TAGS_MAX)
             return BRUIT_EFULL;
@@ -40,7 +43,7 @@ int br_tag_set_put(struct br_tag_set *set, struct bruit_bytes key, struct bruit_
 void br_tag_set_remove(struct br_tag_set *set, struct bruit_bytes key)
 {
     bool is_there;
-    size_t place = find(set, key, &is_there);
+    size_t place = find_tag(set, key, &is_there);
     if (!is_there)
         return;
     set->count--;
@@ -50,7 +53,7 @@ void br_tag_set_remove(struct br_tag_set *set, struct bruit_bytes key)
 struct bruit_bytes br_tag_set_get(const struct br_tag_set *set, struct bruit_bytes key)
 {
     bool is_there;
-    size_t place = find(set, key, &is_there);
+    size_t place = find_tag(set, key, &is_there);
     return is_there ? set->tags[place].value : br_bytes(NULL, 0);
 }
 

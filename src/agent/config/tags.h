@@ -12,6 +12,8 @@
 /* Metadata of 512 bytes has room for 254 tags of an empty key and an empty value at most. */
 #define BR_TAGS_MAX 256
 
+#define BR_TAGS_TOO_LONG "Encoded length of tags exceeds limit of 512 bytes"
+
 struct br_tag_set {
     size_t count;
     struct br_serf_tag tags[BR_TAGS_MAX];

@@ -1,0 +1,322 @@
+/*
+ * Checks the options and converts them for the engine; see options.h.
+ *
+ * The order of the checks is Serf's (docs/wire/serf-agent.md section 3.4), so both report the same first error.
+ */
+#include "agent/config/options.h"
+
+#include "agent/config/heartbeat.h"
+#include "agent/config/why.h"
+#include "agent/log/syslog.h"
+#include "base/check.h"
+#include "codec/addr.h"
+#include "driver/uv/sock.h"
+
+#include <bruit/event.h>
+#include <bruit/uv.h>
+
+#include <ctype.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* The versions of Serf's protocol that its agents speak (docs/wire/serf.md section 14). */
+#define PROTOCOL_MIN 2
+#define PROTOCOL_MAX 5
+
+#define ADDRESS_ADVICE ": write address or address:port, such as 10.0.0.1:7946"
+#define INTERFACE_ADVICE " does not exist: \"ip link\" lists those that do"
+#define KEY_ADVICE ": \"bruit keygen\" makes a good one"
+
+/* ------------------------------------------------------------------ at the start and at each reload */
+
+static int check_interface_names(const struct br_options *options, char *why)
+{
+    if (options->iface != NULL && if_nametoindex(options->iface) == 0)
+        return br_why(why, BRUIT_ENOENT, "Invalid network interface: '%.60s'" INTERFACE_ADVICE,
+                      options->iface);
+    if (options->mdns_iface != NULL && options->discover == NULL)
+        return br_why(why, BRUIT_EINVAL, "mDNS interface specified without enabling mDNS discovery");
+    if (options->mdns_iface != NULL && if_nametoindex(options->mdns_iface) == 0)
+        return br_why(why, BRUIT_EINVAL, "Invalid mDNS network interface: '%.60s'" INTERFACE_ADVICE,
+                      options->mdns_iface);
+    if (options->discover != NULL && options->mdns_disable_ipv4 && options->mdns_disable_ipv6)
+        return br_why(why, BRUIT_EINVAL,
+                      "Invalid mDNS configuration: both IPv4 and IPv6 are disabled: leave one of them on");
+    return 0;
+}
+
+/* Warns about options that have no effect, and raises intervals that would flood the network. */
+static void warn_about_options(struct br_options *options, br_options_note_fn note, void *context)
+{
+    bool is_swim = strcmp(options->detector, "swim") == 0;
+    if (options->stray != NULL) {
+        char sentence[BR_WHY_MAX];
+        (void)snprintf(sentence, sizeof sentence,
+                       "Warning: '%.100s' is not a flag; it and everything after it are ignored: "
+                       "repeat a flag for each value, and write switches as -name=true",
+                       options->stray);
+        note(context, sentence);
+    }
+    if (options->role != NULL)
+        note(context, "Deprecation warning: 'Role' has been replaced with 'Tags'");
+    if (options->retry_interval < BRUIT_SECOND) {
+        note(context, "Warning: 'RetryInterval' is too low. Setting to 1s");
+        options->retry_interval = BRUIT_SECOND;
+    }
+    if (options->broadcast_timeout < BRUIT_SECOND) {
+        note(context, "Warning: 'BroadcastTimeout' is too low. Setting to 1s");
+        options->broadcast_timeout = BRUIT_SECOND;
+    }
+    if (options->rejoin && options->snapshot == NULL)
+        note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
+    if (is_swim && options->generation_file != NULL)
+        note(context, "Warning: SWIM counts no generations: "
+                      "-generation-file does nothing without -detector=heartbeat");
+    if (is_swim && options->heartbeat.count > 0)
+        note(context, "Warning: SWIM has no heartbeats: -heartbeat does nothing without -detector=heartbeat");
+}
+
+int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX])
+{
+    struct bruit_bytes key, value;
+    BR_ASSERT(note != NULL);
+    for (size_t i = 0; i < options->tags.count; i++)
+        if (!br_pair_split(options->tags.items[i], &key, &value))
+            return br_why(why, BRUIT_EINVAL, "Error: Invalid tag: '%.120s': write NAME=VALUE",
+                          options->tags.items[i]);
+    /* Other empty flags count as absent. Here an unset shell variable would silently keep the state in memory. */
+    if (options->data_dir != NULL && options->data_dir[0] == 0)
+        return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
+    int error = br_options_merge(options, why);
+    for (size_t i = 0; i < options->event_handlers.count && error == 0; i++)
+        error = br_scripts_add(&options->scripts, options->event_handlers.items[i], why);
+    if (error == 0)
+        error = check_interface_names(options, why);
+    if (error == 0)
+        warn_about_options(options, note, context);
+    return error;
+}
+
+int br_options_level(const struct br_options *options, char why[BR_WHY_MAX])
+{
+    char upper[60] = "";
+    BR_ASSERT(options->log_level != NULL);
+    int level = br_level_parse(options->log_level, strlen(options->log_level));
+    if (level >= 0)
+        return level;
+    for (size_t i = 0; i + 1 < sizeof upper && options->log_level[i] != 0; i++)
+        upper[i] = (char)toupper((unsigned char)options->log_level[i]);
+    return br_why(why, BRUIT_EINVAL,
+                  "Invalid log level: %s. Valid log levels are: [TRACE DEBUG INFO WARN ERR]", upper);
+}
+
+int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
+{
+    struct br_tag_set set = {.count = 0};
+    struct bruit_bytes key, value;
+    int error = 0;
+    if (options->tags_file != NULL)
+        return 0;
+    for (size_t i = 0; i < options->tags.count && error == 0; i++)
+        if (br_pair_split(options->tags.items[i], &key, &value))
+            error = br_tag_set_put(&set, key, value);
+    if (error == 0 && options->role != NULL)
+        error = br_tag_set_put(&set, br_bytes_text("role"), br_bytes_string(options->role));
+    if (error == 0)
+        error = br_tag_set_encode(&set, (unsigned)options->protocol, options->meta, &options->meta_size);
+    return error == 0 ? 0 : br_why(why, error, BR_TAGS_TOO_LONG);
+}
+
+/* ------------------------------------------------------------------ addresses */
+
+/* An empty host is 0.0.0.0. Looking up a name may block for seconds. */
+static int resolve_endpoint(const char *text, uint16_t port, struct bruit_addr *out, char *why)
+{
+    char host[256];
+    int error = br_endpoint_parse(text, host, &port, why);
+    if (error == 0 && bruit_uv_resolve(host[0] == 0 ? "0.0.0.0" : host, port, out, NULL, 0) != 0)
+        return br_why(why, BRUIT_ENOENT, "lookup %.200s: no such host", host);
+    return error;
+}
+
+static bool is_link_local(const struct bruit_addr *addr)
+{
+    BR_ASSERT(addr->size == 4 || addr->size == 16);
+    return addr->size == 4 ? addr->ip[0] == 169 && addr->ip[1] == 254
+                           : addr->ip[0] == 0xfe && (addr->ip[1] & 0xc0) == 0x80;
+}
+
+/* Finds `wanted` on the interface. If `wanted` is 0.0.0.0 or ::, any address that is not link-local will do. */
+static bool find_on_interface(const char *name, const struct bruit_addr *wanted, struct bruit_addr *out)
+{
+    struct ifaddrs *list;
+    bool found = false;
+    if (getifaddrs(&list) != 0)
+        return false;
+    for (const struct ifaddrs *entry = list; entry != NULL && !found; entry = entry->ifa_next)
+        if (entry->ifa_addr != NULL && strcmp(entry->ifa_name, name) == 0 &&
+            br_sockaddr_read(out, (const void *)entry->ifa_addr))
+            found = br_addr_is_unspecified(wanted) ? !is_link_local(out) : br_addr_same_host(wanted, out);
+    freeifaddrs(list);
+    return found;
+}
+
+static int check_bind(struct br_options *options, br_options_note_fn note, void *context, char *why)
+{
+    char host[BRUIT_ADDR_TEXT_MAX], sentence[160];
+    struct bruit_addr found;
+    int error = resolve_endpoint(options->bind, BR_GOSSIP_PORT, &options->bind_addr, why);
+    if (error != 0)
+        return br_why(why, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
+    if (options->iface == NULL)
+        return 0;
+    bool is_found = find_on_interface(options->iface, &options->bind_addr, &found);
+    br_addr_format_ip(is_found ? &found : &options->bind_addr, host);
+    if (!br_addr_is_unspecified(&options->bind_addr))
+        return is_found
+                   ? 0
+                   : br_why(why, BRUIT_ENOENT, "Interface '%s' has no '%s' address", options->iface, host);
+    if (!is_found)
+        return br_why(why, BRUIT_ENOENT, "Interface '%s' has no addresses", options->iface);
+    found.port = options->bind_addr.port;
+    options->bind_addr = found;
+    (void)snprintf(sentence, sizeof sentence, "Using interface '%.60s' address '%s'", options->iface, host);
+    note(context, sentence);
+    return 0;
+}
+
+static int check_advertise(struct br_options *options, char *why)
+{
+    int error = resolve_endpoint(options->advertise, BR_GOSSIP_PORT, &options->advertise_addr, why);
+    if (error != 0)
+        return br_why(why, error, "Invalid advertise address: %s" ADDRESS_ADVICE, why);
+    if (br_addr_is_unspecified(&options->advertise_addr))
+        return br_why(why, BRUIT_EINVAL,
+                      "Invalid advertise address: nobody can reach %.60s: "
+                      "give one that the other members can send to",
+                      options->advertise);
+    return 0;
+}
+
+int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(options->rpc_addr != NULL);
+    const char *text = options->rpc_addr, *colon = strrchr(text, ':');
+    bool has_port = colon != NULL && (text[0] != '[' || colon[-1] == ']');
+    int error = has_port ? resolve_endpoint(text, 0, &options->rpc_bind, why)
+                         : br_why(why, BRUIT_EINVAL, "address %.200s: missing port in address", text);
+    return error == 0 ? 0 : br_why(why, error, "listen tcp: %s: write host:port", why);
+}
+
+/* ------------------------------------------------------------------ at the start only */
+
+static int decode_key(struct br_options *options, char *why)
+{
+    options->key_size = sizeof options->key;
+    int error = br_base64_decode(options->encrypt, options->key, &options->key_size, why);
+    return error == 0 ? 0 : br_why(why, error, "Invalid encryption key: %s" KEY_ADVICE, why);
+}
+
+/* Fills `config` from -profile, -detector and -heartbeat. */
+static int read_timings(const struct br_options *options, struct bruit_config *config, char *why)
+{
+    if (strcmp(options->profile, "lan") == 0)
+        bruit_config_lan(config);
+    else if (strcmp(options->profile, "wan") == 0)
+        bruit_config_wan(config);
+    else if (strcmp(options->profile, "local") == 0)
+        bruit_config_local(config);
+    else
+        return br_why(why, BRUIT_EINVAL, "Unknown profile: %.60s: write lan, wan or local", options->profile);
+    if (strcmp(options->detector, "heartbeat") == 0)
+        config->detector = BRUIT_DETECTOR_HEARTBEAT;
+    else if (strcmp(options->detector, "swim") != 0)
+        return br_why(why, BRUIT_EINVAL, "Unknown detector: %.60s: write swim or heartbeat",
+                      options->detector);
+    int error = 0;
+    for (size_t i = 0; i < options->heartbeat.count && error == 0; i++)
+        error = br_heartbeat_read(options->heartbeat.items[i], &config->heartbeat, why);
+    return error;
+}
+
+int br_options_check(struct br_options *options, br_options_note_fn note, void *context,
+                     struct br_syslog *syslog, char why[BR_WHY_MAX])
+{
+    struct bruit_config config;
+    int error = br_options_read(options, note, context, why);
+    if (error != 0)
+        return error;
+    options->level = br_options_level(options, why);
+    if (options->level < 0)
+        return options->level;
+    if (options->syslog && syslog != NULL && br_syslog_open(syslog, options->syslog_facility, NULL, why) != 0)
+        return br_why(why, BRUIT_EIO, "Syslog setup failed: %s", why);
+    error = check_bind(options, note, context, why);
+    if (error == 0 && options->advertise != NULL)
+        error = check_advertise(options, why);
+    if (error == 0 && options->encrypt != NULL)
+        error = decode_key(options, why);
+    return error != 0 ? error : read_timings(options, &config, why);
+}
+
+static int choose_name(struct br_options *options, char *why)
+{
+    if (options->node != NULL && strlen(options->node) > BRUIT_NAME_MAX)
+        return br_why(why, BRUIT_EINVAL,
+                      "Node name is %zu characters. Valid length is between 1 and %d characters",
+                      strlen(options->node), BRUIT_NAME_MAX);
+    if (options->node != NULL)
+        memcpy(options->name, options->node, strlen(options->node) + 1);
+    else if (gethostname(options->name, BRUIT_NAME_MAX) != 0 || options->name[0] == 0)
+        return br_why(why, BRUIT_ENOENT, "this host has no name: give one with -node");
+    return 0;
+}
+
+int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(options->bind_addr.size != 0); /* br_options_check came first */
+    if (options->user_event_size_limit > BRUIT_USER_EVENT_SIZE_MAX)
+        return br_why(why, BRUIT_EINVAL, "user event size limit exceeds limit of %d bytes",
+                      BRUIT_USER_EVENT_SIZE_MAX);
+    int error = choose_name(options, why);
+    if (error == 0 && (options->protocol < PROTOCOL_MIN || options->protocol > PROTOCOL_MAX))
+        return br_why(why, BRUIT_EINVAL, "Protocol version '%lld' too %s. Must be in range: [%d, %d]",
+                      (long long)options->protocol, options->protocol < PROTOCOL_MIN ? "low" : "high",
+                      PROTOCOL_MIN, PROTOCOL_MAX);
+    if (error == 0)
+        error = br_options_encode_tags(options, why);
+    if (error == 0 && options->key_size != 0 && !br_is_key_size(options->key_size))
+        return br_why(why, BRUIT_EINVAL, "Failed to create memberlist: " BR_KEY_SIZES KEY_ADVICE);
+    if (error == 0 && options->label != NULL && strlen(options->label) > BRUIT_LABEL_MAX)
+        return br_why(why, BRUIT_EINVAL, "a label may have at most %d bytes", BRUIT_LABEL_MAX);
+    return error;
+}
+
+void br_options_config(const struct br_options *options, struct bruit_config *config,
+                       struct bruit_bytes keys[BR_KEYRING_KEYS_MAX])
+{
+    const struct br_keyring_file *keyring = options->keyring;
+    char why[BR_WHY_MAX];
+    int error = read_timings(options, config, why);
+    BR_ASSERT(error == 0); /* br_options_check has read the same */
+    config->name = br_bytes_string(options->name);
+    config->advertise = options->advertise_addr;
+    config->meta = br_bytes(options->meta, options->meta_size);
+    config->delegate_min = PROTOCOL_MIN;
+    config->delegate_max = PROTOCOL_MAX;
+    config->delegate_current = (uint8_t)options->protocol;
+    config->compression = !options->disable_compression;
+    if (options->label != NULL)
+        config->label = br_bytes_string(options->label);
+    if (options->key_size == 0)
+        return;
+    config->keys = keys;
+    config->key_count = keyring == NULL ? 1 : keyring->count;
+    BR_ASSERT(config->key_count <= BR_KEYRING_KEYS_MAX);
+    keys[0] = br_bytes(options->key, options->key_size);
+    for (size_t i = 1; i < config->key_count; i++)
+        keys[i] = br_bytes(keyring->keys[i].bytes, keyring->keys[i].size);
+}

@@ -1,0 +1,19 @@
+/* Error messages for the user; see why.h. */
+#include "agent/config/why.h"
+
+#include "base/check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+int br_why(char why[BR_WHY_MAX], int error, const char *format, ...)
+{
+    char sentence[BR_WHY_MAX] = "";
+    va_list arguments;
+    BR_ASSERT(error < 0);
+    va_start(arguments, format);
+    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
+    va_end(arguments);
+    memcpy(why, sentence, strlen(sentence) + 1);
+    return error;
+}

@@ -1,0 +1,10 @@
+/* Error messages for the user. A function that fails returns an error and writes one sentence into `why`. */
+#ifndef BR_AGENT_CONFIG_WHY_H
+#define BR_AGENT_CONFIG_WHY_H
+
+#include "text/value.h"
+
+/* Formats the sentence, cut if it is too long, and returns `error`. An argument may be `why`, to add context to it. */
+int br_why(char why[BR_WHY_MAX], int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+#endif
