@@ -4,7 +4,7 @@
 # test of one layer is linked with that layer and the ones below it, and with nothing above. What is installed is
 # made of the same objects:
 #
-#   libbruit          the engine: base, codec, member, detect, spread, module, engine. Needs the C library only.
+#   libbruit          the engine: base, codec, member, detect, spread, module, engine, abi. Needs the C library only.
 #   libbruit-openssl  the cipher of <bruit/cipher.h> (src/cipher), on OpenSSL's libcrypto, loaded when first asked for.
 #   libbruit-uv       the driver of <bruit/uv.h> (src/driver/uv), on libuv.
 #   libbruit-sim      the simulator of <bruit/sim.h> (src/sim/world), which hosts thousands of engines.
@@ -12,7 +12,11 @@
 #
 # New .c files are picked up by themselves.
 cmake_minimum_required(VERSION 3.21)
-project(bruit VERSION 0.1.0 LANGUAGES C DESCRIPTION "Gossip for C: membership, failure detection, dissemination")
+file(STRINGS include/bruit/version.h version REGEX "define BRUIT_VERSION_STRING")
+string(REGEX MATCH "[0-9.]+" version "${version}")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS include/bruit/version.h)
+project(bruit VERSION ${version} LANGUAGES C
+    DESCRIPTION "Gossip for C: membership, failure detection, dissemination")
 
 option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ON)
 option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ON)
@@ -85,7 +89,7 @@ endfunction()
 
 # --------------------------------------------------------------------------------------------------------- the core
 
-set(BRUIT_CORE_LAYERS base codec member detect spread module engine)
+set(BRUIT_CORE_LAYERS base codec member detect spread module engine abi)
 set(BRUIT_BELOW_base)
 set(BRUIT_BELOW_codec base)
 set(BRUIT_BELOW_member codec base)
@@ -93,6 +97,7 @@ set(BRUIT_BELOW_detect member codec base)
 set(BRUIT_BELOW_spread member codec base)
 set(BRUIT_BELOW_module member codec base)
 set(BRUIT_BELOW_engine detect spread module member codec base)
+set(BRUIT_BELOW_abi engine)
 
 # A static library br-NAME of the FOLDERS of src/, with their subfolders. A program's main.c is no part of it.
 function(bruit_layer name)
@@ -139,7 +144,11 @@ function(bruit_library name)
     list(TRANSFORM arg_LAYERS REPLACE ".+" "$<TARGET_OBJECTS:br-\\0>" OUTPUT_VARIABLE objects)
     set(map ${CMAKE_CURRENT_BINARY_DIR}/${name}.map)
     list(JOIN arg_EXPORTS "; " exports)
-    file(WRITE ${map} "BRUIT_0 { global: ${exports}; local: *; };\n")
+    set(nodes "BRUIT_0 { global: ${exports}; local: *; };\n")
+    if(name STREQUAL "bruit") # for the other libraries of the same release; the loader refuses any other
+        string(APPEND nodes "BRUIT_PRIVATE_${PROJECT_VERSION} { global: br_native_*; };\n")
+    endif()
+    file(CONFIGURE OUTPUT ${map} CONTENT "${nodes}")
     add_library(${name}-static STATIC ${objects})
     add_library(${name}-shared SHARED ${objects})
     foreach(kind static shared)
@@ -176,13 +185,13 @@ if(BRUIT_OPENSSL)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_library(bruit-uv EXPORTS "bruit_uv_*" LAYERS uv LINK bruit PkgConfig::LIBUV
-        SHARED_ONLY_LINK br-codec br-base)
+        SHARED_ONLY_LINK br-abi br-codec br-base)
 endif()
 
 if(BRUIT_SIM)
     # It makes engines that share what is equal in all, for which libbruit.so has no function: they come along.
     bruit_library(bruit-sim EXPORTS "bruit_sim_*" LAYERS sim LINK bruit ${CMAKE_THREAD_LIBS_INIT}
-        SHARED_ONLY_LINK br-engine)
+        SHARED_ONLY_LINK br-abi br-engine)
     # Programs that host thousands of engines are worth optimising as a whole: they do a third more a second. The same
     # sources once more, as objects to be linked into them; nothing where the compiler cannot, or in a debug build.
     if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT BRUIT_LTO AND NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ)
@@ -265,7 +274,7 @@ if(BRUIT_INSTALLED)
     configure_package_config_file(cmake/bruit-config.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/bruit-config.cmake
         INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
     write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/bruit-config-version.cmake
-        COMPATIBILITY SameMinorVersion)
+        COMPATIBILITY SameMajorVersion)
     install(EXPORT bruit-targets NAMESPACE bruit:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
     install(FILES ${CMAKE_CURRENT_BINARY_DIR}/bruit-config.cmake
         ${CMAKE_CURRENT_BINARY_DIR}/bruit-config-version.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)

@@ -26,6 +26,7 @@ endif()
 
 # What a test of each layer is linked with: its own layer and the ones below.
 set(BRUIT_TEST_LINK_base br-base)
+set(BRUIT_TEST_LINK_abi br-abi br-engine br-module br-engine br-cipher)
 set(BRUIT_TEST_LINK_codec br-codec br-cipher br-base)
 set(BRUIT_TEST_LINK_cipher br-cipher br-codec br-base)
 set(BRUIT_TEST_LINK_member br-member br-codec br-cipher br-base)

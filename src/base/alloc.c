@@ -34,12 +34,14 @@ void *br_alloc_resize(struct br_alloc *a, void *old, size_t old_size, size_t new
         a->count++;
         if (new_size > a->max || others > a->max - new_size) {
             a->refused++;
+            a->missing = new_size - old_size;
             return NULL;
         }
     }
     void *p = a->resize(a->context, old, old_size, new_size);
     if (p == NULL) {
         a->refused++;
+        a->missing = new_size;
         return NULL;
     }
     a->in_use = others + new_size;

@@ -18,6 +18,7 @@ struct br_alloc {
     size_t peak;      /* the most ever held */
     uint64_t count;   /* times new or larger memory was asked for: steady state adds nothing to it */
     uint64_t refused; /* of those, how often the answer was no */
+    size_t missing;   /* bytes of the last refused request */
 };
 
 /* `env` NULL, or its `resize` NULL: the C library's memory. `memory_max` 0: no cap. */

@@ -96,12 +96,19 @@ void bruit_config_local(struct bruit_config *config)
     config->early_sync_delay = 100 * BRUIT_MILLISECOND;
 }
 
+void bruit_config_memberlist(struct bruit_config *config)
+{
+    config->delegate_min = 0;
+    config->delegate_max = 0;
+    config->delegate_current = 0;
+}
+
 /* ---- checking ---- */
 
 static const char *check_identity(const struct bruit_config *c)
 {
     if (c->struct_size != sizeof *c)
-        return "struct_size is not this library's: start from bruit_config_lan(), _wan() or _local()";
+        return "struct_size is not this library's: start from bruit_config_lan(), or update the library";
     if (c->name.size == 0 || c->name.size > BRUIT_NAME_MAX)
         return "name must have 1 to 255 bytes";
     if ((c->advertise.size != 4 && c->advertise.size != 16) || c->advertise.port == 0)

@@ -231,7 +231,7 @@ static void test_errors_have_names_and_sentences(void **state)
     assert_string_equal(bruit_error_name(BRUIT_EINVAL), "BRUIT_EINVAL");
     assert_string_equal(bruit_error_name(0), "BRUIT_OK");
     assert_string_equal(bruit_error_name(-1000), "BRUIT_UNKNOWN");
-    assert_string_equal(bruit_strerror(BRUIT_ENOENT), "not found");
+    assert_string_equal(bruit_strerror(BRUIT_ENOENT), "not found, or the engine has no such module");
     assert_string_equal(bruit_strerror(1), "unknown error");
     for (int code = -18; code < -1; code++) {
         assert_string_not_equal(bruit_strerror(code), bruit_strerror(code + 1));

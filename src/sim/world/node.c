@@ -298,6 +298,7 @@ static int make_engine(struct br_sim_node *node)
         int status = sim->config.configure(sim->config.context, sim, node->index, &config);
         if (status != 0)
             return status;
+        config.struct_size = sizeof config; /* a profile function of an older program sets a smaller one */
     }
     node->has_store = config.has_store;
     struct br_roster *roster = sim->config.private_rosters ? NULL : &node->shard->roster;

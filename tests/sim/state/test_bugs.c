@@ -86,11 +86,11 @@ int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, b
     return __real_br_kv_store_put(s, &blind, now, write, past, refusal);
 }
 
-int __real_bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);
-int __wrap_bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);
-int __wrap_bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out)
+int __real_br_native_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);
+int __wrap_br_native_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);
+int __wrap_br_native_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out)
 {
-    int status = __real_bruit_kv_done_read(event, out);
+    int status = __real_br_native_kv_done_read(event, out);
     if (status == 0 && bug == MISCOUNTS && out->held == 1)
         out->held = 3;
     return status;
