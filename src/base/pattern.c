@@ -6,6 +6,7 @@
  */
 #include "base/pattern.h"
 
+#include "base/check.h"
 #include "base/unicode.h"
 
 /* Brackets within brackets: the depth of the parser's recursion. Go allows 1,000 levels. */
@@ -714,6 +715,7 @@ static void write_optional_copies(struct parser *p, uint16_t node, unsigned coun
 
 static void write_repeat(struct parser *p, const struct node *repeat)
 {
+    BR_ASSERT(repeat->min <= repeat->max);
     for (unsigned i = 0; i < repeat->min && !p->is_too_big; i++)
         (void)write_steps(p, repeat->left);
     if (repeat->max != UNBOUNDED) {
@@ -744,6 +746,7 @@ static void write_or(struct parser *p, const struct node *node)
 /* Returns where the next step will be. As deep as the tree, which is no deeper than the pattern is long. */
 static uint16_t write_steps(struct parser *p, uint16_t index)
 {
+    BR_ASSERT(index < p->node_count);
     const struct node *node = &p->nodes[index];
     if (++p->visits > VISITS_MAX)
         p->is_too_big = true;

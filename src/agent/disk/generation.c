@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* What the engine takes at most (<bruit/agent/config/file.h>). */
+/* What the engine takes at most (<bruit/config.h>). */
 #define GENERATION_MAX UINT64_C(0x80000000)
 
 static int fail(const char *what, const char *path, char *why)

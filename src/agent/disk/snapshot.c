@@ -1,6 +1,7 @@
 /* The snapshot file; see snapshot.h. */
 #include "agent/disk/snapshot.h"
 
+#include "base/check.h"
 #include "text/blob.h"
 #include "agent/config/saved.h"
 #include "base/siphash.h"
@@ -143,6 +144,7 @@ size_t br_snapshot_count(const struct br_snapshot *s)
 
 struct bruit_bytes br_snapshot_name(const struct br_snapshot *s, size_t index)
 {
+    BR_ASSERT(index < s->count);
     return br_bytes(s->nodes[index]->name, s->nodes[index]->name_size);
 }
 
@@ -153,6 +155,7 @@ uint64_t br_snapshot_compactions(const struct br_snapshot *s)
 
 const char *br_snapshot_addr(const struct br_snapshot *s, size_t index)
 {
+    BR_ASSERT(index < s->count);
     return s->nodes[index]->addr;
 }
 

@@ -1,6 +1,7 @@
 /* Console and log of the agent; see console.h. */
 #include "agent/log/console.h"
 
+#include "base/check.h"
 #include "text/blob.h"
 #include "text/value.h"
 #include "base/text.h"
@@ -103,6 +104,7 @@ void br_log_trace(void *context, const struct bruit_trace_record *record)
 
 static void keep(struct br_log *log, struct br_log_line *line)
 {
+    BR_ASSERT(log->held <= log->count);
     if (log->lines == NULL)
         log->lines = calloc(BR_LOG_LINES, sizeof *log->lines);
     if (log->lines == NULL) {
@@ -179,6 +181,7 @@ static void print(struct br_log *log, const char *prefix, const char *text, size
 
 static void print_line(struct br_log *log, const struct br_log_line *line)
 {
+    BR_ASSERT(line->size <= BR_LOG_LINE_MAX);
     if (line->level <= log->level)
         print(log, "    ", line->text, line->size);
 }

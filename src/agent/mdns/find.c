@@ -1,6 +1,7 @@
 /* Collecting mDNS answers; see find.h. */
 #include "agent/mdns/find.h"
 
+#include "base/check.h"
 #include "codec/addr.h"
 
 void br_mdns_finder_init(struct br_mdns_finder *finder, const struct br_mdns_name *service)
@@ -63,6 +64,7 @@ static void take_addr(struct br_mdns_finder *finder, const struct br_mdns_record
 
 bool br_mdns_finder_take(struct br_mdns_finder *finder, struct bruit_bytes message)
 {
+    BR_ASSERT(finder->count <= BR_MDNS_FINDS_MAX);
     struct br_mdns_reader reader;
     struct br_mdns_question question;
     struct br_mdns_record record;

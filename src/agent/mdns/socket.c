@@ -2,6 +2,7 @@
 #include "agent/mdns/socket.h"
 
 #include "agent/mdns/find.h"
+#include "base/check.h"
 #include "codec/addr.h"
 
 #include <bruit/error.h>
@@ -118,7 +119,8 @@ static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 static void on_closed(uv_handle_t *handle)
 {
     struct br_mdns *mdns = handle->data;
-    if (--mdns->open_handles > 0)
+    BR_ASSERT(mdns->open_handles > 0);
+if (--mdns->open_handles > 0)
         return;
     free(mdns->finder);
     free(mdns->seen);
@@ -127,6 +129,7 @@ static void on_closed(uv_handle_t *handle)
 
 static int open_socket(struct br_mdns *mdns, int which)
 {
+    BR_ASSERT(!mdns->is_bound[which]);
     uv_udp_t *socket = &mdns->sockets[which];
     bool is_ipv6 = which == LISTEN6 || which == ASK6, is_listener = which == LISTEN4 || which == LISTEN6;
     uv_os_fd_t fd;
@@ -157,6 +160,7 @@ static void init_timer(struct br_mdns *mdns, uv_timer_t *timer)
 
 int br_mdns_new(struct br_mdns **out, const struct br_mdns_options *options, char why[BR_WHY_MAX])
 {
+    BR_ASSERT(options->found != NULL);
     int errors[SOCKETS];
     struct br_mdns *mdns = calloc(1, sizeof *mdns);
     if (mdns == NULL) {
@@ -224,7 +228,8 @@ static void begin_asking(uv_timer_t *timer)
 {
     struct br_mdns *mdns = timer->data;
     const struct br_mdns_name *service = &mdns->options.service.service;
-    mdns->finder = malloc(sizeof *mdns->finder);
+    BR_ASSERT(mdns->finder == NULL);
+mdns->finder = malloc(sizeof *mdns->finder);
     if (mdns->finder != NULL)
         br_mdns_finder_init(mdns->finder, service);
     if (ask(mdns, service, BR_MDNS_PTR) == 0)
@@ -256,6 +261,7 @@ static bool is_known(const struct br_mdns *mdns, const struct bruit_addr *addr)
 
 static bool remember(struct br_mdns *mdns, const struct bruit_addr *addr)
 {
+    BR_ASSERT(mdns->told_count <= mdns->seen_count);
     if (mdns->seen_count == mdns->seen_capacity) {
         size_t capacity = mdns->seen_capacity == 0 ? 8 : 2 * mdns->seen_capacity;
         struct bruit_addr *grown =

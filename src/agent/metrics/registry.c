@@ -1,6 +1,7 @@
 /* Metrics; see registry.h. */
 #include "agent/metrics/registry.h"
 
+#include "base/check.h"
 #include "text/blob.h"
 #include "agent/metrics/sink.h"
 #include "base/num.h"
@@ -38,6 +39,7 @@ void br_metrics_fini(struct br_metrics *metrics)
 /* Blanks, line ends and what else would break a line of text are no part of a name. */
 static void append(char name[BR_METRICS_NAME_MAX], size_t *size, struct bruit_bytes text)
 {
+    BR_ASSERT(*size < BR_METRICS_NAME_MAX);
     for (size_t i = 0; i < text.size && *size + 1 < BR_METRICS_NAME_MAX; i++) {
         uint8_t c = text.data[i];
         name[(*size)++] = (char)(c <= ' ' || c == 0x7f ? '_' : c);
@@ -62,6 +64,7 @@ static void compose(char out[BR_METRICS_NAME_MAX], const char *host, const char 
 /* The one of ten seconds that `now` is in. The place was that of a minute ago. */
 static struct br_metrics_interval *interval_of(struct br_metrics *metrics, int64_t now)
 {
+    BR_ASSERT(now > 0);
     int64_t start = now - now % BR_METRICS_INTERVAL;
     struct br_metrics_interval *interval =
         &metrics->intervals[start / BR_METRICS_INTERVAL % BR_METRICS_INTERVALS];
@@ -105,6 +108,7 @@ void br_metrics_add(struct br_metrics *metrics, int64_t now, enum br_metric_kind
 static struct br_metric *add_metric(struct br_metrics_interval *interval, enum br_metric_kind kind,
                                     const char *name)
 {
+    BR_ASSERT(interval->count < BR_METRICS_NAMES_MAX);
     if (interval->count == interval->capacity) {
         size_t capacity = interval->capacity == 0 ? 8 : 2 * interval->capacity;
         struct br_metric *grown = realloc(interval->metrics, capacity * sizeof *grown);

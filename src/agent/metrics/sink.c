@@ -1,6 +1,7 @@
 /* Sending metrics; see sink.h. */
 #include "agent/metrics/sink.h"
 
+#include "base/check.h"
 #include "text/blob.h"
 
 #include <bruit/error.h>
@@ -216,6 +217,8 @@ static void on_looked_up(uv_getaddrinfo_t *lookup, int error, struct addrinfo *f
 /* The name is looked up each time: its address may have moved. */
 static void begin(struct br_sink *sink)
 {
+    BR_ASSERT(!sink->is_looking_up);
+    BR_ASSERT(!sink->has_socket);
     const struct addrinfo hints = {
         .ai_family = AF_UNSPEC,
         .ai_socktype = sink->kind == BR_SINK_STATSD ? SOCK_DGRAM : SOCK_STREAM,
@@ -232,6 +235,7 @@ static void begin(struct br_sink *sink)
 
 static void send_datagram(struct br_sink *sink)
 {
+    BR_ASSERT(sink->waiting.size <= BR_SINK_DATAGRAM_MAX);
     uv_buf_t buffer = uv_buf_init((char *)sink->waiting.data, (unsigned)sink->waiting.size);
     int size = uv_udp_try_send(&sink->socket.udp, &buffer, 1, NULL);
     br_blob_release(&sink->waiting);
@@ -253,6 +257,7 @@ static void on_written(uv_write_t *write, int error)
 
 static void write_stream(struct br_sink *sink)
 {
+    BR_ASSERT(sink->state == READY);
     if (sink->is_writing)
         return;
     sink->writing = sink->waiting;

@@ -1,6 +1,7 @@
 /* Choosing the address to advertise; see advertise.h. */
 #include "driver/uv/advertise.h"
 
+#include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
@@ -110,6 +111,7 @@ static void find_default_interface(char *out, size_t size)
 
 static uint8_t prefix_of(const struct sockaddr *mask, uint8_t size)
 {
+    BR_ASSERT(size == 4 || size == 16);
     uint8_t bits = 0;
     const uint8_t *bytes =
         size == 4 ? (const uint8_t *)&((const struct sockaddr_in *)(const void *)mask)->sin_addr

@@ -10,6 +10,7 @@
  */
 #include "driver/uv/driver.h"
 
+#include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
 
@@ -191,6 +192,7 @@ static int init_handles(struct bruit_uv *uv, int listener, bruit_time linger_max
 
 static void close_handles(struct bruit_uv *uv)
 {
+    BR_ASSERT(!uv->closing);
     uv->closing = true;
     if (uv->post.async.data != NULL)
         br_uv_post_close(uv);
@@ -295,6 +297,7 @@ void bruit_uv_close(struct bruit_uv *uv, bruit_uv_closed_fn on_closed, void *con
 
 void br_uv_handle_closed(struct bruit_uv *uv)
 {
+    BR_ASSERT(uv->handle_count > 0);
     bool had_post = uv->post.async.data != NULL;
     if (--uv->handle_count > 0)
         return;
@@ -447,6 +450,7 @@ static void hand_over_events(struct bruit_uv *uv)
 
 static void one_round(struct bruit_uv *uv)
 {
+    BR_ASSERT(uv->in_turn);
     uv->again = false;
     tick_if_due(uv);
     br_uv_joins_run(uv);
@@ -474,6 +478,7 @@ void br_uv_turn(struct bruit_uv *uv)
 
 static void arm(struct bruit_uv *uv)
 {
+    BR_ASSERT(!uv->closing);
     bruit_time deadline = bruit_deadline(uv->engine);
     bruit_time linger = br_uv_streams_deadline(&uv->streams);
     bruit_time retry = br_uv_store_deadline(&uv->store);

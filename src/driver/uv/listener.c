@@ -1,6 +1,7 @@
 /* Accepts TCP connections: see listener.h. */
 #include "driver/uv/listener.h"
 
+#include "base/check.h"
 #include "base/list.h"
 #include "driver/uv/sock.h"
 
@@ -97,6 +98,8 @@ static void on_waiting(uv_poll_t *poll, int status, int events)
 int br_uv_listener_start(struct br_uv_listener *listener, uv_loop_t *loop, int fd, br_uv_accepted_fn accepted,
                          void *owner)
 {
+    BR_ASSERT(fd >= 0);
+    BR_ASSERT(accepted != NULL);
     *listener = (struct br_uv_listener){.fd = fd, .spare = -1, .accepted = accepted};
     int status = uv_poll_init(loop, &listener->poll, fd);
     if (status != 0) {
@@ -111,6 +114,7 @@ int br_uv_listener_start(struct br_uv_listener *listener, uv_loop_t *loop, int f
 
 void br_uv_listener_close(struct br_uv_listener *listener, uv_close_cb on_closed)
 {
+    BR_ASSERT(listener->fd >= 0);
     uv_close((uv_handle_t *)&listener->poll, on_closed);
     (void)close(listener->fd); /* Nothing was written to it. */
     listener->fd = -1;

@@ -1,6 +1,7 @@
 /* Calls from other threads; see post.h. */
 #include "driver/uv/post.h"
 
+#include "base/check.h"
 #include "driver/uv/driver.h"
 
 #include <stdlib.h>
@@ -32,6 +33,7 @@ int br_uv_post_init(struct bruit_uv *uv, uv_async_cb on_wake)
 
 int bruit_uv_post(struct bruit_uv *uv, bruit_uv_post_fn fn, void *context)
 {
+    BR_ASSERT(fn != NULL);
     struct br_uv_post *post = &uv->post;
     struct br_uv_posted *posted = malloc(sizeof *posted);
     if (posted == NULL)
@@ -121,6 +123,7 @@ void br_uv_post_close(struct bruit_uv *uv)
 
 void br_uv_post_drop(struct bruit_uv *uv)
 {
+    BR_ASSERT(uv->post.is_closed);
     struct br_uv_posted *posted;
     while ((posted = take_first(&uv->post)) != NULL) {
         posted->fn(NULL, posted->context);
@@ -130,5 +133,6 @@ void br_uv_post_drop(struct bruit_uv *uv)
 
 void br_uv_post_fini(struct bruit_uv *uv)
 {
+    BR_ASSERT(uv->post.first == NULL);
     uv_mutex_destroy(&uv->post.lock);
 }

@@ -2,6 +2,7 @@
 #include "driver/uv/resolve.h"
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
 #include "driver/uv/driver.h"
@@ -140,6 +141,7 @@ static char *sentence(const char *verb, const char *name, const struct bruit_add
 
 static void join_free(struct br_uv_join *join)
 {
+    BR_ASSERT(join->pending == 0);
     for (size_t i = 0; i < join->lookup_count; i++)
         uv_freeaddrinfo(join->lookups[i].found); /* NULL is fine. */
     for (uint32_t i = 0; i < join->result_count; i++)
@@ -191,7 +193,8 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
     struct br_uv_join *join = lookup->join;
     lookup->status = status;
     lookup->found = found;
-    join->pending--;
+    BR_ASSERT(join->pending > 0);
+join->pending--;
     if (join->pending > 0)
         return;
     if (join->uv == NULL) {
@@ -207,6 +210,7 @@ static const struct addrinfo resolver_hints = {.ai_family = AF_UNSPEC, .ai_sockt
 static bool is_literal(struct bruit_addr *out, const struct br_uv_target *target,
                        char host[BR_JOIN_NAME_SIZE_MAX + 1])
 {
+    BR_ASSERT(target->host.size <= BR_JOIN_NAME_SIZE_MAX);
     memcpy(host, target->host.data, target->host.size);
     host[target->host.size] = '\0';
     return br_addr_parse_ip(out, host) == 0;
@@ -277,6 +281,7 @@ static struct bruit_uv_join_result *add_result(struct br_uv_join *join, const st
 static void set_failure(struct br_uv_join *join, struct bruit_uv_join_result *result, const char *verb,
                         int error, const char *reason, struct bruit_bytes detail)
 {
+    BR_ASSERT(error != 0);
     const struct bruit_addr *addr = result->addr.size != 0 ? &result->addr : NULL;
     char *text = sentence(verb, result->name, addr, reason, detail);
     join->result_texts[result - join->results] = text;
@@ -355,6 +360,7 @@ static void add_lookup(struct br_uv_join *join, const struct lookup *lookup)
 /* False without memory. */
 static bool make_results(struct br_uv_join *join)
 {
+    BR_ASSERT(join->pending == 0);
     size_t count = 0;
     for (size_t i = 0; i < join->lookup_count; i++)
         count += addresses_of(&join->lookups[i]);
@@ -372,6 +378,7 @@ static bool make_results(struct br_uv_join *join)
 
 static void set_unjoined(struct br_uv_join *join, uint32_t asked, int error, struct bruit_bytes detail)
 {
+    BR_ASSERT(asked < join->asked_count);
     set_failure(join, &join->results[join->asked[asked]], "join", error, bruit_strerror(error), detail);
 }
 
@@ -401,6 +408,7 @@ static void finish(struct bruit_uv *uv, struct br_uv_join *join)
 
 static void go_on(struct bruit_uv *uv, struct br_uv_join *join)
 {
+    BR_ASSERT(join->phase == READY);
     struct bruit_join_target targets[BR_JOIN_ADDRESSES_MAX];
     if (join->results == NULL && !make_results(join)) {
         finish(uv, join);

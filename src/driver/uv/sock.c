@@ -1,6 +1,8 @@
 /* Conversion of socket addresses and errors; see sock.h. */
 #include "driver/uv/sock.h"
 
+#include "base/check.h"
+
 #include <uv.h>
 
 #include <string.h>
@@ -22,6 +24,7 @@ static socklen_t write_v4(union br_sockaddr *out, const struct bruit_addr *addr)
 
 static socklen_t write_v6(union br_sockaddr *out, const struct bruit_addr *addr)
 {
+    BR_ASSERT(addr->size == 4 || addr->size == 16);
     out->v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = htons(addr->port)};
     if (addr->size == 16) {
         memcpy(&out->v6.sin6_addr, addr->ip, 16);
@@ -35,6 +38,7 @@ static socklen_t write_v6(union br_sockaddr *out, const struct bruit_addr *addr)
 
 socklen_t br_sockaddr_write(union br_sockaddr *out, const struct bruit_addr *addr, int family)
 {
+    BR_ASSERT(family == AF_UNSPEC || family == AF_INET || family == AF_INET6);
     if (addr->size != 4 && addr->size != 16)
         return 0;
     if (family == AF_UNSPEC)

@@ -1,6 +1,7 @@
 /* Streams with libuv; see stream.h. Every callback here ends in a turn, because the engine got an input. */
 #include "driver/uv/stream.h"
 
+#include "base/check.h"
 #include "driver/uv/driver.h"
 
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static struct br_uv_stream *find(struct br_uv_streams *streams, uint32_t number)
 
 static void enter(struct br_uv_stream *stream, uint32_t number)
 {
+    BR_ASSERT(stream->number == 0);
     struct br_uv_stream **bucket = bucket_of(&stream->uv->streams, number);
     stream->number = number;
     stream->next = *bucket;
@@ -86,7 +88,9 @@ static void on_closed(uv_handle_t *handle)
 {
     struct br_uv_stream *stream = handle->data;
     struct bruit_uv *uv = stream->uv;
-    uv->stats.streams_open--;
+    BR_ASSERT(stream->number == 0);
+BR_ASSERT(stream->writes == 0);
+uv->stats.streams_open--;
     free(stream);
     br_uv_handle_closed(uv);
 }
@@ -168,6 +172,7 @@ static bool peer_of(uv_tcp_t *tcp, struct bruit_addr *out)
 
 static void accept_one(struct bruit_uv *uv, struct br_uv_stream *stream, int fd)
 {
+    BR_ASSERT(fd >= 0);
     struct bruit_addr from;
     uint32_t number;
     if (uv_tcp_open(&stream->tcp, fd) != 0) {
@@ -265,7 +270,8 @@ static void on_written(uv_write_t *request, int status)
     struct br_uv_stream *stream = write->stream;
     struct bruit_uv *uv = stream->uv;
     free(write);
-    stream->writes--;
+    BR_ASSERT(stream->writes > 0);
+stream->writes--;
     if (stream->is_lingering && (status != 0 || stream->writes == 0))
         drop(stream);
     if (stream->number == 0)
@@ -281,6 +287,7 @@ static void on_written(uv_write_t *request, int status)
 
 static int write_rest(struct br_uv_stream *stream, struct bruit_bytes rest)
 {
+    BR_ASSERT(rest.size > 0);
     struct write *write = malloc(sizeof *write + rest.size);
     if (write == NULL)
         return UV_ENOMEM;
@@ -299,6 +306,7 @@ static int write_rest(struct br_uv_stream *stream, struct bruit_bytes rest)
 
 static void send_bytes(struct br_uv_stream *stream, struct bruit_bytes bytes)
 {
+    BR_ASSERT(!stream->is_lingering);
     struct bruit_uv *uv = stream->uv;
     uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)bytes.data, (unsigned)bytes.size); /* Only read from. */
     int taken = bytes.size == 0 ? 0 : uv_try_write((uv_stream_t *)&stream->tcp, &buffer, 1);
@@ -321,6 +329,7 @@ static void send_bytes(struct br_uv_stream *stream, struct bruit_bytes bytes)
 
 static void close_stream(struct br_uv_stream *stream)
 {
+    BR_ASSERT(!stream->is_lingering);
     struct br_uv_streams *streams = &stream->uv->streams;
     if (stream->writes == 0) {
         drop(stream);
@@ -377,6 +386,7 @@ void br_uv_streams_expire(struct bruit_uv *uv, bruit_time now)
 
 void br_uv_streams_close(struct bruit_uv *uv)
 {
+    BR_ASSERT(uv->closing);
     struct br_uv_streams *streams = &uv->streams;
     br_uv_listener_close(&streams->listener, on_listener_closed);
     while (streams->lingering != NULL)

@@ -1,6 +1,8 @@
 /* Datagrams in batches; see udp.h. */
 #include "driver/uv/udp.h"
 
+#include "base/check.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -96,6 +98,7 @@ static int bind_to(int fd, int family, struct bruit_addr *bind_addr)
 
 int br_udp_open(struct br_udp *udp, struct bruit_addr *bind_addr)
 {
+    BR_ASSERT(udp->fd < 0);
     union br_sockaddr probe;
     if (br_sockaddr_write(&probe, bind_addr, AF_UNSPEC) == 0)
         return -EINVAL;
@@ -132,6 +135,8 @@ static int init_out(struct br_udp *udp, const struct br_udp_options *options);
 
 int br_udp_init(struct br_udp *udp, const struct br_udp_options *options)
 {
+    BR_ASSERT(options->receive_batch >= 1 && options->receive_batch <= BR_UDP_BATCH_MAX);
+    BR_ASSERT(options->send_batch >= 1 && options->send_batch <= BR_UDP_BATCH_MAX);
     *udp = (struct br_udp){.fd = -1, .calls = options->calls};
     udp->scratch = malloc(BR_UDP_DATAGRAM_MAX);
     if (udp->scratch == NULL || init_in(udp, options) != 0 || init_out(udp, options) != 0) {
@@ -232,6 +237,7 @@ unsigned br_udp_receive(struct br_udp *udp)
 /* Puts the two pieces of a large datagram together. */
 static const uint8_t *joined(struct br_udp *udp, unsigned index, size_t size)
 {
+    BR_ASSERT(size > udp->in_small_size);
     const struct iovec *pieces = &udp->in_pieces[2 * index];
     memcpy(udp->scratch, pieces[0].iov_base, pieces[0].iov_len);
     memcpy(udp->scratch + pieces[0].iov_len, pieces[1].iov_base, size - pieces[0].iov_len);
@@ -240,6 +246,7 @@ static const uint8_t *joined(struct br_udp *udp, unsigned index, size_t size)
 
 bool br_udp_received(struct br_udp *udp, unsigned index, struct bruit_addr *from, struct bruit_bytes *bytes)
 {
+    BR_ASSERT(index < udp->in_count);
     struct br_message *message = &udp->in[index];
     size_t size = message->msg_len;
     bool whole = (message->msg_hdr.msg_flags & MSG_TRUNC) == 0 && size <= BR_UDP_DATAGRAM_MAX;
@@ -272,6 +279,8 @@ static void fail(struct br_udp *udp, uint64_t token, int error)
 
 void br_udp_queue(struct br_udp *udp, size_t size, const struct bruit_addr *to, uint64_t token)
 {
+    BR_ASSERT(udp->out_queued < udp->out_count);
+    BR_ASSERT(size <= udp->out_area_size - udp->out_area_used);
     unsigned slot = udp->out_queued;
     socklen_t name_size = br_sockaddr_write(&udp->out_to[slot], to, udp->family);
     if (name_size == 0) {
@@ -302,6 +311,7 @@ static int send_error(int error)
 
 bool br_udp_flush(struct br_udp *udp)
 {
+    BR_ASSERT(udp->out_sent <= udp->out_queued);
     bool retried = false;
     while (udp->out_sent < udp->out_queued) {
         udp->send_calls++;
