@@ -8,8 +8,10 @@ package main
 
 import (
     "fmt"
+    "maps"
     "os"
     "runtime"
+    "slices"
     "sort"
     "strings"
     "unicode"
@@ -151,6 +153,13 @@ func main() {
     fmt.Println("#include <stdint.h>\n\n/* clang-format off */")
     nameList("category_names", categories)
     runs("category", numbersOf(unicode.Categories, categories), 3)
+    aliases := slices.Sorted(maps.Keys(unicode.CategoryAliases))
+    var targets []string
+    for _, alias := range aliases {
+        targets = append(targets, fmt.Sprintf("%-2s", unicode.CategoryAliases[alias]))
+    }
+    nameList("alias_names", aliases)
+    nameList("alias_targets", targets)
     nameList("script_names", scripts)
     runs("script", numbersOf(unicode.Scripts, scripts), 0)
     folds()

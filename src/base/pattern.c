@@ -16,6 +16,9 @@
 #define REPEAT_MAX 1000
 #define UNBOUNDED UINT16_MAX
 
+/* The result of parsing (?flags), which matches nothing and cannot be repeated. */
+#define NO_NODE UINT16_MAX
+
 #define RUNE_MAX 0x10ffffu
 #define RUNE_ERROR 0xfffdu /* what Go decodes a malformed byte as */
 
@@ -27,6 +30,7 @@ struct node {
     uint8_t kind;
     uint16_t left, right; /* nodes; of a set or an assertion, `left` is its number */
     uint16_t min, max;    /* of a repetition */
+    uint16_t copies;      /* the largest product of nested counts in it */
 };
 
 struct step {
@@ -202,7 +206,11 @@ static uint16_t add_node(struct parser *p, enum node_kind kind, uint16_t left, u
         p->is_too_big = true;
         return 0;
     }
-    p->nodes[p->node_count] = (struct node){.kind = (uint8_t)kind, .left = left, .right = right};
+    uint16_t copies = 1;
+    if (kind == NODE_THEN || kind == NODE_OR)
+        copies = p->nodes[p->nodes[left].copies > p->nodes[right].copies ? left : right].copies;
+    p->nodes[p->node_count] =
+        (struct node){.kind = (uint8_t)kind, .left = left, .right = right, .copies = copies};
     return p->node_count++;
 }
 
@@ -417,10 +425,19 @@ static uint32_t take_class_rune(struct parser *p)
     return take(p, '\\') ? take_escaped(p) : next_rune(&p->in);
 }
 
+/* Without a closing ":]" anywhere, "[:" is two plain characters. */
+static bool has_posix_class(struct bruit_bytes rest)
+{
+    for (size_t i = 2; i + 1 < rest.size && rest.data[0] == '[' && rest.data[1] == ':'; i++)
+        if (rest.data[i] == ':' && rest.data[i + 1] == ']')
+            return true;
+    return false;
+}
+
 static void take_class_item(struct parser *p)
 {
     struct bruit_bytes rest = br_reader_rest(&p->in);
-    if (rest.size >= 2 && rest.data[0] == '[' && rest.data[1] == ':') {
+    if (has_posix_class(rest)) {
         if (!take_posix_class(p))
             p->is_bad = true;
         return;
@@ -479,22 +496,6 @@ static uint16_t add_assertion(struct parser *p, enum assertion assertion)
     return add_node(p, NODE_ASSERT, (uint16_t)assertion, 0);
 }
 
-/* \Q...\E, or to the end: the text itself. */
-static uint16_t parse_quoted(struct parser *p)
-{
-    uint16_t node = add_node(p, NODE_EMPTY, 0, 0);
-    while (br_reader_left(&p->in) > 0 && !p->is_too_big) {
-        struct bruit_bytes rest = br_reader_rest(&p->in);
-        if (rest.size >= 2 && rest.data[0] == '\\' && rest.data[1] == 'E') {
-            p->in.at += 2;
-            break;
-        }
-        uint16_t rune = add_rune(p, next_rune(&p->in));
-        node = add_node(p, NODE_THEN, node, rune);
-    }
-    return node;
-}
-
 /* What follows a backslash outside of brackets. */
 static uint16_t parse_escape(struct parser *p)
 {
@@ -506,8 +507,7 @@ static uint16_t parse_escape(struct parser *p)
         return add_assertion(p, WORD_EDGE);
     if (take(p, 'B'))
         return add_assertion(p, NO_WORD_EDGE);
-    if (take(p, 'Q'))
-        return parse_quoted(p);
+
     if (br_reader_left(&p->in) > 0 && strchr("dDsSwW", *p->in.at) != NULL && *p->in.at != 0) {
         uint16_t set = add_set(p);
         (void)add_perl_class(p, (char)br_read_u8(&p->in));
@@ -547,7 +547,7 @@ static bool take_group_flags(struct parser *p)
             any = false;
             continue;
         case ':': p->is_bad |= !value && !any; return true;
-        case ')': p->is_bad |= !any; return false;
+        case ')': p->is_bad |= !value && !any; return false;
         default: p->is_bad = true; return false;
         }
         any = true;
@@ -568,7 +568,7 @@ static uint16_t parse_group(struct parser *p)
                 p->is_bad = true;
             take_group_name(p);
         } else if (!take_group_flags(p)) {
-            return add_node(p, NODE_EMPTY, 0, 0);
+            return NO_NODE;
         }
     }
     uint16_t node = p->is_bad ? 0 : parse_alternatives(p);
@@ -598,8 +598,6 @@ static uint16_t parse_atom(struct parser *p)
         return add_assertion(p, p->flags.lines ? LINE_END : TEXT_END);
     if (take(p, '\\'))
         return parse_escape(p);
-    if (is_next(p, '*') || is_next(p, '+') || is_next(p, '?'))
-        p->is_bad = true; /* repeats nothing */
     return add_rune(p, next_rune(&p->in));
 }
 
@@ -613,7 +611,7 @@ static bool take_number(struct br_reader *r, uint32_t *number)
         uint32_t digit = (uint32_t)(br_read_u8(r) - '0');
         *number = *number > REPEAT_MAX ? REPEAT_MAX + 1 : *number * 10 + digit;
     }
-    return r->at > start;
+    return r->at > start && (*start != '0' || r->at == start + 1); /* for Go, {01} is plain text */
 }
 
 /* {n}, {n,} or {n,m}; anything else in braces is plain text. */
@@ -627,8 +625,10 @@ static bool take_braces(struct parser *p, uint16_t *min, uint16_t *max)
     bool has_comma = br_reader_left(&r) > 0 && *r.at == ',';
     if (has_comma) {
         r.at++;
-        if (!take_number(&r, &high))
+        if (br_reader_left(&r) > 0 && *r.at == '}')
             high = UNBOUNDED;
+        else if (!take_number(&r, &high))
+            return false;
     }
     if (br_reader_left(&r) == 0 || br_read_u8(&r) != '}')
         return false;
@@ -650,29 +650,54 @@ static bool take_repetition(struct parser *p, uint16_t *min, uint16_t *max)
     return true;
 }
 
-static uint16_t parse_repeated(struct parser *p)
+static uint16_t add_repetition(struct parser *p, uint16_t repeated, uint16_t min, uint16_t max)
 {
-    uint16_t min, max;
-    uint16_t node = parse_atom(p);
-    if (p->is_bad || p->is_too_big || !take_repetition(p, &min, &max))
-        return node;
-    node = add_node(p, NODE_REPEAT, node, 0);
+    uint32_t count = max != UNBOUNDED ? max : min > 0 ? min : 1;
+    uint32_t copies = count == 0 ? 1 : count * p->nodes[repeated].copies;
+    uint16_t node = add_node(p, NODE_REPEAT, repeated, 0);
     p->nodes[node].min = min;
     p->nodes[node].max = max;
-    if (take_repetition(p, &min, &max))
-        p->is_bad = true; /* of a repetition: Go wants brackets around it */
+    p->nodes[node].copies = (uint16_t)copies;
+    p->is_too_big |= !p->is_bad && copies > REPEAT_MAX;
     return node;
 }
 
+static bool take_escape(struct parser *p, char letter)
+{
+    if (br_reader_left(&p->in) < 2 || p->in.at[0] != '\\' || p->in.at[1] != (uint8_t)letter)
+        return false;
+    p->in.at += 2;
+    return true;
+}
+
+/* A repetition applies to the last atom before it. (?i), \Q and \E are no atoms: \Qab\E* repeats only the b. */
 static uint16_t parse_sequence(struct parser *p)
 {
-    uint16_t node = add_node(p, NODE_EMPTY, 0, 0);
-    while (br_reader_left(&p->in) > 0 && !is_next(p, '|') && !is_next(p, ')') && !p->is_bad &&
-           !p->is_too_big) {
-        uint16_t right = parse_repeated(p);
-        node = add_node(p, NODE_THEN, node, right);
+    uint16_t head = add_node(p, NODE_EMPTY, 0, 0), last = NO_NODE, min, max;
+    bool is_quoted = false;
+    while (br_reader_left(&p->in) > 0 && !p->is_bad && !p->is_too_big) {
+        uint16_t atom = NO_NODE;
+        if (take_escape(p, is_quoted ? 'E' : 'Q')) {
+            is_quoted = !is_quoted;
+        } else if (is_quoted) {
+            atom = add_rune(p, next_rune(&p->in));
+        } else if (is_next(p, '|') || is_next(p, ')')) {
+            break;
+        } else if (!take_repetition(p, &min, &max)) {
+            atom = parse_atom(p);
+        } else if (last == NO_NODE) {
+            p->is_bad = true;
+        } else {
+            last = add_repetition(p, last, min, max);
+            if (take_repetition(p, &min, &max))
+                p->is_bad = true; /* Go wants (a*)* instead of a** */
+        }
+        if (atom != NO_NODE) {
+            head = last == NO_NODE ? head : add_node(p, NODE_THEN, head, last);
+            last = atom;
+        }
     }
-    return node;
+    return last == NO_NODE ? head : add_node(p, NODE_THEN, head, last);
 }
 
 static uint16_t parse_alternatives(struct parser *p)
@@ -817,6 +842,8 @@ static struct subject look_up(const struct br_pattern *pattern, uint32_t rune)
 static bool is_in_range(const struct range *range, const struct subject *subject, size_t count)
 {
     uint32_t low = range->low & RANGE_VALUE;
+    if ((range->low & RANGE_CLASS) != 0 && low == BR_UNICODE_CASED_LETTER)
+        count = 1; /* Go does not fold this class */
     for (size_t i = 0; i < count; i++) {
         bool is_in = (range->low & RANGE_CLASS) != 0
                          ? br_unicode_is(subject->kinds[i], (br_unicode_class)low)

@@ -17,7 +17,11 @@
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 
 /* Of a class: what its number means. */
-enum { KIND_ONE_CATEGORY = 0x100, KIND_ALL_OF_LETTER = 0x200, KIND_SCRIPT = 0x300, KIND_ANY = 0x400 };
+enum { KIND_ONE_CATEGORY = 0x100, KIND_ALL_OF_LETTER = 0x200, KIND_SCRIPT = 0x300 };
+
+/* Classes without a table, numbered from 1 like all names. */
+static const char special_names[] = "LC\0Cn\0Assigned\0ASCII\0Any\0";
+enum { CLASS_UNASSIGNED = BR_UNICODE_CASED_LETTER + 1, CLASS_ASSIGNED, CLASS_ASCII, CLASS_ANY };
 
 /* The steps that are none. Adding or taking 1 keeps a pair together: see tools/unicode.go. */
 #define STEP_EVEN_ODD (1 << 24)
@@ -25,44 +29,70 @@ enum { KIND_ONE_CATEGORY = 0x100, KIND_ALL_OF_LETTER = 0x200, KIND_SCRIPT = 0x30
 
 /* ------------------------------------------------------------------ names */
 
-/* The number of the name that is `name`, or begins with it if that is a letter: the first one's. */
-static uint8_t number_of(const char *names, size_t size, struct bruit_bytes name, bool is_letter)
+/* Returns the next character of a name in lower case, or -1 at its end. Skips blanks, '_' and '-'. */
+static int next_letter(struct br_reader *name)
 {
-    uint8_t number = 1;
-    for (const char *at = names; at + 1 < names + size; at += strlen(at) + 1, number++) {
-        size_t length = is_letter ? 1 : strlen(at);
-        if (length == name.size && memcmp(at, name.data, length) == 0)
-            return number;
+    while (br_reader_left(name) > 0) {
+        uint8_t c = br_read_u8(name);
+        if (c != ' ' && c != '_' && c != '-')
+            return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
     }
+    return -1;
+}
+
+static bool is_same_name(struct bruit_bytes a, struct bruit_bytes b)
+{
+    struct br_reader left, right;
+    br_reader_init(&left, a);
+    br_reader_init(&right, b);
+    for (int c; (c = next_letter(&left)) == next_letter(&right);)
+        if (c < 0)
+            return true;
+    return false;
+}
+
+/* Returns the number of `name` in the list, or 0. With `is_letter`, only the first letter of each entry counts. */
+static uint8_t number_of(const char *names, struct bruit_bytes name, bool is_letter)
+{
+    for (uint8_t number = 1; *names != 0; names += strlen(names) + 1, number++)
+        if (is_same_name(br_bytes(names, is_letter ? 1 : strlen(names)), name))
+            return number;
     return 0;
 }
 
-static char letter_of(uint8_t category)
+/* Each name is two letters and a zero. */
+static const char *category_name(uint8_t category)
 {
-    return category == 0 ? 0 : category_names[3 * (category - 1)]; /* each is two letters and a zero */
+    return category == 0 ? "Cn" : category_names + 3 * (category - 1);
 }
 
 br_unicode_class br_unicode_class_named(struct bruit_bytes name)
 {
-    if (br_bytes_equal(name, br_bytes_text("Any")))
-        return KIND_ANY;
-    if (name.size == 1 && number_of(category_names, sizeof category_names, name, true) != 0)
-        return (br_unicode_class)(KIND_ALL_OF_LETTER | name.data[0]);
-    uint8_t number = number_of(category_names, sizeof category_names, name, false);
+    uint8_t number = number_of(alias_names, name, false);
     if (number != 0)
+        name = br_bytes_string(alias_targets + 3 * (number - 1));
+    if ((number = number_of(category_names, name, true)) != 0)
+        return (br_unicode_class)(KIND_ALL_OF_LETTER | category_name(number)[0]);
+    if ((number = number_of(category_names, name, false)) != 0)
         return (br_unicode_class)(KIND_ONE_CATEGORY | number);
-    number = number_of(script_names, sizeof script_names, name, false);
-    return number == 0 ? 0 : (br_unicode_class)(KIND_SCRIPT | number);
+    if ((number = number_of(script_names, name, false)) != 0)
+        return (br_unicode_class)(KIND_SCRIPT | number);
+    return number_of(special_names, name, false);
 }
 
 bool br_unicode_is(struct br_unicode_kind kind, br_unicode_class class)
 {
+    const char *category = category_name(kind.category);
     uint8_t number = (uint8_t) class;
-    switch (class & 0xff00) {
+    switch (class == number ? class : class & 0xff00) {
     case KIND_ONE_CATEGORY: return kind.category == number;
-    case KIND_ALL_OF_LETTER: return (uint8_t)letter_of(kind.category) == number;
+    case KIND_ALL_OF_LETTER: return (uint8_t)category[0] == number;
     case KIND_SCRIPT: return kind.script == number;
-    default: return class == KIND_ANY;
+    case BR_UNICODE_CASED_LETTER: return category[0] == 'L' && category[1] != 'm' && category[1] != 'o';
+    case CLASS_UNASSIGNED: return kind.category == 0;
+    case CLASS_ASSIGNED: return kind.category != 0;
+    case CLASS_ASCII: return kind.is_ascii;
+    default: return class == CLASS_ANY;
     }
 }
 
@@ -110,6 +140,7 @@ struct br_unicode_kind br_unicode_kind_of(uint32_t rune)
     return (struct br_unicode_kind){
         .category = walk(category_runs + category_places[c], category_starts[c], rune, 3),
         .script = walk(script_runs + script_places[s], script_starts[s], rune, 0),
+        .is_ascii = rune < 0x80,
     };
 }
 

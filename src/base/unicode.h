@@ -13,12 +13,15 @@
 /* A set of characters by name; 0 is none. */
 typedef uint16_t br_unicode_class;
 
-/* "L", "Lu", "Greek", "Any", as they are written; 0 for all else. */
+#define BR_UNICODE_CASED_LETTER 1 /* "LC" */
+
+/* Finds "L", "Lu", "Letter", "Greek", "ASCII" or "Any", or returns 0. Case, blanks, '_' and '-' do not count. */
 br_unicode_class br_unicode_class_named(struct bruit_bytes name);
 
 /* What a character is: looked up once, compared with many classes. */
 struct br_unicode_kind {
     uint8_t category, script; /* numbers of the tables; 0: none */
+    bool is_ascii;
 };
 struct br_unicode_kind br_unicode_kind_of(uint32_t rune);
 bool br_unicode_is(struct br_unicode_kind kind, br_unicode_class class);

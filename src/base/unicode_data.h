@@ -215,6 +215,19 @@ static const uint16_t category_places[] = { 0, 37, 72, 104, 136, 168, 200, 232, 
     3054, 3093, 3142, 3186, 3218, 3254, 3290, 3333, 3381, 3429, 3476, 3520, 3563, 3614, 3662, 3704, 3744,
     3784, 3820, 3860, 3901, 3948, 3987, 4033, 4072, 4111, 4163, 4215, 4265, 4318, 4370, 4417, 4464, 4509,
     4557, 4606, 4655, 4688, 4726, 4783, 4834, 4905};
+static const char alias_names[] =
+    "Cased_Letter\0" "Close_Punctuation\0" "Combining_Mark\0" "Connector_Punctuation\0" "Control\0"
+    "Currency_Symbol\0" "Dash_Punctuation\0" "Decimal_Number\0" "Enclosing_Mark\0" "Final_Punctuation\0"
+    "Format\0" "Initial_Punctuation\0" "Letter\0" "Letter_Number\0" "Line_Separator\0" "Lowercase_Letter\0"
+    "Mark\0" "Math_Symbol\0" "Modifier_Letter\0" "Modifier_Symbol\0" "Nonspacing_Mark\0" "Number\0"
+    "Open_Punctuation\0" "Other\0" "Other_Letter\0" "Other_Number\0" "Other_Punctuation\0" "Other_Symbol\0"
+    "Paragraph_Separator\0" "Private_Use\0" "Punctuation\0" "Separator\0" "Space_Separator\0"
+    "Spacing_Mark\0" "Surrogate\0" "Symbol\0" "Titlecase_Letter\0" "Unassigned\0" "Uppercase_Letter\0"
+    "cntrl\0" "digit\0" "punct\0";
+static const char alias_targets[] =
+    "LC\0" "Pe\0" "M \0" "Pc\0" "Cc\0" "Sc\0" "Pd\0" "Nd\0" "Me\0" "Pf\0" "Cf\0" "Pi\0" "L \0" "Nl\0"
+    "Zl\0" "Ll\0" "M \0" "Sm\0" "Lm\0" "Sk\0" "Mn\0" "N \0" "Ps\0" "C \0" "Lo\0" "No\0" "Po\0" "So\0"
+    "Zp\0" "Co\0" "P \0" "Z \0" "Zs\0" "Mc\0" "Cs\0" "S \0" "Lt\0" "Cn\0" "Lu\0" "Cc\0" "Nd\0" "P \0";
 static const char script_names[] =
     "Adlam\0" "Ahom\0" "Anatolian_Hieroglyphs\0" "Arabic\0" "Armenian\0" "Avestan\0" "Balinese\0" "Bamum\0"
     "Bassa_Vah\0" "Batak\0" "Bengali\0" "Bhaiksuki\0" "Bopomofo\0" "Brahmi\0" "Braille\0" "Buginese\0"

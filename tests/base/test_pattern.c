@@ -8,6 +8,7 @@
 
 #include "base/pattern.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 static struct br_alloc memory = {.resize = NULL};
@@ -171,7 +172,7 @@ static void test_refuses_what_is_no_pattern(void **state)
         "\\p{",
         "\\p{}",
         "\\p{Greek",
-        "\\p{greek}",
+        "\\p{Gree}",
         "\\p{^}",
         "[\\p{Nope}]",
         "\xff",
@@ -242,14 +243,88 @@ static void test_random_patterns_do_no_harm(void **state)
     }
 }
 
-int main(void)
+/* Differences from Go that tools/patterns.go found: a pattern, a text that matches, and one that does not. */
+static void test_corners_of_gos_syntax(void **state)
 {
+    static const char *const rows[][3] = {
+        {"\\p{Letter}", "a", "1"},
+        {"\\p{lu}", "A", "a"},
+        {"\\p{ upper-case_letter}", "A", "a"},
+        {"\\p{ASCII}", "a", "\u00e9"},
+        {"(?i)\\p{LC}", "a", "\u0345"},
+        {"\\p{Cn}", "\u0378", "a"},
+        {"\\pC", "\u0378", "a"},
+        {"\\p{Assigned}", "a", "\u0378"},
+        {"\\p{Old_Italic}", "\U00010300", "a"},
+        {"[[:]", ":", "a"},
+        {"^\\Qab\\E*$", "abb", "abab"},
+        {"^a\\Q\\E+$", "aa", ""},
+        {"^a(?i)*$", "aa", "aA"},
+        {"^a{2}(?i){2}$", "aaaa", "aa"},
+        {"a(?)", "a", "b"},
+        {"a{02}", "a{02}", "aa"},
+        {"a{1,02}", "a{1,02}", "aa"},
+    };
+    static const char *const invalid[] = {"{2}", "(?i)*", "(|{2})", "\\Q\\E*", "((){2}){501}", "[[:no:]]"};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        if (!matches(rows[i][0], rows[i][1]) || matches(rows[i][0], rows[i][2]))
+            fail_msg("%s matches the wrong texts", rows[i][0]);
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        if (refused(invalid[i]) == 0)
+            fail_msg("%s is accepted", invalid[i]);
+}
+
+/* Decodes "xHEX". */
+static struct bruit_bytes decode_hex(const char *hex, uint8_t *out)
+{
+    size_t size = 0;
+    for (hex++; hex[0] != 0 && hex[1] != 0; hex += 2)
+        out[size++] = (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16);
+    return br_bytes(out, size);
+}
+
+/* Reads the output of tools/patterns.go and prints each pattern for which Go has another verdict. */
+static int compare_with_go(void)
+{
+    static uint8_t bytes[64][256];
+    struct bruit_bytes texts[64];
+    size_t text_count = 0, count = 0, differences = 0;
+    char kind, hex[512], expected[64];
+    while (text_count < 63 && scanf(" %c %511s %63s", &kind, hex, expected) == 3) {
+        struct bruit_bytes source = decode_hex(hex, bytes[text_count]);
+        struct br_pattern *pattern = NULL;
+        char verdict[64] = "-";
+        if (kind == 'T') {
+            texts[text_count++] = source;
+            continue;
+        }
+        if (br_pattern_new(&pattern, heap(), source) == 0)
+            for (size_t i = 0; i < text_count; i++)
+                verdict[i] = br_pattern_matches(pattern, texts[i]) ? '1' : '0';
+        br_pattern_free(pattern);
+        count++;
+        if (strcmp(verdict, expected) != 0) {
+            differences++;
+            printf("%.*s  Go: %s  bruit: %s\n", (int)source.size, (const char *)source.data, expected,
+                   verdict);
+        }
+    }
+    printf("%zu patterns, %zu differences\n", count, differences);
+    return count == 0 || differences > 0;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc == 2 && strcmp(argv[1], "--compare") == 0)
+        return compare_with_go();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_matches_what_go_matches),
         cmocka_unit_test(test_refuses_what_is_no_pattern),
         cmocka_unit_test(test_no_pattern_costs_more_than_steps_times_characters),
         cmocka_unit_test(test_size_and_depth_are_bounded),
         cmocka_unit_test(test_random_patterns_do_no_harm),
+        cmocka_unit_test(test_corners_of_gos_syntax),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,11 +60,9 @@ static void test_folding_goes_in_circles(void **state)
     assert_int_equal(sum, UINT64_C(6164152731685516368));
 }
 
-/* Names are taken as they are written, and nothing else is: as RE2 does. */
 static void test_other_names_are_none(void **state)
 {
-    static const char *const rows[] = {"",     "X",      "Lx", "lu",     "LU", "greek",
-                                       "Gree", "Greekk", "Cn", "Letter", "any"};
+    static const char *const rows[] = {"", "_", "X", "Lx", "Gree", "Greekk", "Letters"};
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         if (br_unicode_class_named(br_bytes_string(rows[i])) != 0)
