@@ -109,7 +109,7 @@ def run_one(options):
     test = next(test for test in support.TESTS if test.name == options.one)
     lab = None
     try:
-        if test.area in ("network", "discover", "doctor"):
+        if test.area in ("network", "discover", "doctor", "host"):
             # Before the first thread: a process with threads cannot get a user namespace.
             test.arguments = dict(test.arguments, network=support.Network())
         lab = support.Lab({"real": options.serf, "ours": options.bruit})

@@ -160,6 +160,8 @@ static bool choose_here(struct bruit_addr *out, bool ipv6)
     struct br_candidate candidates[CANDIDATES_MAX];
     size_t count = list_candidates(candidates, CANDIDATES_MAX);
     const struct br_candidate *best = br_advertise_choose(candidates, count, ipv6);
+    if (best == NULL) /* the host may have IPv6 only */
+        best = br_advertise_choose(candidates, count, true);
     if (best == NULL)
         return false;
     *out = best->addr;

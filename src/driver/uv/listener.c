@@ -9,38 +9,23 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Connections that may wait; the kernel limits it (net.core.somaxconn). Also how many are accepted in one turn. */
-#define BACKLOG 128
+/* Connections that may wait. The kernel lowers this to its own limit (net.core.somaxconn), which Go uses too. */
+#define BACKLOG 65535
 
-/* ------------------------------------------------------------------ opening */
-
-static int prepare(int fd, const struct bruit_addr *bind_addr, int family)
-{
-    int on = 1, off = 0;
-    union br_sockaddr local;
-    socklen_t size = br_sockaddr_write(&local, bind_addr, family);
-    if (fcntl(fd, F_SETFD, FD_CLOEXEC) != 0 || fcntl(fd, F_SETFL, O_NONBLOCK) != 0 ||
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-        (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) != 0) ||
-        bind(fd, &local.any, size) != 0 || listen(fd, BACKLOG) != 0)
-        return -errno;
-    return 0;
-}
+/* Connections accepted in one turn of the loop. */
+#define ACCEPTS_MAX 128
 
 int br_uv_listen(const struct bruit_addr *bind_addr)
 {
-    union br_sockaddr probe;
-    if (br_sockaddr_write(&probe, bind_addr, AF_UNSPEC) == 0)
-        return -EINVAL;
-    int fd = socket(probe.any.sa_family, SOCK_STREAM, 0);
+    int fd = br_socket_open(bind_addr, SOCK_STREAM);
     if (fd < 0)
-        return -errno;
-    int error = prepare(fd, bind_addr, probe.any.sa_family);
-    if (error != 0) {
-        (void)close(fd);
-        return error;
-    }
-    return fd;
+        return fd;
+    br_socket_keep_alive(fd);
+    if (listen(fd, BACKLOG) == 0)
+        return fd;
+    int error = -errno;
+    (void)close(fd);
+    return error;
 }
 
 /* ------------------------------------------------------------------ the spare descriptor */
@@ -79,7 +64,7 @@ static void on_waiting(uv_poll_t *poll, int status, int events)
     (void)status; /* A listening socket has no errors of its own. */
     (void)events;
     keep_spare(listener);
-    for (int i = 0; i < BACKLOG && listener->fd >= 0; i++) {
+    for (int i = 0; i < ACCEPTS_MAX && listener->fd >= 0; i++) {
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         int error = fd >= 0 ? 0 : errno;
         if (error == EMFILE || error == ENFILE)

@@ -1,8 +1,13 @@
-/* Conversion of socket addresses and errors; see sock.h. */
+/* Sockets, their addresses and their errors; see sock.h. */
 #include "driver/uv/sock.h"
 
 #include "base/check.h"
+#include "codec/addr.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/tcp.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include <string.h>
@@ -66,6 +71,45 @@ bool br_sockaddr_read(struct bruit_addr *out, const union br_sockaddr *in)
     out->scope = mapped ? 0 : in->v6.sin6_scope_id;
     memcpy(out->ip, mapped ? ip + 12 : ip, out->size);
     return true;
+}
+
+static int open_bound(const struct bruit_addr *addr, int type)
+{
+    const int on = 1, off = 0;
+    union br_sockaddr local;
+    socklen_t size = br_sockaddr_write(&local, addr, AF_UNSPEC);
+    if (size == 0)
+        return -EINVAL;
+    int fd = socket(local.any.sa_family, type, 0);
+    if (fd < 0)
+        return -errno;
+    if (fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) == 0 &&
+        (type != SOCK_STREAM || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0) &&
+        (is_ipv4(addr) || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
+        bind(fd, &local.any, size) == 0)
+        return fd;
+    int error = -errno;
+    (void)close(fd);
+    return error;
+}
+
+int br_socket_open(const struct bruit_addr *addr, int type)
+{
+    const struct bruit_addr both_families = {.size = 16, .port = addr->port};
+    BR_ASSERT(type == SOCK_STREAM || type == SOCK_DGRAM);
+    int fd = is_ipv4(addr) && br_addr_is_unspecified(addr) ? open_bound(&both_families, type) : -1;
+    return fd >= 0 ? fd : open_bound(addr, type);
+}
+
+void br_socket_keep_alive(int fd)
+{
+    const int on = 1, seconds = 15; /* Go's default */
+    /* A connection works without these options, so errors are ignored. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+#ifdef TCP_KEEPIDLE
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+#endif
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
 }
 
 int br_uv_error(int status)

@@ -1,8 +1,8 @@
 /*
- * Converts between bruit's addresses and those of the socket API, and between libuv's errors and bruit's.
+ * Opens sockets, and converts addresses and errors of the socket API and of libuv to bruit's.
  *
  * An IPv4 address has its mapped form in an IPv6 socket, and always 4 bytes in bruit, so that the engine sees one
- * form of each source. This code opens nothing.
+ * form of each source.
  */
 #ifndef BR_UV_SOCK_H
 #define BR_UV_SOCK_H
@@ -27,6 +27,15 @@ socklen_t br_sockaddr_write(union br_sockaddr *out, const struct bruit_addr *add
 
 /* False when it is no IP address. A mapped IPv4 address becomes 4 bytes. */
 bool br_sockaddr_read(struct bruit_addr *out, const union br_sockaddr *in);
+
+/*
+ * Returns a non-blocking socket that is bound to `addr`, or a negative errno. As in Go, 0.0.0.0 includes IPv6 where the
+ * host has it.
+ */
+int br_socket_open(const struct bruit_addr *addr, int type);
+
+/* Lets the kernel probe an idle connection and end it if the peer is gone. Accepted connections inherit this. */
+void br_socket_keep_alive(int fd);
 
 /* libuv's status (or a negative errno, which on POSIX is the same) as one of ours. */
 int br_uv_error(int status);

@@ -4,7 +4,6 @@
 #include "base/check.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -73,45 +72,24 @@ static void ask_for_buffer(int fd)
     /* The system's own size will do. */
 }
 
-static int prepare(int fd, int family)
-{
-    int off = 0;
-    if (fcntl(fd, F_SETFD, FD_CLOEXEC) != 0 || fcntl(fd, F_SETFL, O_NONBLOCK) != 0)
-        return -errno;
-    if (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) != 0)
-        return -errno;
-    ask_for_buffer(fd);
-    return 0;
-}
-
-static int bind_to(int fd, int family, struct bruit_addr *bind_addr)
-{
-    union br_sockaddr local;
-    socklen_t size = br_sockaddr_write(&local, bind_addr, family);
-    if (size == 0)
-        return -EAFNOSUPPORT;
-    if (bind(fd, &local.any, size) != 0 || getsockname(fd, &local.any, &size) != 0)
-        return -errno;
-    bind_addr->port = ntohs(family == AF_INET ? local.v4.sin_port : local.v6.sin6_port);
-    return 0;
-}
-
 int br_udp_open(struct br_udp *udp, struct bruit_addr *bind_addr)
 {
+    union br_sockaddr local = {0};
+    socklen_t size = sizeof local;
     BR_ASSERT(udp->fd < 0);
-    union br_sockaddr probe;
-    if (br_sockaddr_write(&probe, bind_addr, AF_UNSPEC) == 0)
-        return -EINVAL;
-    udp->family = probe.any.sa_family;
-    udp->fd = socket(udp->family, SOCK_DGRAM, 0);
-    if (udp->fd < 0)
-        return -errno;
-    int error = prepare(udp->fd, udp->family);
-    if (error == 0)
-        error = bind_to(udp->fd, udp->family, bind_addr);
-    if (error != 0)
-        br_udp_close(udp);
-    return error;
+    int fd = br_socket_open(bind_addr, SOCK_DGRAM);
+    if (fd < 0)
+        return fd;
+    if (getsockname(fd, &local.any, &size) != 0) {
+        int error = -errno;
+        (void)close(fd);
+        return error;
+    }
+    ask_for_buffer(fd);
+    udp->fd = fd;
+    udp->family = local.any.sa_family;
+    bind_addr->port = ntohs(udp->family == AF_INET ? local.v4.sin_port : local.v6.sin6_port);
+    return 0;
 }
 
 void br_udp_close(struct br_udp *udp)

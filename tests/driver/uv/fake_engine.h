@@ -394,10 +394,10 @@ static inline void rig_run(struct rig *rig, bool (*done)(struct rig *rig))
 
 static inline void rig_run_for(struct rig *rig, bruit_time duration)
 {
-    uint64_t end = uv_hrtime() + duration;
-    while (uv_hrtime() < end) {
+    /* Counts turns and not time, so that a busy machine cannot shorten the run. */
+    for (bruit_time passed = 0; passed < duration; passed += BRUIT_MILLISECOND) {
         uv_run(&rig->loop, UV_RUN_NOWAIT);
-        usleep(500);
+        usleep(1000);
     }
 }
 

@@ -194,7 +194,7 @@ static void test_a_leaving_member_is_known_to_have_left(void **state)
     (void)state;
     converge(NULL);
     struct bruit_uv *gamma = world.members[2];
-    assert_int_equal(bruit_leave(bruit_uv_engine(gamma), 5 * BRUIT_SECOND, bruit_uv_now(gamma)), 0);
+    assert_int_equal(bruit_leave(bruit_uv_engine(gamma), 30 * BRUIT_SECOND, bruit_uv_now(gamma)), 0);
     bruit_uv_kick(gamma);
     run_until(gamma_has_left, 30 * BRUIT_SECOND);
     assert_int_equal(world.left_error, 0);

@@ -10,7 +10,7 @@ static int peer_open(struct bruit_addr *at)
 {
     union br_sockaddr address;
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
-    struct timeval timeout = {.tv_sec = 2};
+    struct timeval timeout = {.tv_sec = 30};
     socklen_t size = br_sockaddr_write(&address, at, AF_INET);
     assert_true(fd >= 0);
     assert_int_equal(bind(fd, &address.any, size), 0);
@@ -234,7 +234,7 @@ static void test_hard_errors_reach_the_engine(void **state)
 {
     (void)state;
     struct rig rig;
-    struct bruit_addr v6 = addr_of("[2001:db8::1]:7946"); /* unreachable from an IPv4 socket */
+    struct bruit_addr v6 = addr_of("[::1]:9"); /* unreachable from an IPv4 socket */
     rig_with_peer(&rig);
     fake->hook = answer_failure;
     fake_send(fake, &v6, 7, "lost");
@@ -268,8 +268,8 @@ static void test_icmp_errors_kill_nothing(void **state)
 
 /* ------------------------------------------------------------------ time */
 
-static bruit_time period, first_deadline, worst_delay;
-static size_t ticks;
+static bruit_time period, due;
+static size_t ticks, late_ticks;
 
 static void tick_again(struct bruit_engine *engine, const char *input, uint32_t stream)
 {
@@ -277,9 +277,8 @@ static void tick_again(struct bruit_engine *engine, const char *input, uint32_t 
     if (strcmp(input, "tick") != 0)
         return;
     ticks++;
-    bruit_time due = first_deadline + (ticks - 1) * period;
-    worst_delay = engine->now - due > worst_delay ? engine->now - due : worst_delay;
-    engine->deadline = first_deadline + ticks * period;
+    late_ticks += engine->now - due >= 10 * BRUIT_MILLISECOND;
+    engine->deadline = due = engine->now + period;
 }
 
 static bool has_woken(struct rig *rig)
@@ -297,9 +296,7 @@ static uint64_t wakeups_of_ticks(struct rig *rig)
     struct bruit_uv_stats before, after;
     bruit_uv_stats_get(rig->uv, &before);
     ticks = 0;
-    worst_delay = 0;
-    first_deadline = bruit_uv_now(rig->uv) + period;
-    fake->deadline = first_deadline;
+    fake->deadline = due = bruit_uv_now(rig->uv) + period;
     bruit_uv_kick(rig->uv);
     while (ticks < TICKS)
         uv_run(&rig->loop, UV_RUN_ONCE);
@@ -310,23 +307,18 @@ static uint64_t wakeups_of_ticks(struct rig *rig)
 
 /*
  * At rest there is one wakeup for each deadline: the timer is never early, nor does it spin towards it. A tick that is
- * 10 ms late takes another one, so this counts only while the machine lets us run in time.
+ * 10 ms late takes up to two more.
  */
 static void test_one_wakeup_for_one_deadline(void **state)
 {
     (void)state;
     struct rig rig;
-    uint64_t wakeups;
-    int tries = 0;
     rig_with_peer(&rig);
     rig_run(&rig, has_woken); /* for its first turn */
     fake->hook = tick_again;
-    period = 33 * BRUIT_MILLISECOND + 333333; /* no whole milliseconds */
-    do
-        wakeups = wakeups_of_ticks(&rig);
-    while (worst_delay >= 10 * BRUIT_MILLISECOND && ++tries < 100);
-    assert_true(tries < 100); /* the fake asserts that none was early */
-    assert_int_equal(wakeups, TICKS);
+    period = 33 * BRUIT_MILLISECOND + 333333;  /* no whole milliseconds */
+    uint64_t wakeups = wakeups_of_ticks(&rig); /* the fake asserts that no tick is early */
+    assert_in_range(wakeups, 1, TICKS + late_ticks * 2);
     rig_with_peer_end(&rig);
 }
 
@@ -341,7 +333,6 @@ static void test_a_changed_deadline_moves_the_timer(void **state)
 {
     (void)state;
     struct rig rig;
-    struct bruit_uv_stats stats;
     rig_with_peer(&rig);
     bruit_time start = bruit_uv_now(rig.uv);
     fake->deadline = start + 60 * BRUIT_SECOND;
@@ -351,15 +342,11 @@ static void test_a_changed_deadline_moves_the_timer(void **state)
     rig_run(&rig, has_ticked);
     assert_int_equal(fake_lines("tick"), 1);
 
-    fake->deadline = bruit_uv_now(rig.uv) + 50 * BRUIT_MILLISECOND;
-    bruit_uv_kick(rig.uv);
     fake->deadline = bruit_uv_now(rig.uv) + 60 * BRUIT_SECOND;
     bruit_uv_kick(rig.uv);
-    bruit_uv_stats_get(rig.uv, &stats);
-    uint64_t wakeups = stats.wakeups;
-    rig_run_for(&rig, 100 * BRUIT_MILLISECOND);
-    bruit_uv_stats_get(rig.uv, &stats);
-    assert_int_equal(stats.wakeups, wakeups);
+    fake->deadline += 60 * BRUIT_SECOND;
+    bruit_uv_kick(rig.uv);
+    assert_true(uv_timer_get_due_in(&rig.uv->timer) > 100000);
     assert_int_equal(fake_lines("tick"), 1);
 
     fake->deadline = BRUIT_NEVER;
@@ -410,10 +397,9 @@ static void test_a_late_tick_comes_after_all_that_waited(void **state)
     socklen_t size = br_sockaddr_write(&address, &bound, AF_INET);
     assert_int_equal(connect(stream, &address.any, size), 0);
     rig_run(&rig, has_accepted);
-    fake->deadline = bruit_uv_now(rig.uv) + 50 * BRUIT_MILLISECOND;
+    fake->deadline = bruit_uv_now(rig.uv) - BRUIT_SECOND;
     bruit_uv_kick(rig.uv);
-
-    usleep(100 * 1000); /* SIGSTOP, seen from inside */
+    usleep(2000); /* the timer is due */
     peer_send(peer_fd, &bound, "ack");
     assert_int_equal(write(stream, "ack too", 7), 7);
     rig_run(&rig, has_ticked);

@@ -10,6 +10,7 @@
 #include "driver/uv/sock.h"
 #include "support/files.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -67,7 +68,8 @@ static void test_a_connection_waits_for_a_descriptor(void **state)
     assert_in_range(run_for(&loop, 100), 1, 200);
     assert_int_equal(accepted, 0);
     test_files_end(&files);
-    run_for(&loop, 10);
+    while (accepted == 0)
+        uv_run(&loop, UV_RUN_ONCE);
     assert_int_equal(accepted, 1);
     br_uv_listener_close(&listener, NULL);
     uv_run(&loop, UV_RUN_DEFAULT);
@@ -111,11 +113,61 @@ static void test_closes_while_connections_wait(void **state)
         close(peers[i]);
 }
 
+static int option_of(int fd, int level, int name)
+{
+    int value = 0;
+    socklen_t size = sizeof value;
+    assert_int_equal(getsockopt(fd, level, name, &value, &size), 0);
+    return value;
+}
+
+/* The network of a client dies while it waits for events. Only probes can free its connection. */
+static void test_accepted_connections_are_probed(void **state)
+{
+    (void)state;
+    union br_sockaddr address;
+    socklen_t size = sizeof address;
+    int fd = br_uv_listen(&(struct bruit_addr){.ip = {127, 83, 8, 1}, .size = 4});
+    int peer = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(fcntl(fd, F_SETFL, 0), 0);
+    assert_int_equal(getsockname(fd, &address.any, &size), 0);
+    assert_int_equal(connect(peer, &address.any, size), 0);
+    int connection = accept(fd, NULL, NULL);
+    assert_int_equal(option_of(connection, SOL_SOCKET, SO_KEEPALIVE), 1);
+    assert_int_equal(option_of(connection, IPPROTO_TCP, TCP_KEEPIDLE), 15);
+    assert_int_equal(option_of(connection, IPPROTO_TCP, TCP_KEEPINTVL), 15);
+    close(connection);
+    close(peer);
+    close(fd);
+}
+
+static bool lacks_ipv6;
+int __real_socket(int family, int type, int protocol);
+int __wrap_socket(int family, int type, int protocol);
+
+int __wrap_socket(int family, int type, int protocol)
+{
+    errno = EAFNOSUPPORT;
+    return lacks_ipv6 && family == AF_INET6 ? -1 : __real_socket(family, type, protocol);
+}
+
+static void test_a_kernel_without_ipv6_gets_an_ipv4_socket(void **state)
+{
+    (void)state;
+    lacks_ipv6 = true;
+    int fd = br_socket_open(&(struct bruit_addr){.size = 4}, SOCK_STREAM);
+    lacks_ipv6 = false;
+    assert_int_equal(option_of(fd, SOL_SOCKET, SO_DOMAIN), AF_INET);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_connection_waits_for_a_descriptor),
         cmocka_unit_test(test_closes_while_connections_wait),
+        cmocka_unit_test(test_accepted_connections_are_probed),
+        cmocka_unit_test(test_a_kernel_without_ipv6_gets_an_ipv4_socket),
     };
     return cmocka_run_group_tests_name("listener", tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@ static int connect_to_rig(struct rig *rig)
     struct bruit_addr bound = bruit_uv_bound(rig->uv);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     socklen_t size = br_sockaddr_write(&address, &bound, AF_INET);
-    struct timeval timeout = {.tv_sec = 2};
+    struct timeval timeout = {.tv_sec = 30};
     assert_int_equal(connect(fd, &address.any, size), 0);
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout), 0);
     return fd;

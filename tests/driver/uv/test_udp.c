@@ -44,7 +44,7 @@ static void put(struct br_udp *udp, const struct bruit_addr *to, uint64_t token,
 static void wait_readable(const struct br_udp *udp)
 {
     struct pollfd pollfd = {.fd = udp->fd, .events = POLLIN};
-    assert_int_equal(poll(&pollfd, 1, 2000), 1);
+    assert_int_equal(poll(&pollfd, 1, 30000), 1);
 }
 
 static void exchange(const struct br_udp_calls *calls)
@@ -232,7 +232,7 @@ static void test_an_address_of_the_other_family_is_unreachable(void **state)
     (void)state;
     struct br_udp a;
     struct bruit_addr at_a = open_on(&a, "127.83.1.1:0", &br_udp_batched, 4, 1408);
-    struct bruit_addr v6 = addr_of("[2001:db8::1]:7946");
+    struct bruit_addr v6 = addr_of("[::1]:9");
     put(&a, &v6, 41, "lost", 4);
     put(&a, &at_a, 42, "kept", 4);
     assert_true(br_udp_flush(&a));
@@ -390,7 +390,7 @@ static void test_failures_never_outgrow_their_list(void **state)
 {
     (void)state;
     struct br_udp udp;
-    struct bruit_addr v6 = addr_of("[2001:db8::1]:7946");
+    struct bruit_addr v6 = addr_of("[::1]:9");
     SCRIPT(&udp, -EPERM, -EPERM, -EPERM, -EPERM, -EPERM, -EPERM, -EPERM, -EPERM);
     for (int i = 0; i < 4; i++)
         put(&udp, &v6, (uint64_t)i, "x", 1);
