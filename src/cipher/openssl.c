@@ -2,7 +2,7 @@
  * AES-GCM from OpenSSL's libcrypto (<bruit/cipher.h>).
  *
  * The library is loaded when a cipher is requested, because it is by far the largest library that an agent can load,
- * and agents without keys do not need it. The code uses only functions that versions 1.1 and 3 share. It declares
+ * and agents without keys do not need it. The code uses only functions that versions 1.1 to 4 share. It declares
  * them itself, so that the build does not need OpenSSL.
  *
  * A key has two prepared contexts, one for each direction. A packet only sets the nonce, so nothing is allocated
@@ -117,15 +117,15 @@ void bruit_cipher_openssl_close(struct bruit_cipher *cipher)
 
 const char *bruit_cipher_openssl_hint(void)
 {
-    return "encryption keys need OpenSSL's libcrypto, version 3 or 1.1, which was not found: install it "
+    return "encryption keys need OpenSSL's libcrypto, version 1.1, 3 or 4, which was not found: install it "
            "(on Debian and Ubuntu: apt-get install libssl3), or run without keys";
 }
 
 /* The name the build chose first, then others under which a usable libcrypto may be installed. */
 static int load(struct library *library)
 {
-    static const char *const names[] = {BRUIT_LIBCRYPTO_SONAME, "libcrypto.so.3", "libcrypto.so.1.1",
-                                        "libcrypto.so"};
+    static const char *const names[] = {BRUIT_LIBCRYPTO_SONAME, "libcrypto.so.4", "libcrypto.so.3",
+                                        "libcrypto.so.1.1", "libcrypto.so"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         library->handle = dlopen(names[i], RTLD_LAZY | RTLD_LOCAL);
