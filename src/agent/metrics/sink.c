@@ -2,6 +2,7 @@
 #include "agent/metrics/sink.h"
 
 #include "base/check.h"
+#include "driver/uv/sock.h"
 #include "text/blob.h"
 
 #include <bruit/error.h>
@@ -29,14 +30,16 @@ struct br_sink {
     uv_getaddrinfo_t lookup;
     uv_connect_t connection;
     uv_write_t write;
-    struct sockaddr_storage addr;
-    struct br_blob waiting; /* lines */
-    struct br_blob writing; /* those that the socket has */
+    struct addrinfo *addresses;     /* of the last lookup */
+    const struct addrinfo *untried; /* the next of them, or NULL */
+    struct br_blob waiting;         /* lines */
+    struct br_blob writing;         /* those that the socket has */
     bool has_socket, is_looking_up, is_writing, has_timer, is_closing;
 };
 
 static void begin(struct br_sink *sink);
 static void on_flush(uv_timer_t *timer);
+static void try_next_address(struct br_sink *sink);
 
 static const char *name_of(const struct br_sink *sink)
 {
@@ -56,10 +59,6 @@ int br_sink_new(struct br_sink **out, enum br_sink_kind kind, const char *addr, 
     sink->log = log;
     sink->loop = loop;
     int error = br_endpoint_parse(addr, sink->host, &port, why);
-    if (error == 0 && (port == 0 || sink->host[0] == 0)) {
-        (void)snprintf(why, BR_WHY_MAX, "address %.200s: write host:port", addr);
-        error = BRUIT_EINVAL;
-    }
     if (error == 0)
         error = uv_timer_init(loop, &sink->timer);
     if (error != 0) {
@@ -68,7 +67,7 @@ int br_sink_new(struct br_sink **out, enum br_sink_kind kind, const char *addr, 
     }
     sink->has_timer = true;
     sink->timer.data = sink;
-    (void)snprintf(sink->port, sizeof sink->port, "%u", port);
+    (void)snprintf(sink->port, sizeof sink->port, "%u", port != 0 ? port : BR_SINK_PORT);
     begin(sink);
     *out = sink;
     return 0;
@@ -82,6 +81,7 @@ static void free_if_closed(struct br_sink *sink)
         return;
     br_blob_release(&sink->waiting);
     br_blob_release(&sink->writing);
+    uv_freeaddrinfo(sink->addresses);
     free(sink);
 }
 
@@ -96,6 +96,8 @@ static void on_socket_closed(uv_handle_t *handle)
 {
     struct br_sink *sink = handle->data;
     sink->has_socket = false;
+    if (sink->state == CONNECTING && !sink->is_closing)
+        try_next_address(sink);
     free_if_closed(sink);
 }
 
@@ -142,8 +144,26 @@ static void lost(struct br_sink *sink, const char *what, int error)
     (void)uv_timer_start(&sink->timer, on_retry, BR_SINK_RETRY_MS, 0);
 }
 
+/* Goes on with the next address of the name, as soon as the socket is closed. */
+static void address_failed(struct br_sink *sink, int error)
+{
+    if (sink->untried == NULL || !sink->has_socket) {
+        lost(sink, "connecting to", error);
+        return;
+    }
+    (void)uv_timer_stop(&sink->timer);
+    sink->state = CONNECTING;
+    close_socket(sink);
+}
+
+static void on_connect_timeout(uv_timer_t *timer)
+{
+    address_failed(timer->data, UV_ETIMEDOUT);
+}
+
 static void ready(struct br_sink *sink)
 {
+    (void)uv_timer_stop(&sink->timer);
     sink->state = READY;
     if (sink->waiting.size > 0)
         (void)uv_timer_start(&sink->timer, on_flush, BR_SINK_FLUSH_MS, 0);
@@ -169,25 +189,25 @@ static void on_connected(uv_connect_t *connection, int error)
 {
     struct br_sink *sink = connection->data;
     if (error != 0)
-        lost(sink, "connecting to", error);
+        address_failed(sink, error);
     else if (!sink->is_closing && uv_read_start(&sink->socket.stream, on_room, on_read) == 0)
         ready(sink);
 }
 
-static int open_statsd(struct br_sink *sink)
+static int open_statsd(struct br_sink *sink, const struct sockaddr *addr)
 {
     int error = uv_udp_init(sink->loop, &sink->socket.udp);
     if (error != 0)
         return error;
     sink->has_socket = true;
     sink->socket.any.data = sink;
-    error = uv_udp_connect(&sink->socket.udp, (const struct sockaddr *)&sink->addr);
+    error = uv_udp_connect(&sink->socket.udp, addr);
     if (error == 0)
         ready(sink);
     return error;
 }
 
-static int open_statsite(struct br_sink *sink)
+static int open_statsite(struct br_sink *sink, const struct sockaddr *addr)
 {
     int error = uv_tcp_init(sink->loop, &sink->socket.tcp);
     if (error != 0)
@@ -195,22 +215,35 @@ static int open_statsite(struct br_sink *sink)
     sink->has_socket = true;
     sink->socket.any.data = sink;
     sink->connection.data = sink;
-    error = uv_tcp_connect(&sink->connection, &sink->socket.tcp, (const struct sockaddr *)&sink->addr,
-                           on_connected);
+    error = uv_tcp_connect(&sink->connection, &sink->socket.tcp, addr, on_connected);
+    uv_os_fd_t fd;
+    if (uv_fileno(&sink->socket.any, &fd) == 0)
+        br_socket_keep_alive(fd);
+    if (sink->untried != NULL)
+        (void)uv_timer_start(&sink->timer, on_connect_timeout, BR_SINK_RETRY_MS, 0);
     return error;
+}
+
+static void try_next_address(struct br_sink *sink)
+{
+    BR_ASSERT(sink->untried != NULL);
+    const struct sockaddr *addr = sink->untried->ai_addr;
+    sink->untried = sink->untried->ai_next;
+    int error = sink->kind == BR_SINK_STATSD ? open_statsd(sink, addr) : open_statsite(sink, addr);
+    if (error != 0)
+        address_failed(sink, error);
 }
 
 static void on_looked_up(uv_getaddrinfo_t *lookup, int error, struct addrinfo *found)
 {
     struct br_sink *sink = lookup->data;
     sink->is_looking_up = false;
-    if (error == 0 && !sink->is_closing) {
-        memcpy(&sink->addr, found->ai_addr, found->ai_addrlen);
-        error = sink->kind == BR_SINK_STATSD ? open_statsd(sink) : open_statsite(sink);
-    }
-    uv_freeaddrinfo(found);
+    uv_freeaddrinfo(sink->addresses);
+    sink->untried = sink->addresses = found;
     if (error != 0)
         lost(sink, "connecting to", error);
+    else if (!sink->is_closing)
+        try_next_address(sink);
     free_if_closed(sink);
 }
 
@@ -225,7 +258,8 @@ static void begin(struct br_sink *sink)
     };
     sink->state = CONNECTING;
     sink->lookup.data = sink;
-    int error = uv_getaddrinfo(sink->loop, &sink->lookup, on_looked_up, sink->host, sink->port, &hints);
+    const char *host = sink->host[0] != 0 ? sink->host : NULL; /* NULL: the loopback addresses */
+    int error = uv_getaddrinfo(sink->loop, &sink->lookup, on_looked_up, host, sink->port, &hints);
     sink->is_looking_up = error == 0;
     if (error != 0)
         lost(sink, "connecting to", error);
@@ -238,8 +272,14 @@ static void send_datagram(struct br_sink *sink)
     BR_ASSERT(sink->waiting.size <= BR_SINK_DATAGRAM_MAX);
     uv_buf_t buffer = uv_buf_init((char *)sink->waiting.data, (unsigned)sink->waiting.size);
     int size = uv_udp_try_send(&sink->socket.udp, &buffer, 1, NULL);
+    if (size == UV_ECONNREFUSED && sink->addresses->ai_next != NULL) {
+        /* The daemon may listen on another address, or start later: try them in a circle. */
+        sink->untried = sink->untried != NULL ? sink->untried : sink->addresses;
+        address_failed(sink, size);
+        return;
+    }
     br_blob_release(&sink->waiting);
-    if (size < 0 && size != UV_EAGAIN && size != UV_ECONNREFUSED) /* nobody there yet: as with any datagram */
+    if (size < 0 && size != UV_EAGAIN && size != UV_ECONNREFUSED)
         lost(sink, "flushing to", size);
 }
 

@@ -20,6 +20,9 @@
 #define BR_SINK_DATAGRAM_MAX 1400
 #define BR_SINK_RETRY_MS 5000
 
+/* The usual port of both daemons. */
+#define BR_SINK_PORT 8125
+
 /* What may wait for a connection. */
 #define BR_SINK_WAITING_MAX 65536
 
@@ -27,7 +30,7 @@ enum br_sink_kind { BR_SINK_STATSD, BR_SINK_STATSITE };
 
 struct br_sink;
 
-/* `addr` is host:port, and borrowed. Returns 0, or an error with a sentence in `why`. */
+/* `addr` is host:port, host or :port. Returns 0, or an error with a sentence in `why`. */
 int br_sink_new(struct br_sink **out, enum br_sink_kind kind, const char *addr, uv_loop_t *loop,
                 struct br_log *log, char why[BR_WHY_MAX]);
 

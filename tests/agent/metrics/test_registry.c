@@ -265,14 +265,50 @@ static void test_a_statsite_that_does_not_read_costs_little(void **state)
     close(fd);
 }
 
-/* An address without a port cannot be used, and that is said at the start. */
+/* An invalid address is reported at the start. */
 static void test_bad_addresses_are_refused(void **state)
 {
     struct br_sink *sink;
     (void)state;
-    assert_true(br_sink_new(&sink, BR_SINK_STATSD, "127.0.0.1", &loop, &log_, why) < 0);
-    assert_non_null(strstr(why, "host:port"));
     assert_true(br_sink_new(&sink, BR_SINK_STATSD, "127.0.0.1:99999", &loop, &log_, why) < 0);
+}
+
+/* An empty host stands for ::1 and 127.0.0.1, as localhost often does. The daemons listen only on the second. */
+static void test_every_address_of_a_name_is_tried(void **state)
+{
+    struct br_sink *statsd, *statsite;
+    char udp_addr[32], tcp_addr[32], byte;
+    int udp = listen_on(SOCK_DGRAM, udp_addr), tcp = listen_on(SOCK_STREAM, tcp_addr), peer = -1;
+    (void)state;
+    assert_int_equal(br_sink_new(&statsd, BR_SINK_STATSD, strchr(udp_addr, ':'), &loop, &log_, why), 0);
+    assert_int_equal(br_sink_new(&statsite, BR_SINK_STATSITE, strchr(tcp_addr, ':'), &loop, &log_, why), 0);
+    br_sink_add(statsite, BR_METRIC_GAUGE, "a", 1);
+    for (int i = 0; i < 500 && peer < 0; i++, pass(20))
+        peer = accept4(tcp, NULL, NULL, SOCK_NONBLOCK);
+    receive(peer, "a:1.000000|g\n");
+    for (int i = 0; recv(udp, &byte, 1, 0) < 0; i++, pass(20)) {
+        assert_true(i < 500);
+        br_sink_add(statsd, BR_METRIC_GAUGE, "a", 1);
+    }
+    assert_null(br_log_kept(&log_, 0));
+    br_sink_close(statsd);
+    br_sink_close(statsite);
+    assert_int_equal(close(peer) | close(tcp) | close(udp), 0);
+}
+
+static void test_an_address_without_a_port_gets_the_usual_one(void **state)
+{
+    struct br_sink *sink;
+    struct sockaddr_in addr = {.sin_family = AF_INET, .sin_port = htons(8125)};
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+    (void)state;
+    addr.sin_addr.s_addr = htonl(0x7f530000 | (uint16_t)getpid());
+    assert_int_equal(bind(fd, (struct sockaddr *)&addr, sizeof addr), 0);
+    assert_int_equal(br_sink_new(&sink, BR_SINK_STATSD, inet_ntoa(addr.sin_addr), &loop, &log_, why), 0);
+    br_sink_add(sink, BR_METRIC_GAUGE, "a", 1);
+    receive(fd, "a:1.000000|g\n");
+    br_sink_close(sink);
+    close(fd);
 }
 
 int main(void)
@@ -286,6 +322,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_statsite_gets_lines_and_may_go_away, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_statsite_that_does_not_read_costs_little, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bad_addresses_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_every_address_of_a_name_is_tried, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_address_without_a_port_gets_the_usual_one, setup, teardown),
     };
     (void)setenv("TZ", "UTC", 1);
     tzset();
