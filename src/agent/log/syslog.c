@@ -1,6 +1,8 @@
 /* Writing to syslog; see syslog.h. */
 #include "agent/log/syslog.h"
 
+#include "base/check.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <strings.h>
@@ -21,18 +23,35 @@ static const int severities[] = {
     [BRUIT_TRACE_INFO] = 5, [BRUIT_TRACE_DEBUG] = 6, [BRUIT_TRACE_TRACE] = 7,
 };
 
-static int dial(const char *path)
+/* Most daemons take datagrams; some, such as syslog-ng, may listen on a stream socket. */
+static void dial(struct br_syslog *syslog)
 {
     struct sockaddr_un addr = {.sun_family = AF_UNIX};
-    if (strlen(path) >= sizeof addr.sun_path)
-        return -1;
-    memcpy(addr.sun_path, path, strlen(path) + 1);
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && connect(fd, (const struct sockaddr *)&addr, sizeof addr) != 0) {
-        (void)close(fd);
-        return -1;
+    BR_ASSERT(syslog->fd < 0);
+    if (strlen(syslog->path) >= sizeof addr.sun_path)
+        return;
+    memcpy(addr.sun_path, syslog->path, strlen(syslog->path) + 1);
+    for (int attempt = 0; attempt < 2 && syslog->fd < 0; attempt++) {
+        syslog->is_stream = attempt == 1;
+        syslog->fd =
+            socket(AF_UNIX, (syslog->is_stream ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        if (syslog->fd >= 0 && connect(syslog->fd, (const struct sockaddr *)&addr, sizeof addr) != 0)
+            br_syslog_close(syslog);
     }
-    return fd;
+}
+
+/* `packet` has room for one more byte. Returns false with errno set. */
+static bool send_packet(struct br_syslog *syslog, char *packet, size_t size)
+{
+    if (syslog->is_stream) { /* a line break ends a message */
+        for (char *at = packet; (at = memchr(at, '\n', size - (size_t)(at - packet))) != NULL;)
+            *at = ' ';
+        packet[size++] = '\n';
+    }
+    ssize_t sent = send(syslog->fd, packet, size, MSG_NOSIGNAL);
+    if (sent >= 0 && (size_t)sent < size)
+        errno = EPIPE; /* only a new connection ends half a message */
+    return sent == (ssize_t)size;
 }
 
 int br_syslog_open(struct br_syslog *out, const char *facility, const char *path, char why[BR_WHY_MAX])
@@ -43,12 +62,13 @@ int br_syslog_open(struct br_syslog *out, const char *facility, const char *path
         if (strcasecmp(facility, facilities[i]) == 0)
             out->facility = (int)i;
     if (out->facility < 0) {
-        (void)snprintf(why, BR_WHY_MAX, "invalid syslog facility: %.60s", facility);
+        (void)snprintf(why, BR_WHY_MAX,
+                       "invalid syslog facility: %.60s: write DAEMON, USER, or LOCAL0 to LOCAL7", facility);
         return BRUIT_EINVAL;
     }
     for (size_t i = 0; i < sizeof usual / sizeof usual[0] && out->fd < 0; i++) {
         out->path = path == NULL ? usual[i] : path;
-        out->fd = dial(out->path);
+        dial(out);
     }
     if (out->fd >= 0)
         return 0;
@@ -90,12 +110,11 @@ void br_syslog_line(void *context, const struct br_log_line *line)
         return;
     if ((size_t)size >= sizeof packet)
         size = (int)sizeof packet - 1;
-    ssize_t sent = send(syslog->fd, packet, (size_t)size, MSG_NOSIGNAL);
-    if (sent < 0 && (errno == ECONNREFUSED || errno == ENOTCONN || errno == ECONNRESET || errno == EBADF)) {
-        br_syslog_close(syslog); /* it was started anew */
-        syslog->fd = dial(syslog->path);
-        sent = syslog->fd < 0 ? -1 : send(syslog->fd, packet, (size_t)size, MSG_NOSIGNAL);
+    bool is_sent = send_packet(syslog, packet, (size_t)size);
+    if (!is_sent && errno != EAGAIN) { /* the daemon may have restarted */
+        br_syslog_close(syslog);
+        dial(syslog);
+        is_sent = send_packet(syslog, packet, (size_t)size);
     }
-    if (sent < 0)
-        syslog->lost++;
+    syslog->lost += !is_sent;
 }

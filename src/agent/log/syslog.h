@@ -12,6 +12,7 @@
 
 struct br_syslog {
     int fd; /* -1: not open */
+    bool is_stream;
     int facility;
     const char *path; /* of the socket that was found */
     uint64_t lost;

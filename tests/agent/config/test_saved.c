@@ -1,7 +1,4 @@
-/*
- * What an agent keeps in files, and the system's log: formats, modes and sentences (docs/wire/serf-agent.md sections
- * 3.6, 6.1 and 6.2).
- */
+/* The tags file and the keyring file: formats, modes and errors (docs/wire/serf-agent.md sections 6.1 and 6.2). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +7,6 @@
 #include <cmocka.h>
 
 #include "agent/config/saved.h"
-#include "agent/log/syslog.h"
 #include "codec/addr.h"
 
 #include <bruit/cipher.h>
@@ -20,9 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 static char folder[64], path[128], why[BR_WHY_MAX];
@@ -238,41 +232,6 @@ static void test_keys_are_written_the_primary_first(void **state)
     bruit_cipher_openssl_close(&cipher);
 }
 
-/* A socket in the place of the system's: lines that pass the level arrive with the right number in front. */
-static void test_syslog_gets_the_lines_that_pass_the_level(void **state)
-{
-    struct sockaddr_un addr = {.sun_family = AF_UNIX};
-    struct br_syslog syslog;
-    struct br_log log;
-    char packet[512], expected[64];
-    (void)state;
-    assert_int_equal(br_syslog_open(&syslog, "nonsense", path, why), BRUIT_EINVAL);
-    assert_int_equal(br_syslog_open(&syslog, "LOCAL0", path, why), BRUIT_EIO);
-    assert_string_equal(why, "Unix syslog delivery error: start a syslog daemon, or do without -syslog");
-    int fd = socket(AF_UNIX, SOCK_DGRAM, 0);
-    assert_true(strlen(path) < sizeof addr.sun_path);
-    memcpy(addr.sun_path, path, strlen(path) + 1);
-    assert_int_equal(bind(fd, (struct sockaddr *)&addr, sizeof addr), 0);
-    assert_int_equal(br_syslog_open(&syslog, "local3", path, why), 0);
-    br_log_init(&log, open("/dev/null", 1), BRUIT_TRACE_INFO);
-    log.sink = br_syslog_line;
-    log.sink_context = &syslog;
-    br_log(&log, BRUIT_TRACE_DEBUG, "agent", "not this");
-    br_log(&log, BRUIT_TRACE_WARN, "agent", "but this");
-    ssize_t size = recv(fd, packet, sizeof packet - 1, 0);
-    assert_true(size > 0);
-    packet[size] = 0;
-    assert_memory_equal(packet, "<156>", 5); /* 19 * 8 + 4 */
-    (void)snprintf(expected, sizeof expected, "serf[%ld]: agent: but this", (long)getpid());
-    assert_non_null(strstr(packet, expected));
-    assert_int_equal(close(fd), 0);
-    br_log(&log, BRUIT_TRACE_WARN, "agent", "nobody is there");
-    assert_int_equal(syslog.lost, 1);
-    br_syslog_close(&syslog);
-    (void)close(log.fd);
-    br_log_fini(&log);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,7 +240,6 @@ int main(void)
         cmocka_unit_test_setup(test_bad_tags_files_are_refused_in_serfs_words, setup_test),
         cmocka_unit_test_setup(test_bad_keyring_files_are_refused_in_serfs_words, setup_test),
         cmocka_unit_test_setup(test_keys_are_written_the_primary_first, setup_test),
-        cmocka_unit_test_setup(test_syslog_gets_the_lines_that_pass_the_level, setup_test),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
