@@ -56,6 +56,9 @@ target_compile_options(bruit-flags INTERFACE
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wvla
     $<$<BOOL:${BRUIT_WERROR}>:-Werror>
     -ffp-contract=off -fno-common -ffunction-sections -fdata-sections)
+if(CMAKE_SIZEOF_VOID_P EQUAL 4) # or stat() and readdir() fail for large inode numbers and files
+    target_compile_definitions(bruit-flags INTERFACE _FILE_OFFSET_BITS=64)
+endif()
 if(BRUIT_SANITIZE)
     target_compile_options(bruit-flags INTERFACE -fsanitize=${BRUIT_SANITIZE} -fno-omit-frame-pointer
         -fno-sanitize-recover=all)

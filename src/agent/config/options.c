@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+_Static_assert(sizeof(ino_t) == 8, "stat() fails for large inode numbers: define _FILE_OFFSET_BITS=64");
+
 #define OPTION(is_map, flag, type, member, shown, initial, key, text) \
     {                                                                 \
         {.name = (flag),                                              \
