@@ -231,7 +231,7 @@ USUAL_TALK = [
     # answers in time is missed by the tests that count answers.
     r"serf: reply for non-running query",
     # A command that has heard enough hangs up, while the agent may still have an answer for it.
-    r"agent.ipc: Failed to stream (ack|response) to ipc.client: .*(broken pipe|reset by peer|closed network)",
+    r"agent.ipc: Failed to stream (ack|response|query end) to ipc.client: .*(broken pipe|reset by peer|closed network)",
     r"agent.ipc: failed to decode request header: .*reset by peer",
 ]
 # On a busy machine a datagram may come too late where a connection does not, once or twice in a story. A member that
