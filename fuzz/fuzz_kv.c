@@ -172,7 +172,7 @@ struct world {
 static void check_books(const struct br_kv_store *s)
 {
     uint64_t root = 0, bytes = 0;
-    uint32_t live = 0, graves = 0, empty = 0;
+    uint32_t live = 0, tombstones = 0, empty = 0;
     for (uint32_t i = 0; i < s->keys.used; i++) {
         const struct br_kv_key *key = br_kv_store_key(s, i);
         if (key->name_size == 0)
@@ -184,7 +184,7 @@ static void check_books(const struct br_kv_store *s)
             const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
             BR_ASSERT(br_kv_context_covers(&s->context, br_kv_store_dot(s, at)));
             bytes += sibling->value_size + sibling->owner_size;
-            graves += sibling->is_delete;
+            tombstones += sibling->is_delete;
             live += !sibling->is_delete;
             if (!sibling->is_delete)
                 root ^= br_kv_sibling_hash(key->hash, br_kv_store_dot(s, at), sibling->hlc);
@@ -193,7 +193,7 @@ static void check_books(const struct br_kv_store *s)
     BR_ASSERT(root == br_kv_store_root(s));
     BR_ASSERT(bytes == s->bytes);
     BR_ASSERT(live == s->live_siblings);
-    BR_ASSERT(graves == s->grave_count);
+    BR_ASSERT(tombstones == s->tombstone_count);
     BR_ASSERT(empty == s->empty_keys);
     BR_ASSERT(br_kv_slots_count(&s->keys) - empty <= s->limits.keys_max);
     BR_ASSERT(empty <= s->limits.changes_max);
@@ -217,7 +217,7 @@ static int take_over(struct world *w, uint32_t to, struct bruit_bytes name, bool
     state.context = by_context ? &from->context : NULL;
     for (uint32_t at = there == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(from, there); at != BR_KV_NONE;
          at = br_kv_store_next(from, at), state.write_count++)
-        br_kv_store_tell(from, at, w->now, &writes[state.write_count], pasts[state.write_count]);
+        br_kv_store_export(from, at, w->now, &writes[state.write_count], pasts[state.write_count]);
     struct br_kv_merged merged;
     return br_kv_store_merge_key(&w->stores[to], &state, w->now, &merged);
 }

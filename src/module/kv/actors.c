@@ -17,30 +17,32 @@
  * A known gap: two groups each work alone for longer than two horizons, while more actors come and go than there is
  * space for. Neither is stale, and each may have forgotten actors whose values the other still has.
  */
+#include "base/check.h"
+#include "base/siphash.h"
 #include "module/kv/core.h"
 
 #define MS BRUIT_MILLISECOND
 
-/* So many stale peers in a row, chosen at random, are taken for all there are. */
+/* After so many stale or new peers in a row, we assume that there are no others. */
 #define MEETINGS 6
 
 /* Nothing is retired while this fraction of actors_max is not reached. */
-#define ROOMY 4
+#define RETIRE_FRACTION 4
 
-/* How much of a horizon the record of the last comparison may be late: we seem to be away that much longer. */
+/* The saved time of the last comparison is late by at most this fraction of the horizon. */
 #define PRECISION 16
 
-/* Up to which write of an actor others may have seen and dropped it: of our own only those that were seen. */
+/* The last write of an actor that others may have seen, and so may have deleted. */
 static uint64_t last_seen(const struct br_kv *kv, uint64_t actor)
 {
-    for (uint32_t i = 0; i < kv->disk.name_count; i++)
-        if (kv->disk.names[i].actor == actor)
-            return kv->disk.names[i].counter;
-    return actor == kv->store.actor ? kv->disk.synced_counter : BR_KV_COUNTER_MAX;
+    for (uint32_t i = 0; i < kv->actors.former_count; i++)
+        if (kv->actors.former[i].actor == actor)
+            return kv->actors.former[i].counter;
+    return actor == kv->store.actor ? kv->actors.synced_counter : BR_KV_COUNTER_MAX;
 }
 
-/* Is there a value that others may have deleted? Who was always alone has none, however long that was. */
-static bool has_anything_seen(const struct br_kv *kv)
+/* Do we hold a value that others may have deleted? A store that was always alone holds none. */
+static bool has_shared_values(const struct br_kv *kv)
 {
     const struct br_kv_context *c = &kv->store.context;
     uint32_t i = 0;
@@ -55,51 +57,107 @@ static bool was_away(const struct br_kv *kv)
     bruit_time now = br_kv_now(kv);
     if (kv->sync.equal_at != 0)
         return br_time_since(kv->sync.equal_at, now) > kv->options.horizon;
-    uint64_t wall = br_kv_clock_wall(&kv->clock, now) / MS, synced = kv->disk.synced_ms;
+    uint64_t wall = br_kv_clock_wall(&kv->clock, now) / MS, synced = kv->actors.synced_ms;
     uint64_t apart = wall > synced ? wall - synced : synced - wall; /* the clock was wrong then, or is now */
-    return synced != 0 && wall != 0 && apart > kv->options.horizon / MS && has_anything_seen(kv);
+    return synced != 0 && wall != 0 && apart > kv->options.horizon / MS && has_shared_values(kv);
 }
 
 bool br_kv_is_stale(const struct br_kv *kv)
 {
-    return kv->stale_meetings < MEETINGS && was_away(kv);
+    return kv->actors.stale_meetings < MEETINGS && was_away(kv);
 }
 
-uint8_t br_kv_age_flags(const struct br_kv *kv)
+uint8_t br_kv_horizon_flags(const struct br_kv *kv)
 {
-    bool is_new = !kv->is_loaded && kv->new_meetings < MEETINGS;
-    return (uint8_t)((br_kv_is_stale(kv) ? BR_KV_STALE : 0) | (kv->has_forgotten ? BR_KV_FORGOT : 0) |
+    bool is_new = !kv->is_loaded && kv->actors.new_meetings < MEETINGS;
+    return (uint8_t)((br_kv_is_stale(kv) ? BR_KV_STALE : 0) | (kv->actors.has_forgotten ? BR_KV_FORGOT : 0) |
                      (is_new ? BR_KV_NEW : 0));
 }
 
-void br_kv_forgot(struct br_kv *kv)
+void br_kv_horizon_mark_forgotten(struct br_kv *kv)
 {
-    if (kv->has_forgotten)
+    if (kv->actors.has_forgotten)
         return;
-    kv->has_forgotten = true;
-    br_kv_disk_forgot(kv);
+    kv->actors.has_forgotten = true;
+    br_kv_disk_save_forgotten(kv);
 }
 
-/* ------------------------------------------------------------------ names that we had */
+/* ------------------------------------------------------------------ our actor ID */
 
-int br_kv_add_name(struct br_kv *kv, struct br_kv_dot seen)
+/* Mixes in all that differs between starts, because a program may start each engine with the same seed. */
+uint64_t br_kv_actor_draw(struct br_kv *kv)
 {
-    struct br_kv_disk *disk = &kv->disk;
-    if (disk->name_count == disk->name_capacity) {
-        uint32_t capacity = disk->name_capacity == 0 ? 4 : 2 * disk->name_capacity;
-        void *more = br_alloc_resize(kv->alloc, disk->names, disk->name_capacity * sizeof seen,
+    uint64_t parts[4] = {bruit_host_random(kv->host), br_kv_now(kv), kv->options.entropy, kv->clock.wall};
+    uint8_t key[16] = {0}, bytes[32];
+    struct bruit_bytes name = bruit_host_config(kv->host)->name;
+    for (size_t i = 0; i < 4; i++)
+        br_store_u64(bytes + 8 * i, parts[i]);
+    br_store_u64(key, bruit_host_random(kv->host));
+    br_store_u64(key + 8, br_siphash24(key, name));
+    uint64_t actor = br_siphash24(key, br_bytes(bytes, sizeof bytes));
+    return actor == 0 ? 1 : actor;
+}
+
+/* Returns false while a write is not durable: under a former actor it would count as exposed. */
+static bool renew_actor(struct br_kv *kv)
+{
+    if (kv->disk.state == BR_KV_DISK_WORKING && kv->disk.durable < kv->store.counter)
+        return false;
+    br_kv_actor_end(kv);
+    br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
+    kv->disk.has_actor = false;
+    kv->actors.confirmations_due = 0;
+    kv->disk.durable = 0;
+    return true;
+}
+
+void br_kv_actor_renew_if_impersonated(struct br_kv *kv)
+{
+    uint64_t actor = kv->store.actor;
+    if (!kv->store.is_impersonated || !renew_actor(kv))
+        return;
+    BR_TRACE(kv->tracer, kv_impersonated, .actor = actor);
+    br_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
+}
+
+/*
+ * A disk that was loaded may be a backup that was put back: what we wrote after it was made has the names that we
+ * would give next. So whoever writes before enough others have said that they know of no such writes does it as another
+ * actor. Each such life costs all others some ten bytes; a member that crashes all the time must not use up actors_max,
+ * and trusts its disk in the end.
+ */
+void br_kv_actor_prepare_write(struct br_kv *kv)
+{
+    const struct br_kv_context *c = &kv->store.context;
+    br_kv_actor_renew_if_impersonated(kv);
+    bool may_be_old = kv->actors.confirmations_due > 0;
+    kv->actors.confirmations_due = 0;
+    if (may_be_old && c->actor_count < c->actors_max / 2)
+        (void)renew_actor(kv); /* since it was loaded nothing was written */
+}
+
+void br_kv_actors_fini(struct br_kv *kv)
+{
+    br_alloc_free(kv->alloc, kv->actors.former, kv->actors.former_capacity * sizeof *kv->actors.former);
+}
+
+int br_kv_actor_add_former(struct br_kv *kv, struct br_kv_dot seen)
+{
+    BR_ASSERT(seen.actor != 0);
+    if (kv->actors.former_count == kv->actors.former_capacity) {
+        uint32_t capacity = kv->actors.former_capacity == 0 ? 4 : 2 * kv->actors.former_capacity;
+        void *more = br_alloc_resize(kv->alloc, kv->actors.former, kv->actors.former_capacity * sizeof seen,
                                      capacity * sizeof seen);
         if (more == NULL)
             return BRUIT_ENOMEM;
-        disk->names = more;
-        disk->name_capacity = capacity;
+        kv->actors.former = more;
+        kv->actors.former_capacity = capacity;
     }
-    disk->names[disk->name_count++] = seen;
+    kv->actors.former[kv->actors.former_count++] = seen;
     return 0;
 }
 
-/* Is there something of that name that nobody has seen? */
-static bool is_name_needed(const struct br_kv *kv, struct br_kv_dot seen)
+static bool has_unseen_writes(const struct br_kv *kv, struct br_kv_dot seen)
 {
     const struct br_kv_context *c = &kv->store.context;
     uint32_t actor = br_kv_context_find(c, seen.actor);
@@ -107,64 +165,64 @@ static bool is_name_needed(const struct br_kv *kv, struct br_kv_dot seen)
            br_kv_context_last(c, seen.actor) > seen.counter;
 }
 
-void br_kv_end_name(struct br_kv *kv)
+void br_kv_actor_end(struct br_kv *kv)
 {
-    struct br_kv_dot seen = {.actor = kv->store.actor, .counter = kv->disk.synced_counter};
-    if (is_name_needed(kv, seen))
-        (void)br_kv_add_name(kv, seen); /* without memory its writes are taken for seen */
-    kv->disk.synced_counter = kv->sync.ours_counter = 0;
+    struct br_kv_dot seen = {.actor = kv->store.actor, .counter = kv->actors.synced_counter};
+    if (has_unseen_writes(kv, seen))
+        (void)br_kv_actor_add_former(kv, seen); /* without memory its writes are taken for seen */
+    kv->actors.synced_counter = kv->sync.ours_counter = 0;
 }
 
-/* What somebody has seen of them; those of which that is all are not needed any more. */
-static bool see_names(struct br_kv *kv, const struct br_kv_context *theirs)
+/* Notes which writes of our former actors the peer has seen. Returns whether the list changed. */
+static bool update_former(struct br_kv *kv, const struct br_kv_context *theirs)
 {
-    struct br_kv_disk *disk = &kv->disk;
     uint32_t kept = 0;
     bool has_changed = false;
-    for (uint32_t i = 0; i < disk->name_count; i++) {
-        struct br_kv_dot name = disk->names[i];
+    for (uint32_t i = 0; i < kv->actors.former_count; i++) {
+        struct br_kv_dot name = kv->actors.former[i];
         uint64_t seen = 0;
         if (theirs != NULL)
             seen = br_kv_context_base(theirs, name.actor);
-        else if (i < kv->sync.ours_names)
+        else if (i < kv->sync.ours_former)
             seen = br_kv_context_last(&kv->store.context, name.actor);
         has_changed = has_changed || seen > name.counter;
         name.counter = seen > name.counter ? seen : name.counter;
-        if (is_name_needed(kv, name))
-            disk->names[kept++] = name;
+        if (has_unseen_writes(kv, name))
+            kv->actors.former[kept++] = name;
     }
-    has_changed = has_changed || kept < disk->name_count;
-    disk->name_count = kept;
+    has_changed = has_changed || kept < kv->actors.former_count;
+    kv->actors.former_count = kept;
     return has_changed;
 }
 
-bool br_kv_unlearn(struct br_kv *kv, const struct br_kv_context *theirs)
+bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs)
 {
+    BR_ASSERT(kv->sync.is_reset);
     struct br_kv_context *c = &kv->store.context;
     uint32_t own = br_kv_context_find(c, kv->store.actor);
-    if (own != BR_KV_ACTOR_NONE && c->actors[own].sibling_count > 0 && kv->disk.synced_counter > 0 &&
-        br_kv_context_base(theirs, kv->store.actor) == 0 && !br_kv_be_another(kv))
+    if (own != BR_KV_ACTOR_NONE && c->actors[own].sibling_count > 0 && kv->actors.synced_counter > 0 &&
+        br_kv_context_base(theirs, kv->store.actor) == 0 && !renew_actor(kv))
         return false;
     for (uint32_t i = 0; i < c->slot_count; i++) {
         const struct br_kv_actor *actor = &c->actors[i];
         if (actor->is_used && actor->sibling_count > 0 && br_kv_context_base(theirs, actor->id) == 0)
             br_kv_context_unlearn(c, i, last_seen(kv, actor->id));
     }
-    br_kv_disk_context(kv); /* before the records of the keys that lose something by it */
+    br_kv_disk_save_context(kv); /* before the records of the keys that lose something by it */
     return true;
 }
 
-void br_kv_met_stale(struct br_kv *kv)
+void br_kv_horizon_met_stale(struct br_kv *kv)
 {
     if (was_away(kv))
-        kv->stale_meetings++;
+        kv->actors.stale_meetings++;
 }
 
 /* ------------------------------------------------------------------ forgetting */
 
 /*
- * What a value replaced of actors that are about to be forgotten is gone everywhere. Afterwards it would look like
- * something that is still to come, and whoever deletes the value would wait for it.
+ * Removes actors that are about to be forgotten from the pasts of all siblings. Afterwards their dots would look like
+ * writes still to come, and a tombstone would wait for them for ever.
  */
 static void forget_replaced(struct br_kv *kv, bruit_time horizon)
 {
@@ -181,18 +239,19 @@ static void forget_replaced(struct br_kv *kv, bruit_time horizon)
         if (count == sibling->pending->count)
             continue;
         br_kv_store_set_past(s, i, past, count);
-        if (kv->disk.is_on) /* without memory the record keeps it, which costs a tombstone at most */
-            (void)br_kv_disk_owe(kv, br_kv_store_name(s, sibling->key), (struct br_kv_dot){0});
+        if (kv->disk.state ==
+            BR_KV_DISK_WORKING) /* without memory the record keeps it, which costs a tombstone at most */
+            (void)br_kv_disk_mark_dirty(kv, br_kv_store_name(s, sibling->key), (struct br_kv_dot){0});
     }
 }
 
-static void retire(struct br_kv *kv, bruit_time now)
+static void collect_actors(struct br_kv *kv, bruit_time now)
 {
     struct br_kv_context *c = &kv->store.context;
     bruit_time horizon = kv->options.horizon, before = now > horizon ? now - horizon : 0;
     uint32_t old = 0;
-    if (c->actor_count <= c->actors_max / ROOMY)
-        return; /* what is remembered can harm nobody */
+    if (c->actor_count <= c->actors_max / RETIRE_FRACTION)
+        return; /* remembering is always safe */
     for (uint32_t i = 0; i < c->slot_count; i++) {
         const struct br_kv_actor *actor = &c->actors[i];
         if (actor->is_used && !actor->is_retired && actor->sibling_count == 0 &&
@@ -203,36 +262,38 @@ static void retire(struct br_kv *kv, bruit_time now)
     if (old == 0)
         return;
     forget_replaced(kv, before);
-    (void)br_kv_context_forget(c, before); /* as many as there were */
-    br_kv_forgot(kv);
+    (void)br_kv_context_forget(c, before); /* returns `old` */
+    br_kv_horizon_mark_forgotten(kv);
 }
 
-/* How many of our own writes somebody has seen, from the first on: what we push may still get lost. */
+/* Our last write up to which the peer has seen all. Pushed writes do not count: they may get lost. */
 static uint64_t seen_by(const struct br_kv *kv, const struct br_kv_context *theirs)
 {
     return theirs == NULL ? kv->sync.ours_counter : br_kv_context_base(theirs, kv->store.actor);
 }
 
-void br_kv_met(struct br_kv *kv, const struct br_kv_context *theirs)
+void br_kv_horizon_synced(struct br_kv *kv, const struct br_kv_context *theirs)
 {
+    BR_ASSERT(kv->sync.state != BR_KV_SYNC_IDLE);
     bruit_time now = br_kv_now(kv), step = kv->options.horizon / PRECISION;
     uint64_t seen = seen_by(kv, theirs);
-    bool is_more = see_names(kv, theirs) || seen > kv->disk.synced_counter;
-    bool is_time = kv->aged_at == 0 || br_time_since(kv->aged_at, now) >= step;
+    bool is_more = update_former(kv, theirs) || seen > kv->actors.synced_counter;
+    bool is_time = kv->actors.collected_at == 0 || br_time_since(kv->actors.collected_at, now) >= step;
     kv->sync.equal_at = now;
-    kv->stale_meetings = 0;
-    if (kv->new_meetings < MEETINGS)
-        kv->new_meetings = kv->sync.with_new || kv->sync.with_stale ? kv->new_meetings + 1 : MEETINGS;
+    kv->actors.stale_meetings = 0;
+    if (kv->actors.new_meetings < MEETINGS)
+        kv->actors.new_meetings =
+            (kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE)) ? kv->actors.new_meetings + 1 : MEETINGS;
     br_kv_context_compared(&kv->store.context);
-    if (kv->disk.doubts > 0 && seen >= kv->disk.synced_counter) /* else they know less than others did */
-        kv->disk.doubts--;
-    if (seen > kv->disk.synced_counter)
-        kv->disk.synced_counter = seen;
+    if (kv->actors.confirmations_due > 0 && seen >= kv->actors.synced_counter) /* else the peer is outdated */
+        kv->actors.confirmations_due--;
+    if (seen > kv->actors.synced_counter)
+        kv->actors.synced_counter = seen;
     if (is_time) {
-        kv->aged_at = now;
-        retire(kv, now);
+        kv->actors.collected_at = now;
+        collect_actors(kv, now);
     }
-    if (kv->disk.is_on &&
-        (is_time || is_more)) /* what was seen, after a crash as well, may have been deleted */
-        br_kv_disk_actor(kv);
+    if (kv->disk.state == BR_KV_DISK_WORKING &&
+        (is_time || is_more)) /* a restart must know what others have seen */
+        br_kv_disk_save_actor(kv);
 }

@@ -12,33 +12,19 @@
 #define DOT_SIZE 16
 #define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 
-/* What a record of the store says besides the value: names, numbers. */
+/* Bytes of a record besides the value, as an estimate. */
 #define RECORD_MORE 2048
 
 /* ------------------------------------------------------------------ reading */
 
-bool br_kv_is_shown(const struct br_kv *kv, const struct br_kv_sibling *sibling)
+static bool is_shown(const struct br_kv *kv, const struct br_kv_sibling *sibling)
 {
     return !sibling->is_delete && sibling->expires > br_kv_now(kv);
 }
 
-bool br_kv_is_exposed(const struct br_kv *kv, struct br_kv_dot dot)
-{
-    return !kv->disk.is_on || dot.actor != kv->store.actor || dot.counter <= kv->disk.durable;
-}
-
-bool br_kv_key_is_exposed(const struct br_kv *kv, uint32_t key)
-{
-    const struct br_kv_store *s = &kv->store;
-    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i))
-        if (!br_kv_is_exposed(kv, br_kv_store_dot(s, i)))
-            return false;
-    return true;
-}
-
 /*
- * Equal for the same values to show. It cannot be the store's own, which still counts what has expired but was not
- * removed yet: then a comparison with "no value" would fail on a key that shows none.
+ * The version of the visible values. The store's own version includes expired values that are not removed yet, so a
+ * comparison with "no value" would fail on a key that shows none.
  */
 static uint64_t shown_version(const struct br_kv *kv, uint32_t key, uint32_t *count)
 {
@@ -47,7 +33,7 @@ static uint64_t shown_version(const struct br_kv *kv, uint32_t key, uint32_t *co
     *count = 0;
     for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(s, i);
-        if (!br_kv_is_shown(kv, sibling))
+        if (!is_shown(kv, sibling))
             continue;
         version ^= br_kv_sibling_hash(br_kv_store_key(s, key)->hash, br_kv_store_dot(s, i), sibling->hlc);
         ++*count;
@@ -61,12 +47,12 @@ static uint32_t shown_sibling(const struct br_kv *kv, uint32_t key, uint32_t ran
     const struct br_kv_store *s = &kv->store;
     uint32_t i = br_kv_store_first(s, key);
     for (; i != BR_KV_NONE; i = br_kv_store_next(s, i))
-        if (br_kv_is_shown(kv, br_kv_store_sibling(s, i)) && rank-- == 0)
+        if (is_shown(kv, br_kv_store_sibling(s, i)) && rank-- == 0)
             break;
     return i;
 }
 
-/* All that the store holds of a key, hidden ones too: who writes with it replaces them all. */
+/* The dots of all siblings, including hidden ones, so that a write with them replaces all. */
 static struct bruit_bytes seen_of(const struct br_kv *kv, uint32_t key)
 {
     const struct br_kv_store *s = &kv->store;
@@ -80,21 +66,23 @@ static struct bruit_bytes seen_of(const struct br_kv *kv, uint32_t key)
     return br_writer_bytes(&w);
 }
 
-static void describe(const struct br_kv *kv, uint32_t key, uint32_t slot, uint32_t rank,
-                     struct bruit_kv_entry *out)
+static void fill_entry(const struct br_kv *kv, uint32_t key, uint32_t slot, uint32_t rank,
+                       struct bruit_kv_entry *out)
 {
+    BR_ASSERT(br_kv_store_sibling(&kv->store, slot)->key == key);
     const struct br_kv_store *s = &kv->store;
     const struct br_kv_sibling *sibling = br_kv_store_sibling(s, slot);
     struct br_kv_dot dot = br_kv_store_dot(s, slot);
-    *out = (struct bruit_kv_entry){.key = br_kv_store_name(s, key),
-                                   .value = br_kv_store_value(s, slot),
-                                   .owner = br_kv_store_owner(s, slot),
-                                   .seen = seen_of(kv, key),
-                                   .stamp = sibling->hlc,
-                                   .actor = dot.actor,
-                                   .counter = dot.counter,
-                                   .sibling = rank,
-                                   .is_durable = !kv->disk.is_failed && br_kv_is_exposed(kv, dot)};
+    *out =
+        (struct bruit_kv_entry){.key = br_kv_store_name(s, key),
+                                .value = br_kv_store_value(s, slot),
+                                .owner = br_kv_store_owner(s, slot),
+                                .seen = seen_of(kv, key),
+                                .stamp = sibling->hlc,
+                                .actor = dot.actor,
+                                .counter = dot.counter,
+                                .sibling = rank,
+                                .is_durable = !br_kv_disk_is_failed(&kv->disk) && br_kv_is_exposed(kv, dot)};
     out->version = shown_version(kv, key, &out->sibling_count);
     out->lifetime = (enum bruit_kv_lifetime)sibling->life;
     if (sibling->life == BR_KV_EXPIRES)
@@ -109,7 +97,7 @@ int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : shown_sibling(kv, slot, sibling);
     if (at == BR_KV_NONE)
         return BRUIT_ENOENT;
-    describe(kv, slot, at, sibling, out);
+    fill_entry(kv, slot, at, sibling, out);
     return 0;
 }
 
@@ -130,7 +118,7 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     while (key != BR_KV_NONE && begins_with(br_kv_store_name(s, key), prefix)) {
         uint32_t winner = shown_sibling(kv, key, 0);
         if (winner != BR_KV_NONE) {
-            describe(kv, key, winner, 0, out);
+            fill_entry(kv, key, winner, 0, out);
             return true;
         }
         key = br_kv_store_walk(s, br_kv_store_name(s, key), false);
@@ -151,7 +139,7 @@ static int refuse(int error, char *text, size_t size, const char *before, uint64
     return error;
 }
 
-/* What goes when the key gets another value. */
+/* The bytes that a new value of the key would free. */
 static uint64_t size_of_values(const struct br_kv_store *s, uint32_t key)
 {
     uint64_t size = 0;
@@ -176,8 +164,8 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
     return 0;
 }
 
-static int check(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,
-                 size_t size)
+static int check_sizes(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,
+                       size_t size)
 {
     if (key.size == 0)
         return refuse(BRUIT_EINVAL, text, size, "the key is empty: it must have 1 to ", BRUIT_KV_KEY_MAX,
@@ -197,7 +185,7 @@ int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, st
     const struct br_kv *kv = br_kv_of(engine);
     if (size > 0)
         text[0] = '\0';
-    return kv == NULL ? BRUIT_ENOENT : check(kv, key, value, text, size);
+    return kv == NULL ? BRUIT_ENOENT : check_sizes(kv, key, value, text, size);
 }
 
 static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
@@ -231,6 +219,7 @@ static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const
 
 static void read_seen(struct bruit_bytes seen, struct br_kv_dot *dots)
 {
+    BR_ASSERT(seen.size <= (size_t)DOT_SIZE * BR_KV_SIBLINGS_MAX);
     struct br_reader r;
     br_reader_init(&r, seen);
     for (size_t i = 0; i < seen.size / DOT_SIZE; i++) {
@@ -247,48 +236,48 @@ static bool are_dots(const struct br_kv_dot *dots, size_t count)
     return true;
 }
 
-/*
- * Without what a failed disk took away: writes under the name of that time that our context does not cover were told to
- * nobody, and a restart gives their dots to other writes, which nobody has replaced.
- */
-static uint32_t keep_known(const struct br_kv *kv, struct br_kv_dot *dots, uint32_t count)
+/* Removes the dots that a failed disk lost. A restart gives them to other writes, which the program has not seen. */
+static uint32_t drop_lost_dots(const struct br_kv *kv, struct br_kv_dot *dots, uint32_t count)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (dots[i].actor != kv->disk.refused || br_kv_context_covers(&kv->store.context, dots[i]))
+        if (dots[i].actor != kv->disk.failed_actor || br_kv_context_covers(&kv->store.context, dots[i]))
             dots[kept++] = dots[i];
     return kept;
 }
 
 int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
 {
+    BR_ASSERT(!kv->is_leaving);
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_before before;
     struct br_kv_write write;
     struct br_kv_merged merged;
-    br_kv_be_sure(kv);
+    br_kv_actor_prepare_write(kv);
     if (kv->store.is_impersonated || !br_kv_disk_has_room(kv, put->key, put->value.size + RECORD_MORE))
-        return BRUIT_EFULL; /* what others know our next numbers as is not ours: until the disk allows another name */
+        return BRUIT_EFULL; /* temporary: both end when the disk has caught up */
     struct br_buf *item = br_kv_item_space(kv, put);
     if (item == NULL)
         return BRUIT_ENOMEM;
-    br_kv_before(kv, put->key, &before);
+    br_kv_disk_before_change(kv, put->key, &before);
     int status = br_kv_store_put(&kv->store, put, br_kv_now(kv), &write, past, &merged);
     if (status != 0) {
         br_buf_drop(kv->alloc, item);
         return status;
     }
+    BR_ASSERT(write.dot.counter == kv->store.counter);
     kv->is_started = true;
     br_kv_item_fill(item, &write);
-    before.come[before.come_count++] = write.dot;
-    br_kv_disk_key(kv, write.key, &before);
-    br_kv_life_added(kv, write.key);
-    br_kv_disk_wait(kv, &(struct br_kv_wait){.item = item,
+    before.incoming[before.incoming_count++] = write.dot;
+    br_kv_disk_after_change(kv, write.key, &before);
+    br_kv_expiry_on_key(kv, write.key);
+    br_kv_disk_wait(kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_WRITE,
+                                             .item = item,
                                              .dot = write.dot,
                                              .request = request,
                                              .is_delete = put->is_delete,
                                              .hash = br_kv_hash(write.key)});
-    br_kv_changed(kv);
+    br_kv_notify_watchers(kv);
     return 0;
 }
 
@@ -306,7 +295,7 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
                             .replaces_all = how->mode != BRUIT_KV_SEEN,
                             .replaces = dots};
     if (how->mode == BRUIT_KV_SEEN)
-        put.replaces_count = keep_known(kv, dots, (uint32_t)(how->seen.size / DOT_SIZE));
+        put.replaces_count = drop_lost_dots(kv, dots, (uint32_t)(how->seen.size / DOT_SIZE));
     if (!is_delete) {
         put.life = (enum br_kv_life)how->lifetime;
         put.ttl_ms = how->lifetime == BRUIT_KV_EXPIRES ? how->ttl / BRUIT_MILLISECOND : 0;
@@ -326,12 +315,13 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
     br_host_input(kv->host, now);
     if (how == NULL)
         how = &plain;
-    if (kv->is_left)
+    if (kv->is_leaving)
         return BRUIT_ECLOSED;
     int status = check_how(kv, how);
     if (status == 0)
-        status =
-            is_delete && key.size > 0 && key.size <= BRUIT_KV_KEY_MAX ? 0 : check(kv, key, value, NULL, 0);
+        status = is_delete && key.size > 0 && key.size <= BRUIT_KV_KEY_MAX
+                     ? 0
+                     : check_sizes(kv, key, value, NULL, 0);
     if (status == 0)
         status = compare_version(kv, key, how, is_delete);
     if (status != 0)
@@ -381,13 +371,13 @@ int bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *ou
 
 /* ------------------------------------------------------------------ watching */
 
-/* Said once until somebody reads. When it cannot be said now, the next change says it. */
-void br_kv_changed(struct br_kv *kv)
+/* Emits one event until the program reads changes. */
+void br_kv_notify_watchers(struct br_kv *kv)
 {
-    if (kv->is_change_told || br_kv_store_cursor(&kv->store) == kv->change_told)
+    if (kv->is_change_notified || br_kv_store_cursor(&kv->store) == kv->change_notified)
         return;
     if (bruit_host_emit(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_CHANGED}) == 0)
-        kv->is_change_told = true;
+        kv->is_change_notified = true;
 }
 
 bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct bruit_bytes prefix,
@@ -401,8 +391,8 @@ bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct b
     uint64_t newest = kv->change_base + br_kv_store_cursor(s), at = cursor - kv->change_base;
     struct br_kv_change change;
     int status = cursor < kv->change_base || cursor > newest ? BRUIT_ERESET : 0;
-    kv->is_change_told = false;
-    kv->change_told = br_kv_store_cursor(s);
+    kv->is_change_notified = false;
+    kv->change_notified = br_kv_store_cursor(s);
     while (status == 0 && (status = br_kv_store_change(s, &at, &change)) == 0) {
         out->cursor = kv->change_base + at;
         out->key = br_kv_store_name(s, change.key);
@@ -417,14 +407,13 @@ bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct b
     return true;
 }
 
-/* ------------------------------------------------------------------ what it is like */
+/* ------------------------------------------------------------------ statistics */
 
 static uint64_t count_peers(const struct br_kv *kv)
 {
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
     uint64_t count = 0;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        count += node != bruit_member_self(engine) && bruit_host_is_peer(kv->host, node);
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        count++;
     return count;
 }
 
@@ -436,7 +425,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
     const struct br_kv_store *s = &kv->store;
     *out = (struct bruit_kv_stat){.keys = s->live_keys,
                                   .values = s->live_siblings,
-                                  .tombstones = s->grave_count,
+                                  .tombstones = s->tombstone_count,
                                   .bytes = s->bytes,
                                   .actors = s->context.actor_count,
                                   .root = br_kv_store_root(s),
@@ -444,10 +433,10 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .counter = s->counter,
                                   .change = kv->change_base + br_kv_store_cursor(s),
                                   .peers = count_peers(kv),
-                                  .sync = kv->sync.state,
+                                  .sync = kv->sync.result,
                                   .synced_at = kv->sync.equal_at,
                                   .is_incomplete = kv->is_incomplete,
-                                  .is_failed = kv->disk.is_failed,
+                                  .is_failed = br_kv_disk_is_failed(&kv->disk),
                                   .writes = kv->writes,
                                   .merged = kv->merged,
                                   .syncs = kv->sync.count,
@@ -455,7 +444,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .clock_ahead = kv->clock_ahead,
                                   .bytes_out = kv->bytes_out,
                                   .bytes_in = kv->bytes_in,
-                                  .requests = kv->request_count};
+                                  .requests = kv->requests.count};
     if (out->peers == 0)
         out->sync = BRUIT_KV_ALONE;
     return 0;

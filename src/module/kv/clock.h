@@ -17,7 +17,7 @@ struct br_kv_clock {
     bruit_time ahead_max;
 };
 
-/* Stamps end here: who counts on from a forged one must not wrap. It is the year 2262. */
+/* The year 2262. Timestamps stop here, so that a forged one cannot make the clock wrap. */
 #define BR_KV_STAMP_MAX ((uint64_t)1 << 63)
 
 static inline void br_kv_clock_set(struct br_kv_clock *clock, uint64_t unix_ns, bruit_time now)
@@ -26,7 +26,7 @@ static inline void br_kv_clock_set(struct br_kv_clock *clock, uint64_t unix_ns, 
     clock->told_at = now;
 }
 
-/* What the wall shows, or 0. */
+/* The wall time, or 0 if it is unknown. */
 static inline uint64_t br_kv_clock_wall(const struct br_kv_clock *clock, bruit_time now)
 {
     if (clock->wall == 0)

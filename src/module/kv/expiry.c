@@ -12,17 +12,18 @@
  * the owner disappears. An unknown owner counts as forgotten only after we have known other members for a grace
  * period.
  */
+#include "base/check.h"
 #include "base/bytes.h"
 #include "base/siphash.h"
 #include "module/kv/core.h"
 
-/* Alarms and tombstones of one tick, and siblings looked at: what more there is waits for the next, a moment later. */
+/* Limits of one tick: alarms or tombstones handled, and siblings searched for an owner. */
 #define BUDGET 256
 #define WALK_BUDGET 4096
 
 /* ------------------------------------------------------------------ who removes it */
 
-static uint64_t rank(struct bruit_bytes name, uint64_t hash)
+static uint64_t rendezvous_rank(struct bruit_bytes name, uint64_t hash)
 {
     uint8_t key[16] = {0};
     br_store_u64(key, hash);
@@ -30,18 +31,17 @@ static uint64_t rank(struct bruit_bytes name, uint64_t hash)
 }
 
 /* Rendezvous hashing (Thaler and Ravishankar, 1998): do we come first among the live peers? */
-static bool is_first(const struct br_kv *kv, uint64_t hash)
+static bool is_first_for_key(const struct br_kv *kv, uint64_t hash)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    uint64_t ours = rank(br_kv_own_name(kv), hash);
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (node != bruit_member_self(engine) && bruit_host_is_peer(kv->host, node) &&
-            rank(bruit_member_name(engine, node), hash) > ours)
+    uint64_t ours = rendezvous_rank(br_kv_own_name(kv), hash);
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        if (rendezvous_rank(bruit_member_name(engine, node), hash) > ours)
             return false;
     return true;
 }
 
-/* Since when a member of that name is dead or left; BRUIT_NEVER: it lives. One that is not known: since ever. */
+/* When the member died or left. BRUIT_NEVER: it lives. 0: it is unknown. */
 static bruit_time gone_since(const struct br_kv *kv, struct bruit_bytes name)
 {
     struct bruit_member member;
@@ -54,13 +54,14 @@ static bruit_time gone_since(const struct br_kv *kv, struct bruit_bytes name)
 
 static void set_alarm(struct br_kv *kv, uint32_t sibling, bruit_time time)
 {
-    /* Without memory nobody here removes it; somebody else will, and hidden it is in any case. */
+    /* Without memory another member removes the value. */
     (void)br_kv_store_set_alarm(&kv->store, sibling, time);
 }
 
 static void remove_sibling(struct br_kv *kv, uint32_t sibling)
 {
-    uint8_t name[BR_KV_KEY_MAX]; /* the store's own goes while it deletes */
+    BR_ASSERT(!br_kv_store_sibling(&kv->store, sibling)->is_delete);
+    uint8_t name[BR_KV_KEY_MAX]; /* the store may free its copy */
     struct bruit_bytes key = br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, sibling)->key);
     struct br_kv_dot dot = br_kv_store_dot(&kv->store, sibling);
     memcpy(name, key.data, key.size);
@@ -69,67 +70,62 @@ static void remove_sibling(struct br_kv *kv, uint32_t sibling)
                             .hlc = br_kv_clock_tick(&kv->clock, br_kv_now(kv)),
                             .replaces = &dot,
                             .replaces_count = 1};
-    if (kv->is_left || br_kv_put_local(kv, &put, 0) != 0)
+    if (kv->is_leaving || br_kv_put_local(kv, &put, 0) != 0)
         set_alarm(kv, sibling, br_time_add(br_kv_now(kv), BRUIT_SECOND));
 }
 
 /* ------------------------------------------------------------------ alarms */
 
-/* Everybody's turn: two graces and a part of a third. */
-static bruit_time draw_turn(struct br_kv *kv, bruit_time grace)
+/* The delay after which any member removes a value: two to three grace periods. */
+static bruit_time last_resort_delay(struct br_kv *kv, bruit_time grace)
 {
     return 2 * grace + bruit_host_random_below(kv->host, grace + 1);
 }
 
-/*
- * It should be gone since `since`: its remover's turn comes then, that of the first in order a grace later, and
- * everybody's after another.
- */
+/* The value expired at `since`. Removes it if our turn has come, and otherwise sets the alarm for our turn. */
 static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since, bool is_ours,
                            bruit_time grace)
 {
     const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
     bruit_time late = br_time_since(since, br_kv_now(kv));
     uint64_t hash = br_kv_store_key(&kv->store, s->key)->hash;
-    if (is_ours || late >= 2 * grace || (late >= grace && is_first(kv, hash)))
+    if (is_ours || late >= 2 * grace || (late >= grace && is_first_for_key(kv, hash)))
         remove_sibling(kv, sibling);
     else
-        set_alarm(kv, sibling, br_time_add(since, late >= grace ? draw_turn(kv, grace) : grace));
+        set_alarm(kv, sibling, br_time_add(since, late >= grace ? last_resort_delay(kv, grace) : grace));
 }
 
-/* When its owner has been gone for a grace: that of the first in order; a grace later everybody's. */
+/* The owner has been gone since `since`. Sets the alarm for our turn to remove the value. */
 static void set_owner_alarm(struct br_kv *kv, uint32_t sibling, bruit_time since)
 {
     uint64_t hash = br_kv_store_key(&kv->store, br_kv_store_sibling(&kv->store, sibling)->key)->hash;
     bruit_time grace = kv->options.owner_grace;
-    set_alarm(kv, sibling, br_time_add(since, is_first(kv, hash) ? grace : draw_turn(kv, grace)));
+    set_alarm(kv, sibling,
+              br_time_add(since, is_first_for_key(kv, hash) ? grace : last_resort_delay(kv, grace)));
 }
 
-/*
- * Has some live peer been known for a grace? Who has just started and has found nobody yet knows no owners, which says
- * nothing about them; from a peer we have all members within less.
- */
-static bool is_settled_in(const struct br_kv *kv)
+/* Have we known a peer for a grace period? Before that, an unknown owner may well be alive. */
+static bool knows_cluster(const struct br_kv *kv)
 {
     struct bruit_member member;
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (node != bruit_member_self(engine) && bruit_host_is_peer(kv->host, node) &&
-            bruit_member_get(engine, node, &member) == 0 &&
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        if (bruit_member_get(engine, node, &member) == 0 &&
             br_time_since(member.since, br_kv_now(kv)) >= kv->options.owner_grace)
             return true;
     return false;
 }
 
-/* An owner that was back meanwhile has its grace anew. */
-static void ring_owned(struct br_kv *kv, uint32_t sibling)
+/* The grace period starts again if the owner was back meanwhile. */
+static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
+    BR_ASSERT(br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
     bruit_time since = gone_since(kv, owner), now = br_kv_now(kv);
     bool is_unknown = bruit_member_find(bruit_host_engine(kv->host), owner) == 0;
     if (since == BRUIT_NEVER)
         return;
-    if (is_unknown && !is_settled_in(kv))
+    if (is_unknown && !knows_cluster(kv))
         set_alarm(kv, sibling, br_time_add(now, br_time_max(kv->options.owner_grace, BRUIT_SECOND)));
     else if (br_time_since(since, now) < kv->options.owner_grace)
         set_owner_alarm(kv, sibling, since);
@@ -137,11 +133,12 @@ static void ring_owned(struct br_kv *kv, uint32_t sibling)
         remove_sibling(kv, sibling);
 }
 
-static void ring(struct br_kv *kv, uint32_t sibling)
+static void on_alarm(struct br_kv *kv, uint32_t sibling)
 {
+    BR_ASSERT(sibling != BR_KV_NONE);
     const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
     if (s->life == BR_KV_OWNED) {
-        ring_owned(kv, sibling);
+        on_owner_alarm(kv, sibling);
     } else if (s->life == BR_KV_EXPIRES && s->expires > br_kv_now(kv)) {
         set_alarm(kv, sibling, s->expires);
     } else if (s->life == BR_KV_EXPIRES) {
@@ -150,7 +147,7 @@ static void ring(struct br_kv *kv, uint32_t sibling)
     }
 }
 
-void br_kv_life_added(struct br_kv *kv, struct bruit_bytes key)
+void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key)
 {
     const struct br_kv_store *s = &kv->store;
     uint32_t slot = s->owned_count == 0 ? BR_KV_NONE : br_kv_store_find(s, key);
@@ -166,35 +163,38 @@ void br_kv_life_added(struct br_kv *kv, struct bruit_bytes key)
 
 static void drop_orphan(struct br_kv *kv)
 {
-    br_buf_drop(kv->alloc, kv->orphans[0]);
-    kv->orphan_count--;
-    memmove(kv->orphans, kv->orphans + 1, kv->orphan_count * sizeof *kv->orphans);
-    kv->orphan_cursor = 0;
+    BR_ASSERT(kv->expiry.orphan_count > 0);
+    br_buf_drop(kv->alloc, kv->expiry.orphans[0]);
+    kv->expiry.orphan_count--;
+    memmove(kv->expiry.orphans, kv->expiry.orphans + 1, kv->expiry.orphan_count * sizeof *kv->expiry.orphans);
+    kv->expiry.orphan_cursor = 0;
 }
 
-void br_kv_life_fini(struct br_kv *kv)
+void br_kv_expiry_fini(struct br_kv *kv)
 {
-    while (kv->orphan_count > 0)
+    while (kv->expiry.orphan_count > 0)
         drop_orphan(kv);
-    (void)bruit_host_resize(kv->host, kv->orphans, kv->orphan_capacity * sizeof *kv->orphans, 0);
+    (void)bruit_host_resize(kv->host, kv->expiry.orphans,
+                            kv->expiry.orphan_capacity * sizeof *kv->expiry.orphans, 0);
 }
 
 static bool grow_orphans(struct br_kv *kv)
 {
-    if (kv->orphan_count < kv->orphan_capacity)
+    if (kv->expiry.orphan_count < kv->expiry.orphan_capacity)
         return true;
-    uint32_t capacity = kv->orphan_capacity == 0 ? 8 : 2 * kv->orphan_capacity;
-    void *more = bruit_host_resize(kv->host, kv->orphans, kv->orphan_capacity * sizeof *kv->orphans,
-                                   capacity * sizeof *kv->orphans);
+    uint32_t capacity = kv->expiry.orphan_capacity == 0 ? 8 : 2 * kv->expiry.orphan_capacity;
+    void *more = bruit_host_resize(kv->host, kv->expiry.orphans,
+                                   kv->expiry.orphan_capacity * sizeof *kv->expiry.orphans,
+                                   capacity * sizeof *kv->expiry.orphans);
     if (more == NULL)
         return false;
-    kv->orphans = more;
-    kv->orphan_capacity = capacity;
+    kv->expiry.orphans = more;
+    kv->expiry.orphan_capacity = capacity;
     return true;
 }
 
-/* Members who go are as many as there are members: that bounds the list. */
-void br_kv_life_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+/* The number of members bounds the list. */
+void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (kv->store.owned_count == 0 ||
         !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_FORGOTTEN)))
@@ -204,61 +204,63 @@ void br_kv_life_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         return;
     struct br_buf *copy = br_buf_new(kv->alloc, name);
     if (copy != NULL)
-        kv->orphans[kv->orphan_count++] = copy;
+        kv->expiry.orphans[kv->expiry.orphan_count++] = copy;
 }
 
 static void walk_orphans(struct br_kv *kv)
 {
-    struct bruit_bytes owner = br_buf_bytes(kv->orphans[0]);
+    struct bruit_bytes owner = br_buf_bytes(kv->expiry.orphans[0]);
     uint32_t sibling = BR_KV_NONE, budget = BUDGET;
-    while (budget-- > 0 && kv->orphan_cursor != BR_KV_NONE &&
-           (sibling = br_kv_store_walk_owned(&kv->store, &kv->orphan_cursor, owner, WALK_BUDGET)) !=
+    while (budget-- > 0 && kv->expiry.orphan_cursor != BR_KV_NONE &&
+           (sibling = br_kv_store_walk_owned(&kv->store, &kv->expiry.orphan_cursor, owner, WALK_BUDGET)) !=
                BR_KV_NONE)
         set_owner_alarm(kv, sibling, br_kv_now(kv));
-    if (kv->orphan_cursor == BR_KV_NONE)
+    if (kv->expiry.orphan_cursor == BR_KV_NONE)
         drop_orphan(kv);
 }
 
 /* ------------------------------------------------------------------ time */
 
-bruit_time br_kv_life_deadline(const struct br_kv *kv)
+bruit_time br_kv_expiry_deadline(const struct br_kv *kv)
 {
-    if (kv->orphan_count > 0)
+    if (kv->expiry.orphan_count > 0)
         return 0;
     return br_time_min(br_kv_store_next_alarm(&kv->store), br_kv_store_next_collect(&kv->store));
 }
 
-/* One tombstone; the record of its key, which shows it, is written anew. */
-static void collect_one(struct br_kv *kv)
+/* Collects the oldest tombstone, and rewrites the record of its key. */
+static void collect_tombstone(struct br_kv *kv)
 {
-    uint8_t name[BR_KV_KEY_MAX]; /* the store's own may go */
+    BR_ASSERT(kv->store.tombstone_count > 0);
+    uint8_t name[BR_KV_KEY_MAX]; /* the store may free its copy */
     struct br_kv_before before;
-    const struct br_kv_sibling *grave = br_kv_store_sibling(&kv->store, br_heap_min(&kv->store.graves));
-    struct bruit_bytes key = br_kv_store_name(&kv->store, grave->key);
+    const struct br_kv_sibling *tombstone =
+        br_kv_store_sibling(&kv->store, br_heap_min(&kv->store.tombstones));
+    struct bruit_bytes key = br_kv_store_name(&kv->store, tombstone->key);
     memcpy(name, key.data, key.size);
     key.data = name;
-    br_kv_before(kv, key, &before);
+    br_kv_disk_before_change(kv, key, &before);
     if (br_kv_store_collect(&kv->store, br_kv_now(kv), 1) > 0)
-        br_kv_disk_key(kv, key, &before);
+        br_kv_disk_after_change(kv, key, &before);
 }
 
-static void collect(struct br_kv *kv)
+static void collect_tombstones(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv);
-    if (!kv->disk.is_on && !kv->disk.is_failed)
+    if (kv->disk.state != BR_KV_DISK_WORKING && !br_kv_disk_is_failed(&kv->disk))
         (void)br_kv_store_collect(&kv->store, now, BUDGET);
     else
         for (uint32_t i = 0; i < BUDGET && br_kv_store_next_collect(&kv->store) <= now; i++)
-            collect_one(kv);
+            collect_tombstone(kv);
 }
 
-void br_kv_life_tick(struct br_kv *kv)
+void br_kv_expiry_tick(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv);
-    if (kv->orphan_count > 0)
+    if (kv->expiry.orphan_count > 0)
         walk_orphans(kv);
     for (uint32_t i = 0; i < BUDGET && br_kv_store_next_alarm(&kv->store) <= now; i++)
-        ring(kv, br_kv_store_pop_alarm(&kv->store, now));
+        on_alarm(kv, br_kv_store_pop_alarm(&kv->store, now));
     if (br_kv_store_next_collect(&kv->store) <= now)
-        collect(kv);
+        collect_tombstones(kv);
 }

@@ -6,7 +6,11 @@
  * one more member for each holder that is still missing. So a few members that do not answer cost time but do not
  * prevent the result. At the timeout the program is told how many hold the write.
  *
- * If the event cannot be emitted because the queue is full, it is kept until it can.
+ *     state       event                                       next state
+ *     STORING     the write is durable, and needs holders     ASKING
+ *     STORING     any other result of the disk                REPORTING
+ *     ASKING      enough members hold it, or the timeout      REPORTING
+ *     REPORTING   the queue of events takes the result        (the slot is free)
  */
 #include "base/bytes.h"
 #include "base/check.h"
@@ -14,49 +18,73 @@
 
 /* A round trip and a write to disk fit in it twice on a bad day; nothing special about the number. */
 #define ASK_AGAIN (500 * BRUIT_MILLISECOND)
-#define TELL_AGAIN (100 * BRUIT_MILLISECOND)
+#define EMIT_AGAIN (100 * BRUIT_MILLISECOND)
 #define ASKED_MAX 128
 
-/* A number is a slot, and above it how many requests came before: what comes late meets another number. */
-static struct br_kv_request *find(const struct br_kv *kv, uint64_t number)
+enum request_state { STORING, ASKING, REPORTING };
+enum holder_answer { SILENT, HOLDS, REFUSES };
+
+struct br_kv_holder {
+    bruit_node node;
+    enum holder_answer answer;
+};
+
+struct br_kv_request {
+    uint32_t number; /* 0: a free slot */
+    enum request_state state;
+    uint32_t wanted;
+    uint32_t held;
+    int error; /* REPORTING */
+    struct br_kv_dot dot;
+    bruit_time deadline;
+    bruit_time retry_at;
+    struct br_buf *item;        /* held from ASKING on */
+    struct br_kv_holder *asked; /* owned */
+    uint32_t asked_count;
+    uint32_t asked_capacity;
+};
+
+/* A number combines the slot with a serial number, so that a late answer matches no later request. */
+static struct br_kv_request *find_request(const struct br_kv *kv, uint64_t number)
 {
     uint64_t slot = number % BRUIT_KV_REQUESTS_MAX;
-    if (number == 0 || slot >= kv->request_capacity || kv->requests[slot].number != number)
+    if (number == 0 || slot >= kv->requests.capacity || kv->requests.slots[slot].number != number)
         return NULL;
-    return &kv->requests[slot];
+    return &kv->requests.slots[slot];
 }
 
 /* As many slots as were ever in use at once: most members have few. */
-static bool grow(struct br_kv *kv)
+static bool grow_slots(struct br_kv *kv)
 {
-    uint32_t capacity = kv->request_capacity == 0 ? 8 : 2 * kv->request_capacity;
-    struct br_kv_request *more = br_alloc_resize(kv->alloc, kv->requests, kv->request_capacity * sizeof *more,
-                                                 capacity * sizeof *more);
+    uint32_t capacity = kv->requests.capacity == 0 ? 8 : 2 * kv->requests.capacity;
+    struct br_kv_request *more = br_alloc_resize(
+        kv->alloc, kv->requests.slots, kv->requests.capacity * sizeof *more, capacity * sizeof *more);
     if (more == NULL)
         return false;
-    memset(more + kv->request_capacity, 0, (capacity - kv->request_capacity) * sizeof *more);
-    kv->requests = more;
-    kv->request_capacity = capacity;
+    memset(more + kv->requests.capacity, 0, (capacity - kv->requests.capacity) * sizeof *more);
+    kv->requests.slots = more;
+    kv->requests.capacity = capacity;
     return true;
 }
 
 static struct br_kv_request *find_free(struct br_kv *kv, uint32_t *number)
 {
     uint32_t slot = 0;
-    if (kv->request_count == kv->request_capacity && !grow(kv))
+    if (kv->requests.count == kv->requests.capacity && !grow_slots(kv))
         return NULL;
-    while (kv->requests[slot].number != 0)
+    while (kv->requests.slots[slot].number != 0)
         slot++;
-    if (++kv->request_last > UINT32_MAX / BRUIT_KV_REQUESTS_MAX)
-        kv->request_last = 1;
-    *number = kv->request_last * BRUIT_KV_REQUESTS_MAX + slot;
-    return &kv->requests[slot];
+    if (++kv->requests.last > UINT32_MAX / BRUIT_KV_REQUESTS_MAX)
+        kv->requests.last = 1;
+    *number = kv->requests.last * BRUIT_KV_REQUESTS_MAX + slot;
+    return &kv->requests.slots[slot];
 }
 
 uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout)
 {
+    BR_ASSERT(wanted <= BRUIT_KV_ACK_MAX);
     uint32_t number = 0;
-    if (kv->request_count >= BRUIT_KV_REQUESTS_MAX)
+    if (kv->requests.count >= BRUIT_KV_REQUESTS_MAX)
         return 0;
     struct br_kv_request *r = find_free(kv, &number);
     if (r == NULL)
@@ -65,43 +93,44 @@ uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout
                                 .wanted = wanted == 0 ? 1 : wanted,
                                 .deadline = br_time_add(br_kv_now(kv), timeout),
                                 .retry_at = BRUIT_NEVER};
-    kv->request_count++;
-    kv->requests_at = br_time_min(kv->requests_at, r->deadline);
+    kv->requests.count++;
+    kv->requests.due_at = br_time_min(kv->requests.due_at, r->deadline);
     return number;
 }
 
-static void release(struct br_kv *kv, struct br_kv_request *r)
+static void free_request(struct br_kv *kv, struct br_kv_request *r)
 {
+    BR_ASSERT(r->number != 0);
+    BR_ASSERT(kv->requests.count > 0);
     br_buf_drop(kv->alloc, r->item);
     br_alloc_free(kv->alloc, r->asked, r->asked_capacity * sizeof *r->asked);
     *r = (struct br_kv_request){0};
-    kv->request_count--;
+    kv->requests.count--;
 }
 
 void br_kv_requests_fini(struct br_kv *kv)
 {
-    for (uint32_t i = 0; i < kv->request_capacity; i++)
-        if (kv->requests[i].number != 0)
-            release(kv, &kv->requests[i]);
-    br_alloc_free(kv->alloc, kv->requests, kv->request_capacity * sizeof *kv->requests);
+    for (uint32_t i = 0; i < kv->requests.capacity; i++)
+        if (kv->requests.slots[i].number != 0)
+            free_request(kv, &kv->requests.slots[i]);
+    br_alloc_free(kv->alloc, kv->requests.slots, kv->requests.capacity * sizeof *kv->requests.slots);
 }
 
 void br_kv_request_drop(struct br_kv *kv, uint32_t number)
 {
-    struct br_kv_request *r = find(kv, number);
+    struct br_kv_request *r = find_request(kv, number);
     if (r != NULL)
-        release(kv, r);
+        free_request(kv, r);
 }
 
 /* ------------------------------------------------------------------ the end */
 
-static void end(struct br_kv *kv, struct br_kv_request *r, int error)
+static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
 {
-    if (!r->is_over)
-        r->error = error;
-    r->is_over = true;
+    r->error = error;
+    r->state = REPORTING;
     struct bruit_kv_done done;
-    memset(&done, 0, sizeof done); /* all of it is copied, gaps too */
+    memset(&done, 0, sizeof done); /* the event copies the padding too */
     done.request = r->number;
     done.wanted = r->wanted;
     done.held = r->held;
@@ -111,11 +140,11 @@ static void end(struct br_kv *kv, struct br_kv_request *r, int error)
                                 .error = r->error,
                                 .data = br_bytes(&done, sizeof done)};
     if (bruit_host_emit(kv->host, &event) == 0) {
-        release(kv, r);
+        free_request(kv, r);
         return;
     }
-    r->retry_at = br_time_add(br_kv_now(kv), TELL_AGAIN);
-    kv->requests_at = br_time_min(kv->requests_at, r->retry_at);
+    r->retry_at = br_time_add(br_kv_now(kv), EMIT_AGAIN);
+    kv->requests.due_at = br_time_min(kv->requests.due_at, r->retry_at);
 }
 
 /* ------------------------------------------------------------------ asking */
@@ -129,103 +158,102 @@ static bool was_asked(const struct br_kv_request *r, bruit_node node)
 }
 
 /* Up to `count` peers more, each as likely as any other. */
-static void choose(struct br_kv *kv, struct br_kv_request *r, uint32_t count)
+static void choose_random(struct br_kv *kv, struct br_kv_request *r, uint32_t count)
 {
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
     uint32_t first = r->asked_count, room = r->asked_capacity - first;
     uint64_t seen = 0;
     count = count < room ? count : room;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;) {
-        if (node == bruit_member_self(engine) || !bruit_host_is_peer(kv->host, node) ||
-            (first > 0 && was_asked(r, node)))
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        if (first > 0 && was_asked(r, node))
             continue;
         uint64_t place = seen < count ? seen : bruit_host_random_below(kv->host, seen + 1);
         seen++;
         if (place >= count)
             continue;
-        r->asked[first + place] = (struct br_kv_asked){.node = node};
+        r->asked[first + place] = (struct br_kv_holder){.node = node};
         if (first + place >= r->asked_count)
             r->asked_count = first + (uint32_t)place + 1;
     }
 }
 
 /* A write that is not durable yet has no timeout: the disk says what becomes of it, and only then is it known. */
-static bruit_time next_of(const struct br_kv_request *r)
+static bruit_time request_deadline(const struct br_kv_request *r)
 {
-    if (r->is_over)
+    if (r->state == REPORTING)
         return r->retry_at;
-    return r->is_durable ? br_time_min(r->deadline, r->retry_at) : BRUIT_NEVER;
+    return r->state == ASKING ? br_time_min(r->deadline, r->retry_at) : BRUIT_NEVER;
 }
 
 /* Those who have not said anything, and for each that is still missing one more. */
-static void ask(struct br_kv *kv, struct br_kv_request *r)
+static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
 {
-    choose(kv, r, r->wanted - r->held);
+    BR_ASSERT(r->state == ASKING);
+    BR_ASSERT(r->held < r->wanted);
+    choose_random(kv, r, r->wanted - r->held);
     for (uint32_t i = 0; i < r->asked_count; i++)
-        if (!r->asked[i].has && !r->asked[i].is_refused && bruit_host_is_peer(kv->host, r->asked[i].node))
-            (void)br_kv_tell_one(kv, r->asked[i].node, r->item, r->number); /* lost: asked again */
+        if (r->asked[i].answer == SILENT && bruit_host_is_peer(kv->host, r->asked[i].node))
+            (void)br_kv_send_write(kv, r->asked[i].node, r->item, r->number); /* lost: asked again */
     r->retry_at = br_time_add(br_kv_now(kv), ASK_AGAIN);
-    kv->requests_at = br_time_min(kv->requests_at, next_of(r));
+    kv->requests.due_at = br_time_min(kv->requests.due_at, request_deadline(r));
 }
 
 void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot dot, struct br_buf *item,
                            int error)
 {
-    struct br_kv_request *r = find(kv, number);
+    struct br_kv_request *r = find_request(kv, number);
     if (r == NULL)
         return;
     r->dot = dot;
-    r->is_durable = error == 0;
     r->held = error == 0;
     if (error != 0 || r->wanted <= 1 || item == NULL) {
-        end(kv, r, error);
+        report_result(kv, r, error);
         return;
     }
     r->asked = br_alloc_array(kv->alloc, ASKED_MAX, sizeof *r->asked);
     r->asked_capacity = r->asked == NULL ? 0 : ASKED_MAX;
     r->item = br_buf_hold(item);
-    ask(kv, r);
+    r->state = ASKING;
+    ask_holders(kv, r);
 }
 
 void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, bruit_node node,
                          uint8_t status)
 {
-    struct br_kv_request *r = find(kv, ack);
-    if (r == NULL || r->is_over || !br_kv_dot_equal(r->dot, dot))
+    struct br_kv_request *r = find_request(kv, ack);
+    if (r == NULL || r->state != ASKING || !br_kv_dot_equal(r->dot, dot))
         return;
     for (uint32_t i = 0; i < r->asked_count; i++) {
-        struct br_kv_asked *asked = &r->asked[i];
-        if (asked->node != node || asked->has)
+        struct br_kv_holder *asked = &r->asked[i];
+        if (asked->node != node || asked->answer == HOLDS)
             continue;
-        asked->is_refused = status != 0;
-        asked->has = status == 0;
-        r->held += asked->has;
+        asked->answer = status == 0 ? HOLDS : REFUSES;
+        r->held += status == 0;
     }
     if (r->held >= r->wanted)
-        end(kv, r, 0);
+        report_result(kv, r, 0);
 }
 
 /* ------------------------------------------------------------------ time */
 
-static void tick(struct br_kv *kv, struct br_kv_request *r, bruit_time now)
+static void tick_request(struct br_kv *kv, struct br_kv_request *r, bruit_time now)
 {
-    if (r->is_over && r->retry_at <= now)
-        end(kv, r, r->error);
-    else if (!r->is_over && r->is_durable && r->deadline <= now)
-        end(kv, r, BRUIT_ETIMEOUT);
-    else if (!r->is_over && r->retry_at <= now)
-        ask(kv, r);
+    if (r->state == REPORTING && r->retry_at <= now)
+        report_result(kv, r, r->error);
+    else if (r->state == ASKING && r->deadline <= now)
+        report_result(kv, r, BRUIT_ETIMEOUT);
+    else if (r->state == ASKING && r->retry_at <= now)
+        ask_holders(kv, r);
 }
 
 void br_kv_requests_tick(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
-    for (uint32_t i = 0; i < kv->request_capacity; i++) {
-        struct br_kv_request *r = &kv->requests[i];
+    for (uint32_t i = 0; i < kv->requests.capacity; i++) {
+        struct br_kv_request *r = &kv->requests.slots[i];
         if (r->number != 0)
-            tick(kv, r, now);
+            tick_request(kv, r, now);
         if (r->number != 0)
-            next = br_time_min(next, next_of(r));
+            next = br_time_min(next, request_deadline(r));
     }
-    kv->requests_at = next;
+    kv->requests.due_at = next;
 }

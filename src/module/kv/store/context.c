@@ -36,7 +36,7 @@ void br_kv_context_init(struct br_kv_context *c, struct br_alloc *alloc, uint32_
     br_table_init(&c->by_id, alloc);
 }
 
-static void free_runs(struct br_kv_context *c, struct br_kv_actor *actor)
+void br_kv_context_free_runs(struct br_kv_context *c, struct br_kv_actor *actor)
 {
     br_alloc_free(c->alloc, actor->runs, actor->run_capacity * sizeof *actor->runs);
     actor->runs = NULL;
@@ -47,7 +47,7 @@ void br_kv_context_fini(struct br_kv_context *c)
 {
     for (uint32_t i = 0; i < c->slot_count; i++)
         if (c->actors[i].is_used)
-            free_runs(c, &c->actors[i]);
+            br_kv_context_free_runs(c, &c->actors[i]);
     br_alloc_free(c->alloc, c->actors, c->slot_capacity * sizeof *c->actors);
     br_alloc_free(c->alloc, c->order, c->slot_capacity * sizeof *c->order);
     br_table_fini(&c->by_id);
@@ -122,7 +122,7 @@ void br_kv_context_compared(struct br_kv_context *c)
     }
 }
 
-static uint64_t last_of(const struct br_kv_actor *actor)
+uint64_t br_kv_actor_last(const struct br_kv_actor *actor)
 {
     return actor->run_count == 0 ? actor->base : actor->runs[actor->run_count - 1].to;
 }
@@ -130,7 +130,7 @@ static uint64_t last_of(const struct br_kv_actor *actor)
 uint64_t br_kv_context_last(const struct br_kv_context *c, uint64_t id)
 {
     uint32_t at = br_kv_context_find(c, id);
-    return at == BR_KV_ACTOR_NONE ? 0 : last_of(&c->actors[at]);
+    return at == BR_KV_ACTOR_NONE ? 0 : br_kv_actor_last(&c->actors[at]);
 }
 
 uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t id)
@@ -139,19 +139,19 @@ uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t id)
     return at == BR_KV_ACTOR_NONE ? 0 : c->actors[at].base;
 }
 
-static uint64_t missing(const struct br_kv_actor *actor)
+static uint64_t count_missing(const struct br_kv_actor *actor)
 {
     uint64_t held = actor->base;
     for (uint32_t i = 0; i < actor->run_count; i++)
         held += actor->runs[i].to - actor->runs[i].from + 1;
-    return last_of(actor) - held;
+    return br_kv_actor_last(actor) - held;
 }
 
 uint64_t br_kv_context_gaps(const struct br_kv_context *c)
 {
     uint64_t gaps = 0;
     for (uint32_t i = 0; i < c->actor_count; i++) {
-        uint64_t more = missing(&c->actors[c->order[i]]);
+        uint64_t more = count_missing(&c->actors[c->order[i]]);
         gaps = more > UINT64_MAX - gaps ? UINT64_MAX : gaps + more;
     }
     return gaps;
@@ -166,13 +166,13 @@ static uint64_t fold(uint64_t so_far, uint64_t a, uint64_t b)
     return br_siphash24(digest_key, br_bytes(bytes, sizeof bytes));
 }
 
-/* Actors of which nothing is covered, and retired ones, say nothing. */
+/* Empty and retired actors do not count. */
 uint64_t br_kv_context_digest(const struct br_kv_context *c)
 {
     uint64_t digest = 0;
     for (uint32_t i = 0; i < c->actor_count; i++) {
         const struct br_kv_actor *actor = &c->actors[c->order[i]];
-        if (actor->is_retired || last_of(actor) == 0)
+        if (actor->is_retired || br_kv_actor_last(actor) == 0)
             continue;
         uint64_t one = fold(0, actor->id, actor->base);
         for (uint32_t j = 0; j < actor->run_count; j++)
@@ -222,8 +222,7 @@ static enum br_kv_refusal reserve_actors(struct br_kv_context *c, uint32_t extra
     return BR_KV_ACCEPTED;
 }
 
-/* Room for `extra` more actors other than our own, for which one place is kept. */
-static enum br_kv_refusal reserve_others(struct br_kv_context *c, uint32_t extra)
+enum br_kv_refusal br_kv_context_reserve_actors(struct br_kv_context *c, uint32_t extra)
 {
     bool is_kept_free = c->own != 0 && br_kv_context_find(c, c->own) == BR_KV_ACTOR_NONE;
     if (extra > 0 && (uint64_t)c->actor_count + extra + is_kept_free > c->actors_max)
@@ -245,8 +244,7 @@ static uint32_t find_place(const struct br_kv_context *c, uint64_t id)
     return low;
 }
 
-/* A new actor of which nothing is covered; room was reserved. */
-static uint32_t add_actor(struct br_kv_context *c, uint64_t id)
+uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id)
 {
     uint32_t at = c->free;
     if (at == BR_KV_ACTOR_NONE)
@@ -265,6 +263,7 @@ static uint32_t add_actor(struct br_kv_context *c, uint64_t id)
 
 static void drop_actor(struct br_kv_context *c, uint32_t at)
 {
+    BR_ASSERT(c->actors[at].sibling_count == 0);
     struct br_kv_actor *actor = &c->actors[at];
     uint32_t place = find_place(c, actor->id);
     BR_ASSERT(c->order[place] == at);
@@ -272,7 +271,7 @@ static void drop_actor(struct br_kv_context *c, uint32_t at)
     memmove(c->order + place, c->order + place + 1, (c->actor_count - place) * sizeof *c->order);
     (void)br_table_remove(&c->by_id, table_hash(c, actor->id), at); /* it is in */
     c->run_count -= actor->run_count;
-    free_runs(c, actor);
+    br_kv_context_free_runs(c, actor);
     *actor = (struct br_kv_actor){.run_capacity = c->free};
     c->free = at;
 }
@@ -307,12 +306,13 @@ static bool needs_run(const struct br_kv_actor *actor, uint64_t counter)
     return !touches_next && (at == 0 || actor->runs[at - 1].to + 1 != counter);
 }
 
-/* Actors that only a failed reservation made known. */
+/* Removes the actors that a failed reservation has added. */
 static void drop_empty(struct br_kv_context *c, const struct br_kv_dot *dots, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         uint32_t at = br_kv_context_find(c, dots[i].actor);
-        if (at != BR_KV_ACTOR_NONE && last_of(&c->actors[at]) == 0 && c->actors[at].sibling_count == 0)
+        if (at != BR_KV_ACTOR_NONE && br_kv_actor_last(&c->actors[at]) == 0 &&
+            c->actors[at].sibling_count == 0)
             drop_actor(c, at);
     }
 }
@@ -321,10 +321,11 @@ static enum br_kv_refusal reserve_dot(struct br_kv_context *c, struct br_kv_dot 
 {
     uint32_t at = br_kv_context_find(c, dot.actor);
     if (at == BR_KV_ACTOR_NONE) {
-        enum br_kv_refusal refusal = dot.actor == c->own ? reserve_actors(c, 1) : reserve_others(c, 1);
+        enum br_kv_refusal refusal =
+            dot.actor == c->own ? reserve_actors(c, 1) : br_kv_context_reserve_actors(c, 1);
         if (refusal != BR_KV_ACCEPTED)
             return refusal;
-        at = add_actor(c, dot.actor);
+        at = br_kv_context_add_actor(c, dot.actor);
     }
     struct br_kv_actor *actor = &c->actors[at];
     return needs_run(actor, dot.counter) ? reserve_runs(c, actor, before + 1) : BR_KV_ACCEPTED;
@@ -346,6 +347,7 @@ enum br_kv_refusal br_kv_context_reserve(struct br_kv_context *c, const struct b
 
 static void remove_run(struct br_kv_context *c, struct br_kv_actor *actor, uint32_t at)
 {
+    BR_ASSERT(at < actor->run_count);
     actor->run_count--;
     c->run_count--;
     memmove(actor->runs + at, actor->runs + at + 1, (actor->run_count - at) * sizeof *actor->runs);
@@ -372,6 +374,7 @@ static void raise_base(struct br_kv_context *c, struct br_kv_actor *actor, uint6
 
 static void add_counter(struct br_kv_context *c, struct br_kv_actor *actor, uint64_t counter)
 {
+    BR_ASSERT(counter > actor->base);
     if (counter == actor->base + 1) {
         raise_base(c, actor, counter);
         return;
@@ -402,167 +405,6 @@ uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot, bruit_
     actor->changed = now;
     actor->is_retired = false;
     return at;
-}
-
-/* ---- joining ------------------------------------------------------------------------------------------- */
-
-/* What one of our actors will be: decided, and its memory taken, before anything changes. */
-struct plan {
-    uint32_t ours; /* or BR_KV_ACTOR_NONE: a new one */
-    bool is_wanted;
-    uint64_t base;
-    struct br_kv_run *runs;
-    uint32_t run_count;
-    uint32_t run_capacity;
-};
-
-/* The pieces of an actor in order, the base being the first when there is one. */
-static bool next_piece(const struct br_kv_actor *actor, uint32_t *at, struct br_kv_run *piece)
-{
-    uint32_t has_base = actor->base > 0;
-    if (*at >= actor->run_count + has_base)
-        return false;
-    *piece = *at < has_base ? (struct br_kv_run){.from = 1, .to = actor->base} : actor->runs[*at - has_base];
-    ++*at;
-    return true;
-}
-
-static void add_piece(struct plan *plan, struct br_kv_run piece)
-{
-    uint64_t *last = plan->run_count > 0 ? &plan->runs[plan->run_count - 1].to : &plan->base;
-    if (piece.from <= *last + 1) {
-        *last = piece.to > *last ? piece.to : *last;
-        return;
-    }
-    BR_ASSERT(plan->run_count < plan->run_capacity);
-    plan->runs[plan->run_count++] = piece;
-}
-
-static void unite(struct plan *plan, const struct br_kv_actor *a, const struct br_kv_actor *b)
-{
-    uint32_t at_a = 0, at_b = 0;
-    struct br_kv_run piece_a = {0},
-                     piece_b = {0}; /* gcc at -O3 cannot see that they are set before they are used */
-    bool has_a = next_piece(a, &at_a, &piece_a);
-    bool has_b = next_piece(b, &at_b, &piece_b);
-    while (has_a || has_b) {
-        if (has_a && (!has_b || piece_a.from <= piece_b.from)) {
-            add_piece(plan, piece_a);
-            has_a = next_piece(a, &at_a, &piece_a);
-        } else {
-            add_piece(plan, piece_b);
-            has_b = next_piece(b, &at_b, &piece_b);
-        }
-    }
-}
-
-static const struct br_kv_actor nobody;
-
-static enum br_kv_refusal plan_actor(struct br_kv_context *c, const struct br_kv_actor *theirs,
-                                     bool takes_retired, struct plan *plan)
-{
-    plan->ours = br_kv_context_find(c, theirs->id);
-    bool is_new = last_of(theirs) > 0 && (takes_retired || !theirs->is_retired);
-    plan->is_wanted = plan->ours != BR_KV_ACTOR_NONE || is_new;
-    if (!plan->is_wanted)
-        return BR_KV_ACCEPTED;
-    const struct br_kv_actor *ours = plan->ours == BR_KV_ACTOR_NONE ? &nobody : &c->actors[plan->ours];
-    plan->run_capacity = ours->run_count + theirs->run_count;
-    if (plan->run_capacity > 0) {
-        plan->runs = br_alloc_array(c->alloc, plan->run_capacity, sizeof *plan->runs);
-        if (plan->runs == NULL)
-            return BR_KV_NO_MEMORY;
-    }
-    unite(plan, ours, theirs);
-    return BR_KV_ACCEPTED;
-}
-
-static enum br_kv_refusal plan_join(struct br_kv_context *c, const struct br_kv_context *other,
-                                    uint64_t except, bool takes_retired, struct plan *plans)
-{
-    uint32_t new_actors = 0;
-    uint64_t runs = c->run_count;
-    for (uint32_t i = 0; i < other->actor_count; i++) {
-        const struct br_kv_actor *theirs = &other->actors[other->order[i]];
-        if (theirs->id == except)
-            continue;
-        enum br_kv_refusal refusal = plan_actor(c, theirs, takes_retired, &plans[i]);
-        if (refusal != BR_KV_ACCEPTED)
-            return refusal;
-        if (!plans[i].is_wanted)
-            continue;
-        runs += plans[i].run_count;
-        if (plans[i].ours == BR_KV_ACTOR_NONE)
-            new_actors++;
-        else
-            runs -= c->actors[plans[i].ours].run_count;
-    }
-    return runs > c->runs_max ? BR_KV_RUNS_FULL : reserve_others(c, new_actors);
-}
-
-static void carry_out(struct br_kv_context *c, const struct br_kv_actor *theirs, struct plan *plan,
-                      bruit_time now)
-{
-    if (plan->ours == BR_KV_ACTOR_NONE)
-        plan->ours = add_actor(c, theirs->id);
-    struct br_kv_actor *ours = &c->actors[plan->ours];
-    uint64_t last = last_of(ours);
-    c->run_count += plan->run_count - ours->run_count;
-    free_runs(c, ours);
-    ours->base = plan->base;
-    if (plan->run_count > 0) {
-        ours->runs = plan->runs;
-        ours->run_count = plan->run_count;
-        ours->run_capacity = plan->run_capacity;
-        plan->runs = NULL;
-    }
-    if (last_of(ours) > last) {
-        ours->changed = now;
-        ours->is_retired = ours->is_retired && theirs->is_retired;
-    }
-    /* Somebody who retired it and then missed that it is back is not believed. */
-    if (theirs->is_retired && last_of(theirs) >= last)
-        (void)br_kv_context_retire(c, ours->id, now); /* unless it has siblings here */
-}
-
-static enum br_kv_refusal join(struct br_kv_context *c, const struct br_kv_context *other, uint64_t except,
-                               bool takes_retired, bruit_time now)
-{
-    if (other->actor_count == 0)
-        return BR_KV_ACCEPTED;
-    struct plan *plans = br_alloc_array(c->alloc, other->actor_count, sizeof *plans);
-    if (plans == NULL)
-        return BR_KV_NO_MEMORY;
-    enum br_kv_refusal refusal = plan_join(c, other, except, takes_retired, plans);
-    for (uint32_t i = 0; i < other->actor_count; i++) {
-        if (refusal == BR_KV_ACCEPTED && plans[i].is_wanted)
-            carry_out(c, &other->actors[other->order[i]], &plans[i], now);
-        br_alloc_free(c->alloc, plans[i].runs, plans[i].run_capacity * sizeof *plans[i].runs);
-    }
-    br_alloc_free(c->alloc, plans, other->actor_count * sizeof *plans);
-    return refusal;
-}
-
-enum br_kv_refusal br_kv_context_join(struct br_kv_context *c, const struct br_kv_context *other,
-                                      uint64_t except, bruit_time now)
-{
-    return join(c, other, except, false, now);
-}
-
-enum br_kv_refusal br_kv_context_restore(struct br_kv_context *c, const struct br_kv_context *saved,
-                                         bruit_time now)
-{
-    return join(c, saved, 0, true, now);
-}
-
-bool br_kv_context_lacks_retired(const struct br_kv_context *c, const struct br_kv_context *other)
-{
-    for (uint32_t i = 0; i < other->actor_count; i++) {
-        const struct br_kv_actor *theirs = &other->actors[other->order[i]];
-        if (theirs->is_retired && br_kv_context_find(c, theirs->id) == BR_KV_ACTOR_NONE)
-            return true;
-    }
-    return false;
 }
 
 /* ---- retiring ------------------------------------------------------------------------------------------ */
@@ -602,12 +444,13 @@ void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last)
         return;
     struct br_kv_actor *actor = &c->actors[at];
     actor->base = last.counter < actor->base ? last.counter : actor->base;
-    if (last_of(actor) == 0 && actor->sibling_count == 0)
+    if (br_kv_actor_last(actor) == 0 && actor->sibling_count == 0)
         drop_actor(c, at);
 }
 
 void br_kv_context_unlearn(struct br_kv_context *c, uint32_t at, uint64_t last)
 {
+    BR_ASSERT(c->actors[at].is_used);
     struct br_kv_actor *actor = &c->actors[at];
     if (last < actor->base) { /* what is left of the base becomes a run */
         if (last == 0 || reserve_runs(c, actor, 1) != BR_KV_ACCEPTED)
@@ -696,10 +539,10 @@ static int decode_actor(struct br_kv_context *c, struct br_reader *r, const stru
     uint64_t id = names == NULL ? item.actor : names->actors[names->order[place]].id;
     if (place > 0 && id <= c->actors[c->order[place - 1]].id)
         return BRUIT_EFORMAT;
-    enum br_kv_refusal refusal = reserve_others(c, 1);
+    enum br_kv_refusal refusal = br_kv_context_reserve_actors(c, 1);
     if (refusal != BR_KV_ACCEPTED)
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
-    struct br_kv_actor *actor = &c->actors[add_actor(c, id)];
+    struct br_kv_actor *actor = &c->actors[br_kv_context_add_actor(c, id)];
     actor->base = item.base;
     actor->is_retired = item.is_retired;
     return decode_runs(c, r, actor, item.run_count);
@@ -707,6 +550,7 @@ static int decode_actor(struct br_kv_context *c, struct br_reader *r, const stru
 
 int br_kv_context_decode(struct br_kv_context *c, struct bruit_bytes input, const struct br_kv_context *names)
 {
+    BR_ASSERT(c->actor_count == 0);
     struct br_reader r;
     br_reader_init(&r, input);
     uint8_t version = br_read_u8(&r);

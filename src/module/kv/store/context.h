@@ -46,7 +46,7 @@ struct br_kv_context {
     uint32_t *order; /* the slots in use, by id; owned, slot_capacity of them */
     uint32_t actor_count;
     uint32_t actors_max;
-    uint64_t own; /* an actor for which one of them is kept free, and that is not forgotten; 0: nobody */
+    uint64_t own;       /* our actor: it always has a place and is never forgotten; 0: none */
     uint32_t run_count; /* of all actors */
     uint32_t runs_max;
     uint64_t secret; /* of the table */
@@ -65,8 +65,8 @@ bool br_kv_context_covers(const struct br_kv_context *c, struct br_kv_dot dot);
 bool br_kv_context_covers_all(const struct br_kv_context *c, struct br_kv_dot last);
 
 /*
- * Was it covered two comparisons ago? Then others know by now what it replaces. Each comparison that is complete is to
- * be told: br_kv_context_compared().
+ * Was the dot covered two comparisons ago? Then others know what its write replaces. Call br_kv_context_compared()
+ * after each complete comparison.
  */
 bool br_kv_context_is_shared(const struct br_kv_context *c, struct br_kv_dot dot);
 void br_kv_context_compared(struct br_kv_context *c);
@@ -93,8 +93,8 @@ enum br_kv_refusal br_kv_context_join(struct br_kv_context *c, const struct br_k
 bool br_kv_context_lacks_retired(const struct br_kv_context *c, const struct br_kv_context *other);
 
 /*
- * Joins what was saved of ours: here retired actors are made known, and count as retired from now on. What
- * they cover may still be alive in a store that is away, and only a whole horizon after retiring nobody has it.
+ * Joins our own saved context. Retired actors are added too, and start a new horizon, because an absent store may
+ * still hold their values.
  */
 enum br_kv_refusal br_kv_context_restore(struct br_kv_context *c, const struct br_kv_context *saved,
                                          bruit_time now);
@@ -109,10 +109,7 @@ uint64_t br_kv_context_gaps(const struct br_kv_context *c);
 /* Bytes br_kv_context_encode() may need at most. */
 size_t br_kv_context_size_max(const struct br_kv_context *c);
 
-/*
- * All of it with a version in front, actors in ascending order. Without names it can be read only where the digest of
- * the actors is the same. That it fits is the writer's affair.
- */
+/* Encodes the context. Without names, only a store with the same digest of actors can decode it. */
 void br_kv_context_encode(const struct br_kv_context *c, struct br_writer *w, bool has_names);
 
 /*
@@ -134,8 +131,8 @@ uint32_t br_kv_context_forget(struct br_kv_context *c, bruit_time horizon);
 bool br_kv_context_is_forgettable(const struct br_kv_context *c, uint64_t actor, bruit_time horizon);
 
 /*
- * Dots of that actor up to this one (counter 0: none at all) are all that there ever were. An actor without any goes:
- * who knows more actors than others would pass for one who knows of forgotten ones.
+ * Uncovers the dots of an actor after `last`. An actor without dots is removed, because peers would conclude from it
+ * that they have forgotten actors.
  */
 void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last);
 
@@ -144,5 +141,15 @@ void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last);
  * Without memory for the rest nothing changes.
  */
 void br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t last);
+
+/* ---- only for the files of this folder ---- */
+
+/* Reserves room for `extra` more actors. One place is kept free for our own. */
+enum br_kv_refusal br_kv_context_reserve_actors(struct br_kv_context *c, uint32_t extra);
+/* Adds an actor without dots into reserved room, and returns its number. */
+uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id);
+void br_kv_context_free_runs(struct br_kv_context *c, struct br_kv_actor *actor);
+/* The greatest covered counter, or 0. */
+uint64_t br_kv_actor_last(const struct br_kv_actor *actor);
 
 #endif

@@ -22,8 +22,8 @@ enum br_kv_refusal {
 };
 
 /*
- * What a sibling replaces: all of it that the context does not cover yet; and what it does, which nobody here waits for
- * any more, but others may have to be told (br_kv_keep_is_shared()).
+ * The writes that a sibling replaces: all that the context does not cover yet, and some covered ones that others may
+ * not know to be replaced (br_kv_sibling_is_shared()).
  */
 struct br_kv_pending {
     uint32_t count;
@@ -58,7 +58,7 @@ struct br_kv_key {
     uint16_t name_size;            /* 0: a free slot */
     uint16_t sibling_count;
     uint16_t live_count; /* siblings that are no tombstones */
-    bool is_recorded;    /* the disk may have a record of it (module/kv/disk.c) */
+    bool is_recorded;    /* the disk may have a record of it (module/kv/disk.h) */
 };
 
 #endif

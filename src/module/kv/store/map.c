@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/siphash.h"
 #include "base/time.h"
-#include "module/kv/store/history.h"
+#include "module/kv/store/edit.h"
 
 #include <bruit/error.h>
 
@@ -26,7 +26,7 @@ struct br_kv_limits br_kv_limits_default(void)
 
 /* ---- life ---------------------------------------------------------------------------------------------- */
 
-static void begin(struct br_kv_store *s)
+static void init_containers(struct br_kv_store *s)
 {
     br_kv_context_init(&s->context, s->alloc, s->limits.actors_max, s->limits.runs_max,
                        br_load_u64(s->secret));
@@ -36,7 +36,7 @@ static void begin(struct br_kv_store *s)
     br_kv_slots_init(&s->keys, s->alloc, sizeof(struct br_kv_key));
     br_kv_slots_init(&s->siblings, s->alloc, sizeof(struct br_kv_sibling));
     br_heap_init(&s->alarms, s->alloc);
-    br_heap_init(&s->graves, s->alloc);
+    br_heap_init(&s->tombstones, s->alloc);
     br_ring_init(&s->changes, s->alloc, sizeof(struct br_kv_change), s->limits.changes_max);
 }
 
@@ -49,7 +49,7 @@ void br_kv_store_init(struct br_kv_store *s, struct br_alloc *alloc, const struc
     *s = (struct br_kv_store){.alloc = alloc, .limits = *limits, .actor = actor, .change_next = 1};
     br_store_u64(s->secret, secret[0]);
     br_store_u64(s->secret + 8, secret[1]);
-    begin(s);
+    init_containers(s);
     s->context.own = actor;
 }
 
@@ -61,7 +61,7 @@ void br_kv_store_fini(struct br_kv_store *s)
             continue;
         br_alloc_free(s->alloc, sibling->data, sibling->value_size + sibling->owner_size);
         if (sibling->pending != NULL)
-            br_alloc_free(s->alloc, sibling->pending, br_kv_keep_pending_size(sibling->pending->count));
+            br_alloc_free(s->alloc, sibling->pending, br_kv_pending_size(sibling->pending->count));
     }
     for (uint32_t i = 0; i < s->keys.used; i++)
         if (br_kv_key_at(&s->keys, i)->name_size > 0)
@@ -72,11 +72,11 @@ void br_kv_store_fini(struct br_kv_store *s)
     br_kv_slots_fini(&s->keys);
     br_kv_slots_fini(&s->siblings);
     br_heap_fini(&s->alarms);
-    br_heap_fini(&s->graves);
+    br_heap_fini(&s->tombstones);
     br_ring_fini(&s->changes);
 }
 
-void br_kv_store_be(struct br_kv_store *s, uint64_t actor, uint64_t counter)
+void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor, uint64_t counter)
 {
     BR_ASSERT(actor != 0);
     uint64_t seen = br_kv_context_last(&s->context, actor);
@@ -107,7 +107,7 @@ static bool is_wanted(const void *context, uint32_t index)
 uint32_t br_kv_store_find(const struct br_kv_store *s, struct bruit_bytes key)
 {
     struct wanted wanted = {.store = s, .name = key};
-    return br_table_find(&s->by_name, br_kv_keep_hash(s, key), is_wanted, &wanted);
+    return br_table_find(&s->by_name, br_kv_table_hash(s, key), is_wanted, &wanted);
 }
 
 const struct br_kv_key *br_kv_store_key(const struct br_kv_store *s, uint32_t key)
@@ -134,7 +134,7 @@ uint32_t br_kv_store_next_slot(const struct br_kv_store *s, uint32_t from)
     return from < s->keys.used ? from : BR_KV_NONE;
 }
 
-void br_kv_store_recorded(struct br_kv_store *s, uint32_t key, bool is_recorded)
+void br_kv_store_set_recorded(struct br_kv_store *s, uint32_t key, bool is_recorded)
 {
     br_kv_key_at(&s->keys, key)->is_recorded = is_recorded;
 }
@@ -180,8 +180,8 @@ uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct 
     return at;
 }
 
-void br_kv_store_tell(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
-                      struct br_kv_write *write, struct br_kv_past *past)
+void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
+                        struct br_kv_write *write, struct br_kv_past *past)
 {
     const struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
     *write = (struct br_kv_write){.key = br_kv_store_name(s, at->key),
@@ -196,10 +196,10 @@ void br_kv_store_tell(const struct br_kv_store *s, uint32_t sibling, bruit_time 
         uint64_t left = br_time_since(now, at->expires) / BRUIT_MILLISECOND;
         write->ttl_ms = left > 0 ? left : 1;
     }
-    bool is_shared = at->pending == NULL || br_kv_keep_is_shared(s, sibling);
+    bool is_shared = at->pending == NULL || br_kv_sibling_is_shared(s, sibling);
     for (uint32_t i = 0; at->pending != NULL && i < at->pending->count; i++) {
         struct br_kv_past one = at->pending->past[i];
-        if (!br_kv_keep_is_settled(s, &one) ||
+        if (!br_kv_past_is_settled(s, &one) ||
             (!is_shared && !br_kv_context_is_retired(&s->context, one.dot.actor)))
             past[write->past_count++] = one;
     }
@@ -208,13 +208,14 @@ void br_kv_store_tell(const struct br_kv_store *s, uint32_t sibling, bruit_time 
 void br_kv_store_set_past(struct br_kv_store *s, uint32_t sibling, const struct br_kv_past *past,
                           uint32_t count)
 {
-    size_t size = br_kv_keep_pending_size(count);
+    BR_ASSERT(count <= BR_KV_PAST_MAX);
+    size_t size = br_kv_pending_size(count);
     struct br_kv_pending *pending = count == 0 ? NULL : br_alloc_resize(s->alloc, NULL, 0, size);
     if (pending != NULL) {
         pending->count = count;
         memcpy(pending->past, past, count * sizeof *past);
     }
-    br_kv_keep_pending(s, sibling, pending);
+    br_kv_sibling_set_pending(s, sibling, pending);
 }
 
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key)
@@ -231,7 +232,7 @@ size_t br_kv_store_key_size(const struct br_kv_store *s, uint32_t key)
         const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, i);
         size += sizeof *sibling + sibling->value_size + sibling->owner_size;
         if (sibling->pending != NULL)
-            size += br_kv_keep_pending_size(sibling->pending->count);
+            size += br_kv_pending_size(sibling->pending->count);
     }
     return size;
 }
@@ -264,6 +265,7 @@ uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, s
 uint32_t br_kv_store_gone(const struct br_kv_store *s, uint32_t key, const struct br_kv_dot *dots,
                           uint32_t count, struct br_kv_dot *gone)
 {
+    BR_ASSERT(count <= BR_KV_SIBLINGS_MAX);
     uint32_t gone_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, dots[i]);
@@ -360,8 +362,9 @@ uint32_t br_kv_store_below(const struct br_kv_store *s, struct br_kv_path path, 
 
 int br_kv_store_set_alarm(struct br_kv_store *s, uint32_t sibling, bruit_time time)
 {
+    BR_ASSERT(sibling < s->siblings.used);
     if (time == BRUIT_NEVER) {
-        (void)br_heap_remove(&s->alarms, sibling); /* where it is in */
+        (void)br_heap_remove(&s->alarms, sibling); /* it may be absent */
         return 0;
     }
     if (br_heap_reserve(&s->alarms, s->alarms.count + 1, br_kv_slots_end(&s->siblings)) != 0)
@@ -384,13 +387,13 @@ bruit_time br_kv_store_next_alarm(const struct br_kv_store *s)
 static bool is_waiting(const struct br_kv_store *s, const struct br_kv_pending *pending)
 {
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
-        if (!br_kv_keep_is_settled(s, &pending->past[i]))
+        if (!br_kv_past_is_settled(s, &pending->past[i]))
             return true;
     return false;
 }
 
 /* At least a millisecond later: with no time at all for tombstones this would find the same one for ever. */
-static bruit_time later(const struct br_kv_store *s, bruit_time now)
+static bruit_time next_collection(const struct br_kv_store *s, bruit_time now)
 {
     return br_time_add(now, br_time_max(s->limits.tombstone_ns, BRUIT_MILLISECOND));
 }
@@ -399,15 +402,15 @@ uint32_t br_kv_store_collect(struct br_kv_store *s, bruit_time now, uint32_t bud
 {
     uint32_t collected = 0;
     uint32_t at;
-    for (; budget > 0 && br_heap_pop_due(&s->graves, now, &at); budget--) {
+    for (; budget > 0 && br_heap_pop_due(&s->tombstones, now, &at); budget--) {
         const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
         if (is_waiting(s, sibling->pending)) {
-            br_heap_push(&s->graves, at, later(s, now));
+            br_heap_push(&s->tombstones, at, next_collection(s, now));
             continue;
         }
         uint32_t key = sibling->key;
-        br_kv_keep_remove(s, at);
-        (void)br_kv_keep_release(s, key); /* unless there is more of it */
+        br_kv_sibling_remove(s, at);
+        (void)br_kv_key_release(s, key); /* unless there is more of it */
         collected++;
     }
     s->stats.collected += collected;
@@ -416,7 +419,7 @@ uint32_t br_kv_store_collect(struct br_kv_store *s, bruit_time now, uint32_t bud
 
 bruit_time br_kv_store_next_collect(const struct br_kv_store *s)
 {
-    return br_heap_min_time(&s->graves);
+    return br_heap_min_time(&s->tombstones);
 }
 
 /* ---- changes ------------------------------------------------------------------------------------------- */

@@ -38,14 +38,13 @@
 #include "module/kv/store/tree.h"
 
 struct br_kv_limits {
-    uint32_t
-        keys_max;     /* with siblings; names of deleted ones stay while the ring of changes speaks of them */
-    size_t bytes_max; /* of keys, values and owners; what they cost besides is some 125 bytes a key */
+    uint32_t keys_max;     /* keys with siblings */
+    size_t bytes_max;      /* of keys, values and owners; what they cost besides is some 125 bytes a key */
     uint32_t siblings_max; /* of a key, tombstones included; at most BR_KV_SIBLINGS_MAX */
     uint32_t actors_max;
     uint32_t runs_max;       /* exceptions of the context */
     uint32_t changes_max;    /* that a cursor may be behind */
-    bruit_time tombstone_ns; /* how long a tombstone stays at least that took something away */
+    bruit_time tombstone_ns; /* minimum lifetime of a tombstone that removed a value */
 };
 
 /* The defaults: 1,048,576 keys, 64 MiB, 64, 4,096, 65,536, 4,096, 30 s. */
@@ -81,7 +80,7 @@ struct br_kv_store {
     struct br_kv_slots keys;     /* struct br_kv_key */
     struct br_kv_slots siblings; /* struct br_kv_sibling */
     struct br_heap alarms;       /* siblings by the time the module set or their expiry */
-    struct br_heap graves;       /* tombstones by the time of collection */
+    struct br_heap tombstones;   /* tombstones by the time of collection */
     struct br_ring changes;      /* struct br_kv_change */
     uint64_t change_next;        /* number of the next change; the ring holds the ones before */
     uint64_t actor;              /* ours */
@@ -90,7 +89,7 @@ struct br_kv_store {
     uint32_t live_keys;          /* keys with something to show */
     uint32_t live_siblings;
     uint32_t empty_keys; /* without siblings, of which changes are remembered */
-    uint32_t grave_count;
+    uint32_t tombstone_count;
     uint32_t owned_count; /* siblings that die with a member */
     bool is_impersonated; /* somebody has seen writes of our actor that we have not made: take a new actor */
     uint8_t secret[16];
@@ -107,8 +106,11 @@ void br_kv_store_init(struct br_kv_store *s, struct br_alloc *alloc, const struc
                       uint64_t actor, const uint64_t secret[2]);
 void br_kv_store_fini(struct br_kv_store *s);
 
+/* Checks all counts, links and hashes against each other, for BR_ASSERT_SLOW. O(keys log keys). */
+bool br_kv_store_is_consistent(const struct br_kv_store *s);
+
 /* Goes on as another actor; what the old one wrote stays. `counter`: its last write (from the disk; 0: a new one). */
-void br_kv_store_be(struct br_kv_store *s, uint64_t actor, uint64_t counter);
+void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor, uint64_t counter);
 
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
@@ -124,7 +126,7 @@ bool br_kv_store_has(const struct br_kv_store *s, uint32_t key);
 /* The first slot >= `from` whose key has siblings, or BR_KV_NONE. Slots stay a key's as long as it has. */
 uint32_t br_kv_store_next_slot(const struct br_kv_store *s, uint32_t from);
 /* The disk has a record of the key from now on, or none. */
-void br_kv_store_recorded(struct br_kv_store *s, uint32_t key, bool is_recorded);
+void br_kv_store_set_recorded(struct br_kv_store *s, uint32_t key, bool is_recorded);
 
 /* The siblings of a key, the winner first, tombstones among them: slots, or BR_KV_NONE after the last. */
 uint32_t br_kv_store_first(const struct br_kv_store *s, uint32_t key);
@@ -138,17 +140,14 @@ struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibli
 uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct br_kv_dot dot);
 
 /*
- * The sibling as it is told to others: what is left of its ttl at `now` (at least 1 ms), and what it has pending in
- * `past` (room for BR_KV_PAST_MAX). What retired actors wrote is gone everywhere: who never heard of them would wait
- * for it for ever.
+ * Describes a sibling for a message or a record: its remaining ttl (at least 1 ms), and its pending dots in `past`
+ * (room for BR_KV_PAST_MAX). Settled dots of retired actors are omitted: a peer that never knew the actor would wait
+ * for them for ever.
  */
-void br_kv_store_tell(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
-                      struct br_kv_write *write, struct br_kv_past *past);
+void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
+                        struct br_kv_write *write, struct br_kv_past *past);
 
-/*
- * What others are told that the sibling replaces: this from now on, and nothing else. Without memory nothing, so that
- * somebody may show for a while what it had replaced.
- */
+/* Replaces the past of a sibling. Without memory it becomes empty, and a peer may show a replaced value for a while. */
 void br_kv_store_set_past(struct br_kv_store *s, uint32_t sibling, const struct br_kv_past *past,
                           uint32_t count);
 
@@ -189,10 +188,8 @@ uint32_t br_kv_store_below(const struct br_kv_store *s, struct br_kv_path path, 
 struct br_kv_merged {
     uint32_t added;   /* live siblings that went in */
     uint32_t removed; /* live siblings that went out */
-    bool
-        is_more; /* the key changed, news or not: persist it. A write that is here may tell more of its past */
-    bool
-        is_news; /* something was learnt (also of a dead write): pass it on, persist the key and the context */
+    bool is_more;     /* the key lost a sibling or gained pending dots: save it */
+    bool is_news;     /* the merge brought a new dot or a removal: save and forward it */
     bool has_gap;     /* a dot came before others of its actor: compare with somebody soon */
     bool is_conflict; /* the key now has several live siblings */
     uint32_t key;     /* its slot, or BR_KV_NONE when it is not (or no longer) here */
@@ -247,11 +244,9 @@ struct br_kv_state {
     uint32_t gone_count;
     const struct br_kv_context *context;
     /*
-     * Their context that will be joined if the comparison at hand completes, or NULL. What it covers is not kept as
-     * pending when there is more of that than a list holds, nor are tombstones that wait for nothing else when there
-     * are more siblings than a key may have: a key that is refused would keep the comparison from completing, and so
-     * its list from ever growing shorter. Should the comparison not complete, a late copy of such a
-     * write shows as a sibling until the next one does.
+     * The peer's context, which is joined if the current comparison completes; or NULL. A key at the limit of pending
+     * dots or siblings drops those that this context settles. Refusing the key would block the very comparison that
+     * frees its space. If the comparison fails, a late copy of a replaced write shows as a sibling until the next one.
      */
     const struct br_kv_context *joining;
 };

@@ -5,16 +5,17 @@
  * in the same way: as some writes of one key, and possibly a list of deleted ones. First the merge is planned without
  * changing the store (plan.c). Then all memory is reserved. Then it is carried out and cannot fail.
  */
+#include "base/check.h"
 #include "module/kv/store/merge.h"
-#include "module/kv/store/history.h"
+#include "module/kv/store/edit.h"
 
 #include <bruit/error.h>
 
 #include <string.h>
 
-static enum br_kv_refusal reserve(struct br_kv_merge *m);
-static void give_back(struct br_kv_merge *m);
-static void carry_out(struct br_kv_merge *m, struct br_kv_merged *merged);
+static enum br_kv_refusal reserve_merge(struct br_kv_merge *m);
+static void release_reserved(struct br_kv_merge *m);
+static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged);
 
 static int status_of(enum br_kv_refusal refusal)
 {
@@ -27,18 +28,18 @@ static int status_of(enum br_kv_refusal refusal)
     }
 }
 
-static enum br_kv_refusal prepare(struct br_kv_merge *m)
+static enum br_kv_refusal prepare_merge(struct br_kv_merge *m)
 {
     enum br_kv_refusal refusal = br_kv_plan(m);
     if (refusal != BR_KV_ACCEPTED)
         return refusal;
-    refusal = reserve(m);
+    refusal = reserve_merge(m);
     if (refusal != BR_KV_ACCEPTED)
-        give_back(m);
+        release_reserved(m);
     return refusal;
 }
 
-/* Once more from the beginning, with as little pending as will do. */
+/* Plans again, with as few pending dots as possible. */
 static enum br_kv_refusal prepare_tightly(struct br_kv_merge *m)
 {
     *m = (struct br_kv_merge){.s = m->s,
@@ -50,19 +51,19 @@ static enum br_kv_refusal prepare_tightly(struct br_kv_merge *m)
                               .count = m->count,
                               .state = m->state,
                               .is_tight = true};
-    return prepare(m);
+    return prepare_merge(m);
 }
 
 int br_kv_merge_apply(struct br_kv_merge *m, struct br_kv_merged *merged)
 {
     *merged = (struct br_kv_merged){.key = BR_KV_NONE};
     m->key = br_kv_store_find(m->s, m->name);
-    enum br_kv_refusal refusal = prepare(m);
+    enum br_kv_refusal refusal = prepare_merge(m);
     bool is_full = refusal == BR_KV_PAST_FULL || refusal == BR_KV_SIBLINGS_FULL;
     if (is_full && m->state != NULL && m->state->joining != NULL)
         refusal = prepare_tightly(m);
     if (refusal == BR_KV_ACCEPTED)
-        carry_out(m, merged);
+        commit_merge(m, merged);
     else
         m->s->stats.refused[refusal]++;
     merged->refusal = refusal;
@@ -87,7 +88,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
         br_kv_plan_settled(list, &listed, past, count);
     if (listed == 0)
         return BR_KV_ACCEPTED;
-    *pending = br_alloc_resize(m->s->alloc, NULL, 0, br_kv_keep_pending_size(listed));
+    *pending = br_alloc_resize(m->s->alloc, NULL, 0, br_kv_pending_size(listed));
     if (*pending == NULL)
         return BR_KV_NO_MEMORY;
     (*pending)->count = listed;
@@ -97,6 +98,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
 
 static enum br_kv_refusal make_write(struct br_kv_merge *m, uint32_t index)
 {
+    BR_ASSERT(m->fates[index] == BR_KV_ADD);
     const struct br_kv_write *write = &m->writes[index];
     size_t size = write->value.size + write->owner.size;
     if (size > 0) {
@@ -127,6 +129,7 @@ static enum br_kv_refusal make_heirs(struct br_kv_merge *m)
 
 static enum br_kv_refusal make_name(struct br_kv_merge *m)
 {
+    BR_ASSERT(m->key == BR_KV_NONE);
     struct br_kv_store *s = m->s;
     if (br_kv_slots_reserve(&s->keys, 1) != 0 || br_table_reserve(&s->by_name, 1) != 0 ||
         br_kv_tree_reserve(&s->tree, &s->keys, br_kv_slots_count(&s->keys) + 1) != 0)
@@ -142,17 +145,17 @@ static enum br_kv_refusal make_name(struct br_kv_merge *m)
 static enum br_kv_refusal reserve_siblings(struct br_kv_merge *m)
 {
     struct br_kv_store *s = m->s;
-    uint32_t alarms = 0, graves = (uint32_t)__builtin_popcountll(m->leaving & m->inheriting);
+    uint32_t alarms = 0, tombstones = (uint32_t)__builtin_popcountll(m->leaving & m->inheriting);
     for (uint32_t i = 0; i < m->count; i++) {
         alarms += m->fates[i] == BR_KV_ADD && m->writes[i].life == BR_KV_EXPIRES;
-        graves += m->fates[i] == BR_KV_ADD && m->writes[i].is_delete;
+        tombstones += m->fates[i] == BR_KV_ADD && m->writes[i].is_delete;
     }
     if (m->add_count > 0 && br_kv_slots_reserve(&s->siblings, m->add_count) != 0)
         return BR_KV_NO_MEMORY;
     uint32_t slots = br_kv_slots_end(&s->siblings);
     if (alarms > 0 && br_heap_reserve(&s->alarms, s->alarms.count + alarms, slots) != 0)
         return BR_KV_NO_MEMORY;
-    if (graves > 0 && br_heap_reserve(&s->graves, s->graves.count + graves, slots) != 0)
+    if (tombstones > 0 && br_heap_reserve(&s->tombstones, s->tombstones.count + tombstones, slots) != 0)
         return BR_KV_NO_MEMORY;
     return BR_KV_ACCEPTED;
 }
@@ -176,7 +179,7 @@ static enum br_kv_refusal reserve_dots(struct br_kv_merge *m)
 }
 
 /* The context comes last: it makes actors known, and nothing after it may fail. */
-static enum br_kv_refusal reserve(struct br_kv_merge *m)
+static enum br_kv_refusal reserve_merge(struct br_kv_merge *m)
 {
     enum br_kv_refusal refusal = reserve_siblings(m);
     if (refusal == BR_KV_ACCEPTED && m->key == BR_KV_NONE && m->add_count > 0)
@@ -194,10 +197,10 @@ static enum br_kv_refusal reserve(struct br_kv_merge *m)
 static void free_pending(struct br_kv_merge *m, struct br_kv_pending *pending)
 {
     if (pending != NULL)
-        br_alloc_free(m->s->alloc, pending, br_kv_keep_pending_size(pending->count));
+        br_alloc_free(m->s->alloc, pending, br_kv_pending_size(pending->count));
 }
 
-static void give_back(struct br_kv_merge *m)
+static void release_reserved(struct br_kv_merge *m)
 {
     br_alloc_free(m->s->alloc, m->new_name, m->name.size);
     for (uint32_t i = 0; i < m->count; i++) {
@@ -212,22 +215,23 @@ static void give_back(struct br_kv_merge *m)
 
 static void remove_leaving(struct br_kv_merge *m)
 {
+    BR_ASSERT(m->removed <= m->places);
     uint32_t place = 0;
     for (uint32_t at = br_kv_merge_first(m), next; at != BR_KV_NONE; at = next, place++) {
         next = br_kv_store_next(m->s, at);
         bool is_going = (m->leaving >> place & 1) != 0;
         bool is_heir = (m->inheriting >> place & 1) != 0;
         if (is_going && is_heir)
-            br_kv_keep_bury(m->s, at, m->now);
+            br_kv_sibling_to_tombstone(m->s, at, m->now);
         else if (is_going)
-            br_kv_keep_remove(m->s, at);
+            br_kv_sibling_remove(m->s, at);
         if (is_heir)
-            br_kv_keep_pending(m->s, at, m->heir_pending[place]);
+            br_kv_sibling_set_pending(m->s, at, m->heir_pending[place]);
     }
 }
 
-/* Its dot is covered from now on, and it is added when it is to be. */
-static void learn(struct br_kv_merge *m, uint32_t index, struct br_kv_merged *merged)
+/* Adds the dot of a write to the context, and the write to the key if the plan says so. */
+static void commit_write(struct br_kv_merge *m, uint32_t index, struct br_kv_merged *merged)
 {
     struct br_kv_store *s = m->s;
     const struct br_kv_write *write = &m->writes[index];
@@ -240,7 +244,7 @@ static void learn(struct br_kv_merge *m, uint32_t index, struct br_kv_merged *me
         s->counter = write->dot.counter;
     if (m->fates[index] != BR_KV_ADD)
         return;
-    (void)br_kv_keep_add(s, m->key, write, actor, m->data[index], m->pending[index], m->now);
+    (void)br_kv_sibling_add(s, m->key, write, actor, m->data[index], m->pending[index], m->now);
     merged->added += !write->is_delete;
 }
 
@@ -260,19 +264,20 @@ static void note_change(struct br_kv_merge *m, const struct br_kv_merged *merged
         if (m->fates[i] != BR_KV_SKIP)
             dot = m->writes[i].dot;
     if (m->origin != BR_KV_FROM_DISK && (merged->added > 0 || merged->removed > 0))
-        br_kv_keep_change(m->s, m->key, merged->added > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);
+        br_kv_change_record(m->s, m->key, merged->added > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);
 }
 
-/* The key is held meanwhile: noting a change forgets an older one, perhaps the last that it had. */
-static void carry_out(struct br_kv_merge *m, struct br_kv_merged *merged)
+/* Pins the key meanwhile: recording a change drops the oldest one, which might release the key. */
+static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
 {
+    BR_ASSERT(m->add_count <= m->count);
     struct br_kv_store *s = m->s;
     count_fates(m);
     if (m->new_name != NULL)
-        m->key = br_kv_keep_key(s, m->new_name, (uint16_t)m->name.size);
+        m->key = br_kv_key_add(s, m->new_name, (uint16_t)m->name.size);
     if (m->key == BR_KV_NONE) {
         for (uint32_t i = 0; i < m->count; i++)
-            learn(m, i, merged);
+            commit_write(m, i, merged);
         return;
     }
     br_kv_key_at(&s->keys, m->key)->change_count++;
@@ -281,14 +286,14 @@ static void carry_out(struct br_kv_merge *m, struct br_kv_merged *merged)
     merged->is_news = m->removed > 0 && m->state != NULL;
     merged->is_more = m->removed > 0 || m->has_more;
     for (uint32_t i = 0; i < m->count; i++)
-        learn(m, i, merged);
+        commit_write(m, i, merged);
     note_change(m, merged);
     br_kv_key_at(&s->keys, m->key)->change_count--;
     merged->is_conflict = br_kv_key_at(&s->keys, m->key)->live_count > 1;
-    merged->key = br_kv_keep_release(s, m->key) ? BR_KV_NONE : m->key;
+    merged->key = br_kv_key_release(s, m->key) ? BR_KV_NONE : m->key;
 }
 
-/* ---- the doors ----------------------------------------------------------------------------------------- */
+/* ------------------------------------------------------------------ entry points */
 
 int br_kv_store_merge(struct br_kv_store *s, const struct br_kv_write *write, bruit_time now,
                       struct br_kv_merged *merged)

@@ -61,7 +61,7 @@ enum br_kv_refusal br_kv_plan(struct br_kv_merge *m);
 /* Adds what the context does not cover to a list. False: more than may be pending. */
 bool br_kv_plan_pending(const struct br_kv_merge *m, struct br_kv_past *list, uint32_t *count,
                         const struct br_kv_past *past, uint32_t past_count);
-/* The rest, as far as there is room (br_kv_keep_is_shared()). */
+/* The rest, as far as there is room (br_kv_sibling_is_shared()). */
 void br_kv_plan_settled(struct br_kv_past *list, uint32_t *count, const struct br_kv_past *past,
                         uint32_t past_count);
 

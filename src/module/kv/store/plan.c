@@ -6,7 +6,8 @@
  * If that one is not here, they pass to a write that is added, else to a sibling that stays; otherwise a removed one
  * remains as a tombstone.
  */
-#include "module/kv/store/history.h"
+#include "base/check.h"
+#include "module/kv/store/edit.h"
 #include "module/kv/store/merge.h"
 
 #define NOBODY UINT32_MAX
@@ -40,7 +41,7 @@ uint32_t br_kv_merge_first(const struct br_kv_merge *m)
     return m->key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(m->s, m->key);
 }
 
-/* Was it said of this dot that it is replaced, by what we hold or by another write of the same merge? */
+/* Does a sibling here, or another write of this merge, replace this write? */
 static bool is_dead(const struct br_kv_merge *m, uint32_t index)
 {
     struct br_kv_dot dot = m->writes[index].dot;
@@ -66,8 +67,8 @@ static uint32_t find_place(const struct br_kv_merge *m, struct br_kv_dot dot, ui
 }
 
 /*
- * A live sibling that is a tombstone elsewhere was replaced there, and kept for what is pending with it: it is no more.
- * Two live writes of one dot: somebody runs a copy of our or of another's disk. The later stamp stays, everywhere.
+ * Decides about a write whose dot we hold. If it comes as a tombstone, the peer has seen it replaced. Two values with
+ * one dot come from a copied disk: all members keep the later timestamp.
  */
 static enum br_kv_fate fate_of_held(struct br_kv_merge *m, const struct br_kv_write *write, uint32_t place,
                                     uint32_t slot)
@@ -96,8 +97,8 @@ static bool is_repeated(const struct br_kv_merge *m, uint32_t index)
 }
 
 /*
- * A write of ours that we have not made: our actor is in use elsewhere, or somebody makes it up. One that we have made
- * may well be news, when we crashed after the key was written to the disk without it, and before the context was.
+ * Is this a dot of our actor that we have not issued? One that we have issued may still be unknown, after a crash
+ * between the record of its key and that of the context.
  */
 static bool is_forged(struct br_kv_store *s, struct br_kv_dot dot)
 {
@@ -156,8 +157,8 @@ static bool is_leaving(const struct br_kv_merge *m, struct br_kv_dot dot)
 }
 
 /*
- * It goes because its actor may be forgotten (module/kv/actors.c), but neither side has seen that it was replaced. As
- * a tombstone it would be a delete for all others. If it comes back, it says again what it replaced.
+ * Is the sibling dropped by a reset (module/kv/actors.c), although neither side has seen it replaced? It must not
+ * become a tombstone, which would delete it on all members.
  */
 static bool is_dropped(const struct br_kv_merge *m, struct br_kv_dot dot)
 {
@@ -176,10 +177,9 @@ static void plan_leaving(struct br_kv_merge *m)
     }
 }
 
-/* Need we not wait for it any more? */
 static bool is_settled(const struct br_kv_merge *m, const struct br_kv_past *past)
 {
-    if (br_kv_keep_is_settled(m->s, past))
+    if (br_kv_past_is_settled(m->s, past))
         return true;
     if (!m->is_tight)
         return false;
@@ -187,19 +187,20 @@ static bool is_settled(const struct br_kv_merge *m, const struct br_kv_past *pas
                            : br_kv_context_covers(m->state->joining, past->dot);
 }
 
-static bool says_as_much(const struct br_kv_past *past, const struct br_kv_past *other)
+static bool past_includes(const struct br_kv_past *past, const struct br_kv_past *other)
 {
     return br_kv_past_names(past, other->dot) && past->is_prefix >= other->is_prefix;
 }
 
 bool br_kv_past_add(struct br_kv_past *list, uint32_t *count, const struct br_kv_past *past)
 {
+    BR_ASSERT(*count <= BR_KV_PAST_MAX);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < *count; i++)
-        if (says_as_much(&list[i], past))
+        if (past_includes(&list[i], past))
             return true;
     for (uint32_t i = 0; i < *count; i++)
-        if (!says_as_much(past, &list[i]))
+        if (!past_includes(past, &list[i]))
             list[kept++] = list[i];
     *count = kept;
     if (kept == BR_KV_PAST_MAX)
@@ -224,9 +225,8 @@ bool br_kv_plan_pending(const struct br_kv_merge *m, struct br_kv_past *list, ui
     return fits;
 }
 
-/* Is it this write, or does that say to replace it? */
-static bool answers_for(struct br_kv_dot own, const struct br_kv_past *past, uint32_t count,
-                        struct br_kv_dot dot)
+static bool is_or_replaces(struct br_kv_dot own, const struct br_kv_past *past, uint32_t count,
+                           struct br_kv_dot dot)
 {
     return br_kv_dot_equal(own, dot) || any_names(past, count, dot);
 }
@@ -236,20 +236,20 @@ static uint32_t find_heir(const struct br_kv_merge *m, struct br_kv_dot dot)
 {
     for (uint32_t i = 0; i < m->count; i++)
         if (m->fates[i] == BR_KV_ADD &&
-            answers_for(m->writes[i].dot, m->writes[i].past, m->writes[i].past_count, dot))
+            is_or_replaces(m->writes[i].dot, m->writes[i].past, m->writes[i].past_count, dot))
             return i;
     uint32_t heir = BR_KV_HEIR_SIBLING;
     for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), heir++) {
         const struct br_kv_pending *pending = br_kv_store_sibling(m->s, at)->pending;
         if ((m->leaving >> (heir - BR_KV_HEIR_SIBLING) & 1) == 0 &&
-            answers_for(br_kv_store_dot(m->s, at), pending == NULL ? NULL : pending->past,
-                        pending == NULL ? 0 : pending->count, dot))
+            is_or_replaces(br_kv_store_dot(m->s, at), pending == NULL ? NULL : pending->past,
+                           pending == NULL ? 0 : pending->count, dot))
             return heir;
     }
     return NOBODY;
 }
 
-/* What is known must be kept somewhere. */
+/* The last resort: pending dots must be kept by some sibling. */
 static uint32_t any_heir(const struct br_kv_merge *m)
 {
     for (uint32_t i = 0; i < m->count; i++)
@@ -262,9 +262,8 @@ static uint32_t any_heir(const struct br_kv_merge *m)
 }
 
 /*
- * Who keeps what a write replaced that is not here, or not any more: whoever replaced that one, perhaps by way of
- * another that is not here either. With another heir, a write that replaces the heir alone would say so to stores that
- * know nothing of what came after.
+ * Chooses the sibling that inherits the past of an absent write: the one that replaced it, perhaps indirectly. An
+ * unrelated heir would pass this past on to writes that never saw it.
  */
 static uint32_t heir_of(const struct br_kv_merge *m, struct br_kv_dot dot)
 {
@@ -284,7 +283,7 @@ static bool is_inherited(const struct br_kv_merge *m, const struct br_kv_past *p
     return false;
 }
 
-/* What the write of that dot replaced, as far as we have to wait for it. False: more than may be pending. */
+/* Passes the unsettled past of the write `dot` to its heir. Returns false above BR_KV_PAST_MAX. */
 static bool inherit(struct br_kv_merge *m, struct br_kv_dot dot, const struct br_kv_past *past,
                     uint32_t past_count)
 {
@@ -318,10 +317,7 @@ static bool is_pending(const struct br_kv_merge *m, const struct br_kv_past *pas
     return false;
 }
 
-/*
- * A write that is here, told once more by somebody who knows what it replaced: it may have come by a comparison, which
- * tells values alone, and that did not come to its end.
- */
+/* A write that we hold may come again with a longer past, if we got it from a comparison that did not complete. */
 static bool plan_learning_more(struct br_kv_merge *m, const struct br_kv_write *write)
 {
     bool fits = true;
@@ -360,7 +356,7 @@ static void plan_learning(struct br_kv_merge *m)
             continue;
         bool is_waiting = false;
         for (uint32_t j = 0; j < write->past_count && !is_waiting; j++)
-            is_waiting = !br_kv_keep_is_settled(m->s, &write->past[j]);
+            is_waiting = !br_kv_past_is_settled(m->s, &write->past[j]);
         if (!is_waiting && (m->removed == 0 || m->s->limits.tombstone_ns == 0))
             m->fates[i] = BR_KV_LEARN;
     }
@@ -418,6 +414,8 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
 
 enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
 {
+    BR_ASSERT(m->places == 0);
+    BR_ASSERT(m->past_count == 0);
     if (m->name.size == 0 || m->name.size > BR_KV_KEY_MAX || m->count > BR_KV_SIBLINGS_MAX)
         return BR_KV_MALFORMED;
     for (uint32_t i = 0; i < m->count; i++) {

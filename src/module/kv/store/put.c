@@ -1,7 +1,7 @@
 /*
  * A write of our own: what it replaces, and the checks before it is merged like any other.
  */
-#include "module/kv/store/history.h"
+#include "module/kv/store/edit.h"
 #include "module/kv/store/merge.h"
 
 #include <bruit/error.h>
@@ -16,11 +16,8 @@ static bool is_replaced(const struct br_kv_put *put, struct br_kv_dot dot)
     return false;
 }
 
-/*
- * May we say "all of that actor's up to this one"? When we have seen them all, and nothing that we hold of the key is
- * left standing: then whatever replaced one of them came before this write, too.
- */
-static bool is_whole(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put)
+/* Only a write that replaces all siblings may name prefixes. Otherwise a prefix could include a sibling that stays. */
+static bool replaces_all_siblings(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put)
 {
     uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
     while (at != BR_KV_NONE && is_replaced(put, br_kv_store_dot(s, at)))
@@ -29,11 +26,11 @@ static bool is_whole(const struct br_kv_store *s, uint32_t key, const struct br_
 }
 
 /* What the write replaces, and what that had pending. */
-static bool describe(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
-                     struct br_kv_write *write, struct br_kv_past *list)
+static bool collect_past(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
+                         struct br_kv_write *write, struct br_kv_past *list)
 {
     bool fits = true;
-    bool whole = is_whole(s, key, put);
+    bool whole = replaces_all_siblings(s, key, put);
     for (uint32_t i = 0; i < put->replaces_count && !put->replaces_all; i++) {
         struct br_kv_dot dot = put->replaces[i];
         if (dot.actor == s->actor && dot.counter > s->counter)
@@ -50,20 +47,20 @@ static bool describe(const struct br_kv_store *s, uint32_t key, const struct br_
         fits = fits && br_kv_past_add(list, &write->past_count, &(struct br_kv_past){dot, is_prefix});
         const struct br_kv_pending *pending = br_kv_store_sibling(s, at)->pending;
         for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
-            if (!br_kv_keep_is_settled(s, &pending->past[i]))
+            if (!br_kv_past_is_settled(s, &pending->past[i]))
                 fits = fits && br_kv_past_add(list, &write->past_count, &pending->past[i]);
     }
     return fits;
 }
 
-/* And what nobody else may know to be replaced by those, as far as there is room. */
-static void describe_settled(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
-                             struct br_kv_write *write, struct br_kv_past *list)
+/* Adds settled dots that others may not know to be replaced, as far as there is room. */
+static void collect_settled_past(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
+                                 struct br_kv_write *write, struct br_kv_past *list)
 {
     uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
     for (; at != BR_KV_NONE; at = br_kv_store_next(s, at)) {
         const struct br_kv_pending *pending = br_kv_store_sibling(s, at)->pending;
-        if (pending == NULL || !is_replaced(put, br_kv_store_dot(s, at)) || br_kv_keep_is_shared(s, at))
+        if (pending == NULL || !is_replaced(put, br_kv_store_dot(s, at)) || br_kv_sibling_is_shared(s, at))
             continue;
         for (uint32_t i = 0; i < pending->count && write->past_count < BR_KV_SETTLED_MAX; i++)
             if (!br_kv_context_is_retired(&s->context, pending->past[i].dot.actor))
@@ -83,12 +80,12 @@ static int check_put(const struct br_kv_put *put)
     return is_good ? 0 : BRUIT_EINVAL;
 }
 
-/* What was read and is written again lay in the sibling that has just gone: the one that came has the same bytes. */
+/* The caller's bytes may have belonged to the replaced sibling, so the write must point to the new copy. */
 static void point_to_ours(const struct br_kv_store *s, uint32_t key, struct br_kv_write *write)
 {
     if (key == BR_KV_NONE)
         return;
-    write->key = br_kv_store_name(s, key); /* it may have been a value, too: of the key that it names */
+    write->key = br_kv_store_name(s, key); /* the key too may have pointed into the old value */
     uint32_t at = br_kv_store_find_dot(s, key, write->dot);
     if (at == BR_KV_NONE)
         return;
@@ -116,11 +113,11 @@ int br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_ti
                                   .owner = put->owner,
                                   .value = put->value,
                                   .past = past};
-    if (!describe(s, key, put, write, past)) {
+    if (!collect_past(s, key, put, write, past)) {
         merged->refusal = BR_KV_PAST_FULL;
         return BRUIT_EFULL;
     }
-    describe_settled(s, key, put, write, past);
+    collect_settled_past(s, key, put, write, past);
     struct br_kv_merge m = {
         .s = s, .origin = BR_KV_FROM_US, .now = now, .name = put->key, .writes = write, .count = 1};
     status = br_kv_merge_apply(&m, merged);

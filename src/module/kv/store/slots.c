@@ -77,6 +77,8 @@ uint32_t br_kv_slots_take(struct br_kv_slots *slots)
 
 void br_kv_slots_give(struct br_kv_slots *slots, uint32_t slot)
 {
+    BR_ASSERT(slot < slots->used);
+    BR_ASSERT(slots->free_count < slots->used);
     memcpy(at(slots, slot), &slots->free, sizeof slots->free);
     slots->free = slot;
     slots->free_count++;

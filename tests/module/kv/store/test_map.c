@@ -198,7 +198,7 @@ static void check_order(struct br_kv_store *s)
 static void check_counts(struct br_kv_store *s)
 {
     uint64_t bytes = 0;
-    uint32_t graves = 0, live = 0, owned = 0, empty = 0;
+    uint32_t tombstones = 0, live = 0, owned = 0, empty = 0;
     for (uint32_t i = 0; i < s->keys.used; i++) {
         const struct br_kv_key *key = br_kv_store_key(s, i);
         if (key->name_size == 0)
@@ -210,7 +210,7 @@ static void check_counts(struct br_kv_store *s)
              last = at, at = br_kv_store_next(s, at)) {
             const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
             bytes += sibling->value_size + sibling->owner_size;
-            graves += sibling->is_delete;
+            tombstones += sibling->is_delete;
             live += !sibling->is_delete;
             owned += sibling->life == BR_KV_OWNED;
             if (!sibling->is_delete)
@@ -222,7 +222,7 @@ static void check_counts(struct br_kv_store *s)
         assert_int_equal(version, br_kv_store_version(s, i));
     }
     assert_int_equal(bytes, s->bytes);
-    assert_int_equal(graves, s->grave_count);
+    assert_int_equal(tombstones, s->tombstone_count);
     assert_int_equal(live, s->live_siblings);
     assert_int_equal(owned, s->owned_count);
     assert_int_equal(empty, s->empty_keys);
@@ -268,14 +268,14 @@ static uint64_t fingerprint(const struct br_kv_store *s)
     print = mix(print, s->bytes);
     print = mix(print, s->counter);
     print = mix(print, s->change_next);
-    print = mix(print, (uint64_t)s->alarms.count << 32 | s->graves.count);
+    print = mix(print, (uint64_t)s->alarms.count << 32 | s->tombstones.count);
     print = mix(print, br_kv_store_root(s));
     for (uint32_t i = 0; i < s->siblings.used; i++) {
         if (br_kv_store_sibling(s, i)->key == BR_KV_NONE)
             continue;
         struct br_kv_past past[BR_KV_PAST_MAX];
         struct br_kv_write write;
-        br_kv_store_tell(s, i, 0, &write, past);
+        br_kv_store_export(s, i, 0, &write, past);
         br_writer_init(&writer, buffer, sizeof buffer);
         br_kv_write_item(&writer, &write, true);
         print = mix(print, br_siphash13(key, br_writer_bytes(&writer)));
@@ -493,7 +493,7 @@ static bool merge_key(struct world *w, struct br_kv_store *to, const struct br_k
     for (uint32_t at = first; at != BR_KV_NONE; at = br_kv_store_next(from, at)) {
         if (!tells_tombstones && br_kv_store_sibling(from, at)->is_delete)
             continue;
-        br_kv_store_tell(from, at, w->now, &writes[0], pasts[0]);
+        br_kv_store_export(from, at, w->now, &writes[0], pasts[0]);
         br_kv_write_item(&writer, &writes[0], false);
     }
     assert_false(writer.failed);
@@ -609,7 +609,7 @@ static void restart(struct world *w, uint32_t index)
     struct br_kv_store *old = &w->stores[index];
     struct br_kv_store fresh;
     br_kv_store_init(&fresh, &w->alloc, &w->limits, old->actor, secret);
-    br_kv_store_be(&fresh, old->actor, old->counter);
+    br_kv_store_set_actor(&fresh, old->actor, old->counter);
     static uint8_t bytes[1 << 16];
     struct br_writer writer;
     for (uint32_t k = 0; k < w->key_count; k++) {
@@ -623,7 +623,7 @@ static void restart(struct world *w, uint32_t index)
         for (uint32_t at = br_kv_store_first(old, key); at != BR_KV_NONE; at = br_kv_store_next(old, at)) {
             struct br_kv_write write;
             struct br_kv_past past[BR_KV_PAST_MAX];
-            br_kv_store_tell(old, at, w->now, &write, past);
+            br_kv_store_export(old, at, w->now, &write, past);
             br_kv_write_item(&writer, &write, false);
         }
         assert_false(writer.failed);
@@ -716,7 +716,7 @@ static void check_afterlife(struct world *w)
     w->now += 2 * w->limits.tombstone_ns;
     for (uint32_t i = 0; i < w->store_count; i++) {
         (void)br_kv_store_collect(&w->stores[i], w->now, UINT32_MAX);
-        assert_int_equal(w->stores[i].grave_count, 0);
+        assert_int_equal(w->stores[i].tombstone_count, 0);
     }
     for (uint32_t i = 0; i < 200; i++)
         deliver_something(w);
@@ -891,7 +891,7 @@ static void fetch(struct world *w, uint32_t to, uint32_t from, const char *key)
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
     uint32_t at = br_kv_store_find(s, br_bytes_string(key));
-    br_kv_store_tell(s, br_kv_store_first(s, at), w->now, &write, past);
+    br_kv_store_export(s, br_kv_store_first(s, at), w->now, &write, past);
     (void)merge(w, to, &write, 0);
 }
 
@@ -1066,7 +1066,7 @@ static void test_what_is_pending_outlives_its_sibling(void **state)
     assert_int_equal(br_kv_store_merge_key(&w->stores[1], &none, w->now, &merged), 0);
     assert_int_equal(merged.removed, 1);
     assert_int_equal(live_count(w, 1, "a"), 0);
-    assert_int_equal(w->stores[1].grave_count, 1);
+    assert_int_equal(w->stores[1].tombstone_count, 1);
     w->now += 10 * w->limits.tombstone_ns;
     assert_int_equal(br_kv_store_collect(&w->stores[1], w->now, 10), 0);
     (void)merge(w, 1, &first, 0);
@@ -1158,7 +1158,7 @@ static void test_a_write_that_is_here_may_tell_more(void **state)
         uint32_t held = br_kv_store_first(&w->stores[1], br_kv_store_find(&w->stores[1], br_bytes_text("a")));
         br_kv_context_compared(&w->stores[1].context);
         br_kv_context_compared(&w->stores[1].context);
-        br_kv_store_tell(&w->stores[1], held, w->now, &value, told);
+        br_kv_store_export(&w->stores[1], held, w->now, &value, told);
         assert_int_equal(value.past_count, 0);
         (void)merge(w, 2, &value, 0);
         if (is_late == 0)
@@ -1318,7 +1318,7 @@ static void test_a_write_of_ours_that_we_never_made(void **state)
     struct br_kv_write write = {.key = br_bytes_text("a"), .dot = {s->actor, UINT64_C(1) << 62}};
     assert_int_equal(merge(w, 0, &write, BRUIT_EINVAL).refusal, BR_KV_NOT_MINE);
     assert_true(s->is_impersonated);
-    br_kv_store_be(s, 77, 0);
+    br_kv_store_set_actor(s, 77, 0);
     assert_false(s->is_impersonated);
     assert_int_equal(put(w, 0, "a", "x", false, past).dot.actor, 77);
     struct br_kv_context forged;
@@ -1421,12 +1421,12 @@ static void test_another_name_has_counters_of_its_own(void **state)
     struct br_kv_past past[BR_KV_PAST_MAX];
     start(w, 1, 2, 1);
     struct br_kv_store *s = &w->stores[0];
-    br_kv_store_be(s, 4711, 0);
+    br_kv_store_set_actor(s, 4711, 0);
     struct br_kv_write fresh = put(w, 0, "a", "2", false, past);
     assert_true(br_kv_dot_equal(fresh.dot, (struct br_kv_dot){4711, 1}));
-    br_kv_store_be(s, 4712, 9);
+    br_kv_store_set_actor(s, 4712, 9);
     assert_int_equal(put(w, 0, "a", "3", false, past).dot.counter, 10);
-    br_kv_store_be(s, 4711, 0);
+    br_kv_store_set_actor(s, 4711, 0);
     assert_int_equal(put(w, 0, "a", "4", false, past).dot.counter, 2);
     finish(w);
 }
@@ -1449,10 +1449,10 @@ static void test_lifetimes(void **state)
     assert_int_equal(br_kv_store_next_alarm(s), 2 * BRUIT_SECOND);
     assert_int_equal(br_kv_store_pop_alarm(s, 2 * BRUIT_SECOND - 1), BR_KV_NONE);
     uint32_t sibling = br_kv_store_first(s, br_kv_store_find(s, br_bytes_text("t")));
-    br_kv_store_tell(s, sibling, w->now + 400 * BRUIT_MILLISECOND, &write, past);
+    br_kv_store_export(s, sibling, w->now + 400 * BRUIT_MILLISECOND, &write, past);
     assert_int_equal(write.ttl_ms, 600);
     assert_int_equal(br_kv_store_pop_alarm(s, 2 * BRUIT_SECOND), sibling);
-    br_kv_store_tell(s, sibling, 9 * BRUIT_SECOND, &write, past);
+    br_kv_store_export(s, sibling, 9 * BRUIT_SECOND, &write, past);
     assert_int_equal(write.ttl_ms, 1);
     assert_int_equal(br_kv_store_set_alarm(s, sibling, 5 * BRUIT_SECOND), 0);
     assert_int_equal(br_kv_store_pop_alarm(s, 5 * BRUIT_SECOND), sibling);

@@ -2,10 +2,18 @@
  * The asking side of a comparison: when to compare, with which member, one question after another, and the end.
  * sync_reply.c handles the answers, and serve.c is the answering side.
  *
- * States: idle; *digest*: requested the peer's digest; *branches*: follows the hash tree where it differs; *want*:
- * requests keys. There is one open question at a time, each with a new number. Answers to older questions are
- * ignored, and a question without an answer is repeated a few times. Timers: the next comparison, the repetition, and
- * the maximum duration.
+ *     state            event                                      next state
+ *     IDLE             the planned time has come                  DIGEST
+ *     DIGEST           the digests are equal                      IDLE
+ *     DIGEST           the peer sends its context                 READY
+ *     READY            paths differ                               BRANCHES
+ *     READY            keys differ                                WANT
+ *     READY            nothing is left                            IDLE
+ *     BRANCHES, WANT   the answer is handled                      READY
+ *     any              no answer, a wrong one, or the time limit  IDLE
+ *
+ * READY lasts while the budget is used up. There is one open question at a time, each with a new number. Answers to
+ * older questions are ignored, and a question without an answer is repeated a few times.
  *
  * Why merging the contexts is correct: the peer sends its context at the beginning. Later, each of its keys is found
  * equal to ours or is merged. So everything in its context has been merged or replaced here. If something was missing
@@ -27,18 +35,25 @@
 /* The first repetition; each later one waits twice as long. Long enough for an answer that waits for a budget. */
 #define REPEAT (2 * BRUIT_SECOND)
 #define ATTEMPTS 4
-/* After a comparison that did not come to its end, and to let gossip go first. */
+/* The first delay after an incomplete comparison. */
 #define AGAIN (1 * BRUIT_SECOND)
-/* What was pushed comes over a stream, the word that it is their turn as a datagram. */
+/* Time for pushed keys, which come over a stream, to arrive before we take our turn. */
 #define TURN_DELAY (200 * BRUIT_MILLISECOND)
 /*
- * Of one comparison: a full store goes through in it at the default budget. What came by then is kept, and the next one
- * goes on; but nobody who has something new wherever we look can keep us from comparing with others.
+ * The time limit of a comparison, so that a peer with endless differences cannot keep us from the others. Merged keys
+ * stay, and the next comparison continues.
  */
 #define LONGEST (300 * BRUIT_SECOND)
+/* Debug builds check smaller stores after each repair, and larger ones only at the end. */
+#define CHECKED_KEYS_MAX 256
 
-static void finish(struct br_kv *kv, bool is_complete, const char *outcome);
-static void go_on(struct br_kv *kv);
+static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome);
+static void continue_sync(struct br_kv *kv);
+
+static bool has_context(const struct br_kv_sync *sync)
+{
+    return sync->state != BR_KV_SYNC_IDLE && sync->state != BR_KV_SYNC_DIGEST;
+}
 
 /* ------------------------------------------------------------------ when */
 
@@ -46,10 +61,10 @@ void br_kv_sync_init(struct br_kv *kv)
 {
     kv->sync.at = BRUIT_NEVER;
     kv->sync.id = (uint32_t)bruit_host_random(kv->host);
-    kv->sync.state = BRUIT_KV_BEHIND;
+    kv->sync.result = BRUIT_KV_BEHIND;
 }
 
-static void plan(struct br_kv *kv, bruit_time delay)
+static void plan_sync(struct br_kv *kv, bruit_time delay)
 {
     kv->sync.at = br_time_min(kv->sync.at, br_time_add(br_kv_now(kv), delay));
 }
@@ -60,24 +75,24 @@ void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay)
         return;
     if (node != 0)
         kv->sync.next = node;
-    plan(kv, delay + bruit_host_random_below(kv->host, delay + 1));
+    plan_sync(kv, delay + bruit_host_random_below(kv->host, delay + 1));
 }
 
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
 {
     kv->sync.next = node;
     kv->sync.next_is_turn = true;
-    plan(kv, TURN_DELAY);
+    plan_sync(kv, TURN_DELAY);
 }
 
 /* The usual interval, a quarter more or less, so that members do not fall into step. */
-static bruit_time usual(struct br_kv *kv)
+static bruit_time usual_interval(struct br_kv *kv)
 {
     bruit_time interval = kv->options.sync_interval;
     return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
 }
 
-/* Somebody who carries the module came, or came back: one of us has something for the other. */
+/* A new or returning peer probably has another state than we have. */
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
@@ -96,6 +111,7 @@ static void drop_question(struct br_kv *kv)
 
 static void send_question(struct br_kv *kv)
 {
+    BR_ASSERT(kv->sync.attempts < ATTEMPTS);
     struct br_kv_sync *sync = &kv->sync;
     br_kv_budget_take(&kv->budget, sync->question->size);
     (void)br_kv_send(kv, sync->node, br_buf_bytes(sync->question)); /* lost: repeated */
@@ -103,16 +119,17 @@ static void send_question(struct br_kv *kv)
     sync->attempts++;
 }
 
-static void ask(struct br_kv *kv, enum br_kv_step step, const struct br_writer *w)
+static void ask_question(struct br_kv *kv, enum br_kv_sync_state state, const struct br_writer *w)
 {
+    BR_ASSERT(kv->sync.state == (state == BR_KV_SYNC_DIGEST ? BR_KV_SYNC_IDLE : BR_KV_SYNC_READY));
     struct br_kv_sync *sync = &kv->sync;
     drop_question(kv);
     sync->question = w->failed ? NULL : br_buf_new(kv->alloc, br_writer_bytes(w));
     if (sync->question == NULL) {
-        finish(kv, false, "no memory");
+        finish_sync(kv, false, "no memory");
         return;
     }
-    sync->step = step;
+    sync->state = state;
     sync->attempts = 0;
     send_question(kv);
 }
@@ -120,17 +137,18 @@ static void ask(struct br_kv *kv, enum br_kv_step step, const struct br_writer *
 static void begin_question(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, size_t size,
                            uint8_t flags)
 {
-    uint8_t *bytes = br_kv_scratch(kv, size);
-    br_writer_init(w, bytes, bytes == NULL ? 0 : size);
+    *w = br_kv_scratch_writer(kv, size);
     if (++kv->sync.id == 0)
         kv->sync.id = 1;
-    br_kv_begin(kv, w, kind, kv->sync.id, flags);
+    br_kv_begin_session(kv, w, kind, kv->sync.id, flags);
 }
 
 /* ------------------------------------------------------------------ the beginning */
 
-static void start(struct br_kv *kv)
+static void start_sync(struct br_kv *kv)
 {
+    BR_ASSERT(kv->sync.state == BR_KV_SYNC_IDLE);
+    BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
     bruit_node node = sync->next != 0 && bruit_host_is_peer(kv->host, sync->next) ? sync->next : 0;
@@ -144,17 +162,15 @@ static void start(struct br_kv *kv)
     kv->is_started = true;
     sync->is_incomplete = false;
     sync->is_reset = false;
-    sync->with_stale = false;
-    sync->with_new = false;
-    sync->they_forgot = false;
+    sync->peer_flags = 0;
     sync->salt = bruit_host_random(kv->host);
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
-    sync->ours_counter = kv->disk.is_on ? kv->disk.durable : kv->store.counter;
-    sync->ours_names = kv->disk.name_count;
-    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_age_flags(kv));
+    sync->ours_counter = kv->disk.state == BR_KV_DISK_WORKING ? kv->disk.durable : kv->store.counter;
+    sync->ours_former = kv->actors.former_count;
+    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_horizon_flags(kv));
     br_kv_write_digest(&w, &sync->ours);
-    ask(kv, BR_KV_STEP_DIGEST, &w);
+    ask_question(kv, BR_KV_SYNC_DIGEST, &w);
 }
 
 /* ------------------------------------------------------------------ asking for paths and keys */
@@ -171,10 +187,10 @@ static void ask_branches(struct br_kv *kv)
         br_kv_write_path(&w, path);
         sync->asked[sync->asked_count++] = path;
     }
-    ask(kv, BR_KV_STEP_BRANCHES, &w);
+    ask_question(kv, BR_KV_SYNC_BRANCHES, &w);
 }
 
-/* Our keys of a hash, by name with what we hold of them; and those of theirs that we may not know. */
+/* Asks for our keys of this hash by name, with the dots that we hold, and for unknown keys by hash. */
 static void write_wants(struct br_kv *kv, struct br_writer *w, const struct br_kv_wanted *wanted)
 {
     uint32_t keys[BR_KV_LEAVES_MAX];
@@ -183,7 +199,7 @@ static void write_wants(struct br_kv *kv, struct br_writer *w, const struct br_k
     uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
     for (uint32_t i = 0; i < count && count <= BR_KV_LEAVES_MAX; i++) {
         struct bruit_bytes name = br_kv_store_name(&kv->store, keys[i]);
-        br_kv_dots(kv, name, &ours);
+        br_kv_key_dots(kv, name, &ours);
         br_kv_write_want(w, &(struct br_kv_want){.key = name, .dots = ours.dots, .dot_count = ours.count});
     }
     if (count == 0 || wanted->by_hash)
@@ -206,42 +222,42 @@ static void ask_keys(struct br_kv *kv)
         sync->wanted[i].is_asked = true;
     }
     if (count == 0)
-        finish(kv, false, "a key that cannot be asked for");
+        finish_sync(kv, false, "a key that cannot be asked for");
     else
-        ask(kv, BR_KV_STEP_WANT, &w);
+        ask_question(kv, BR_KV_SYNC_WANT, &w);
 }
 
 /* ------------------------------------------------------------------ answers: the digest */
 
 static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
 {
+    BR_ASSERT(kv->sync.state == BR_KV_SYNC_DIGEST);
     struct br_kv_sync *sync = &kv->sync;
     const struct br_kv_store *s = &kv->store;
     br_kv_read_digest(r, &sync->digest);
     uint64_t actors = br_kv_context_actors_digest(&s->context);
     br_kv_context_init(&sync->theirs, kv->alloc, s->limits.actors_max, s->limits.runs_max,
                        bruit_host_random(kv->host));
-    sync->has_theirs = true;
+    sync->state = BR_KV_SYNC_READY;
     const struct br_kv_context *names = actors == sync->digest.actors ? &s->context : NULL;
     int status = r->failed ? BRUIT_EFORMAT : br_kv_context_decode(&sync->theirs, br_reader_rest(r), names);
     if (status != 0) {
         if (status == BRUIT_EFORMAT && actors == sync->ours.actors)
             br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
-        finish(kv, false, "their context cannot be read");
+        finish_sync(kv, false, "their context cannot be read");
         return;
     }
     if (br_kv_is_stale(kv) && (flags & BR_KV_NEW)) {
-        br_kv_met_stale(kv);
+        br_kv_horizon_met_stale(kv);
         sync->failures = 3; /* some ten seconds until the next one: there may be nobody else */
-        finish(kv, false, "they know nothing yet");
+        finish_sync(kv, false, "they know nothing yet");
         return;
     }
-    sync->with_stale = (flags & BR_KV_STALE) != 0;
-    sync->with_new = (flags & BR_KV_NEW) != 0;
-    sync->they_forgot = (flags & BR_KV_FORGOT) != 0;
-    sync->is_reset = br_kv_is_stale(kv) && !sync->with_stale && sync->they_forgot;
-    if (sync->is_reset && !br_kv_unlearn(kv, &sync->theirs)) {
-        finish(kv, false, "a write of ours is not durable yet");
+    sync->peer_flags = flags;
+    sync->is_reset =
+        br_kv_is_stale(kv) && !(sync->peer_flags & BR_KV_STALE) && (sync->peer_flags & BR_KV_FORGOT);
+    if (sync->is_reset && !br_kv_horizon_reset(kv, &sync->theirs)) {
+        finish_sync(kv, false, "a write of ours is not durable yet");
         return;
     }
     if (sync->is_reset) {
@@ -249,8 +265,8 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         kv->resets++;
     }
     if (br_kv_store_root(s) != sync->digest.root)
-        br_kv_learn_about(kv, (struct br_kv_path){0});
-    go_on(kv);
+        br_kv_sync_queue_path(kv, (struct br_kv_path){0});
+    continue_sync(kv);
 }
 
 static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
@@ -259,30 +275,30 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     br_kv_read_digest(r, &theirs);
     if (r->failed) {
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
-        finish(kv, false, "an answer that cannot be read");
+        finish_sync(kv, false, "an answer that cannot be read");
         return;
     }
-    kv->sync.with_stale = (flags & BR_KV_STALE) != 0;
-    kv->sync.with_new = (flags & BR_KV_NEW) != 0;
+    kv->sync.peer_flags = flags;
     bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context;
     if (is_equal && ((flags & BR_KV_FORGOT) || kv->sync.ours.actors != theirs.actors))
-        br_kv_forgot(kv); /* they have, or have retired some that we have never heard of */
-    finish(kv, is_equal, is_equal ? "equal" : "they were away for too long");
+        br_kv_horizon_mark_forgotten(
+            kv); /* the peer has forgotten actors, or retired some that we never knew */
+    finish_sync(kv, is_equal, is_equal ? "equal" : "they were away for too long");
 }
 
 /* ------------------------------------------------------------------ answers: paths and keys */
 
 static void on_paths(struct br_kv *kv, struct br_reader *r)
 {
-    if (!br_kv_learn_paths(kv, r)) {
-        finish(kv, false, "an answer that cannot be read");
+    if (!br_kv_sync_read_paths(kv, r)) {
+        finish_sync(kv, false, "an answer that cannot be read");
         return;
     }
     kv->sync.is_incomplete |= kv->sync.asked_count > 0; /* they left some out */
-    go_on(kv);
+    continue_sync(kv);
 }
 
-/* What was asked and not answered is asked again; when there is nothing more to come it cannot be had now. */
+/* Unanswered keys are asked for again, unless the peer says that they are not available. */
 static void settle_wanted(struct br_kv *kv, bool is_last)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -301,12 +317,12 @@ static void settle_wanted(struct br_kv *kv, bool is_last)
 
 static void on_keys(struct br_kv *kv, struct br_reader *r, bool is_last)
 {
-    if (!br_kv_learn_keys(kv, r, true, false)) {
-        finish(kv, false, "an answer that cannot be read");
+    if (!br_kv_sync_read_keys(kv, r, true, false)) {
+        finish_sync(kv, false, "an answer that cannot be read");
         return;
     }
     settle_wanted(kv, is_last);
-    go_on(kv);
+    continue_sync(kv);
 }
 
 /* ------------------------------------------------------------------ going on */
@@ -317,60 +333,62 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     struct br_kv_sync *sync = &kv->sync;
     uint32_t life = session->flags & BR_KV_ANSWER ? br_read_u32(r) : 0;
     if (kind == BR_KV_KEYS && ((session->flags & BR_KV_PUSH) || session->id == 0)) {
-        (void)br_kv_learn_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
+        (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
         return;
     }
     if (sync->question == NULL || session->id != sync->id || from != sync->node)
         return; /* old */
     drop_question(kv);
-    if (sync->step == BR_KV_STEP_DIGEST)
+    if (sync->state == BR_KV_SYNC_DIGEST)
         sync->life = life;
     if (sync->life != life)
-        finish(kv, false, "they began anew meanwhile");
-    else if (sync->step == BR_KV_STEP_DIGEST && kind == BR_KV_DIGEST)
+        finish_sync(kv, false, "they began anew meanwhile");
+    else if (sync->state == BR_KV_SYNC_DIGEST && kind == BR_KV_DIGEST)
         on_digest(kv, session->flags, r);
-    else if (sync->step == BR_KV_STEP_DIGEST && kind == BR_KV_CONTEXT)
+    else if (sync->state == BR_KV_SYNC_DIGEST && kind == BR_KV_CONTEXT)
         on_context(kv, session->flags, r);
-    else if (sync->step == BR_KV_STEP_BRANCHES && kind == BR_KV_LEAVES)
+    else if (sync->state == BR_KV_SYNC_BRANCHES && kind == BR_KV_LEAVES)
         on_paths(kv, r);
-    else if (sync->step == BR_KV_STEP_WANT && kind == BR_KV_KEYS)
+    else if (sync->state == BR_KV_SYNC_WANT && kind == BR_KV_KEYS)
         on_keys(kv, r, (session->flags & BR_KV_LAST) != 0);
     else
-        finish(kv, false, "an answer to something else");
+        finish_sync(kv, false, "an answer to something else");
 }
 
-/* The next question, as soon as the budget allows it; keys first, so that what waits stays short. */
-static void go_on(struct br_kv *kv)
+/* Asks the next question if the budget allows it. Keys come first, to keep their list short. */
+static void continue_sync(struct br_kv *kv)
 {
+    BR_ASSERT(has_context(&kv->sync));
+    BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
-    sync->is_due = !br_kv_budget_has(&kv->budget, br_kv_now(kv));
-    if (sync->is_due)
+    sync->state = BR_KV_SYNC_READY;
+    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)))
         return;
     if (sync->asked == NULL)
         sync->asked = br_alloc_array(kv->alloc, BR_KV_PATHS_MAX, sizeof *sync->asked);
     if (sync->asked == NULL)
-        finish(kv, false, "no memory");
+        finish_sync(kv, false, "no memory");
     else if (sync->wanted_count >= BR_KV_WANTS_MAX || (sync->wanted_count > 0 && sync->path_count == 0))
         ask_keys(kv);
     else if (sync->path_count > 0)
         ask_branches(kv);
     else
-        finish(kv, !sync->is_incomplete, sync->is_incomplete ? "not all of it could be had" : "repaired");
+        finish_sync(kv, !sync->is_incomplete,
+                    sync->is_incomplete ? "not all of it could be had" : "repaired");
 }
 
 /* ------------------------------------------------------------------ the end */
 
-static void release(struct br_kv *kv)
+static void release_sync(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     drop_question(kv);
-    if (sync->has_theirs)
+    if (has_context(sync))
         br_kv_context_fini(&sync->theirs);
     (void)bruit_host_resize(kv->host, sync->paths, sync->path_capacity * sizeof *sync->paths, 0);
     (void)bruit_host_resize(kv->host, sync->wanted, sync->wanted_capacity * sizeof *sync->wanted, 0);
     (void)bruit_host_resize(kv->host, sync->push, sync->push_capacity, 0);
     br_alloc_free(kv->alloc, sync->asked, BR_KV_PATHS_MAX * sizeof *sync->asked);
-    sync->has_theirs = false;
     sync->paths = NULL;
     sync->wanted = NULL;
     sync->push = NULL;
@@ -378,16 +396,15 @@ static void release(struct br_kv *kv)
     sync->path_count = sync->path_capacity = sync->wanted_count = sync->wanted_capacity = sync->asked_count =
         0;
     sync->push_size = sync->push_capacity = 0;
-    sync->is_due = false;
-    sync->step = BR_KV_STEP_IDLE;
+    sync->state = BR_KV_SYNC_IDLE;
 }
 
 void br_kv_sync_fini(struct br_kv *kv)
 {
-    release(kv);
+    release_sync(kv);
 }
 
-/* They lack something of ours, or cover less than we do now: they may compare with us. */
+/* Asks the peer to compare with us, if it lacks keys or a part of our context. */
 static void give_turn(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -397,14 +414,17 @@ static void give_turn(struct br_kv *kv)
     if (ours.root == sync->digest.root && ours.context == sync->digest.context)
         return;
     br_writer_init(&w, bytes, sizeof bytes);
-    br_kv_begin(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
+    br_kv_begin_session(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
     br_kv_write_digest(&w, &ours);
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, sync->node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
 }
 
-static void join(struct br_kv *kv)
+static void join_contexts(struct br_kv *kv)
 {
+    BR_ASSERT(!kv->sync.is_incomplete);
+    BR_ASSERT(kv->sync.path_count == 0);
+    BR_ASSERT(kv->sync.wanted_count == 0);
     struct br_kv_sync *sync = &kv->sync;
     uint64_t before = br_kv_context_digest(&kv->store.context);
     if (br_kv_store_join(&kv->store, &sync->theirs, br_kv_now(kv)) != 0) {
@@ -412,44 +432,46 @@ static void join(struct br_kv *kv)
         br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
         return;
     }
-    br_kv_be_unique(kv);
+    br_kv_actor_renew_if_impersonated(kv);
+    BR_ASSERT_SLOW(kv->store.live_keys > CHECKED_KEYS_MAX || br_kv_store_is_consistent(&kv->store));
     kv->is_incomplete = false;
-    if (sync->they_forgot || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
-        br_kv_forgot(kv);
+    if ((sync->peer_flags & BR_KV_FORGOT) || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
+        br_kv_horizon_mark_forgotten(kv);
     if (br_kv_context_digest(&kv->store.context) != before)
-        br_kv_disk_context(kv);
+        br_kv_disk_save_context(kv);
 }
 
-/* Soon at first, since most of what is in the way goes by; but a store that is full must not cost bytes for ever. */
-static bruit_time patience(struct br_kv *kv)
+/* Exponential backoff: most obstacles pass soon, but a full store fails every time. */
+static bruit_time retry_delay(struct br_kv *kv)
 {
+    BR_ASSERT(kv->sync.failures > 0);
     bruit_time delay = AGAIN << (kv->sync.failures < 8 ? kv->sync.failures - 1 : 7);
     bruit_time most = br_time_mul(kv->options.sync_interval, 6);
     delay = br_time_min(delay, most);
     return delay + bruit_host_random_below(kv->host, delay + 1);
 }
 
-static void finish(struct br_kv *kv, bool is_complete, const char *outcome)
+static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
 {
     struct br_kv_sync *sync = &kv->sync;
-    if (!is_complete || sync->has_theirs) /* that nothing differed is not worth a line every ten seconds */
+    if (!is_complete || has_context(sync)) /* equal stores are not worth a log line */
         BR_TRACE(kv->tracer, kv_compared, .name = bruit_member_name(bruit_host_engine(kv->host), sync->node),
                  .outcome = outcome);
     br_kv_push_flush(kv);
-    if (is_complete && sync->has_theirs)
-        join(kv);
-    if (sync->has_theirs && !sync->is_turn)
+    if (is_complete && has_context(sync))
+        join_contexts(kv);
+    if (has_context(sync) && !sync->is_turn)
         give_turn(kv);
-    if (is_complete && sync->with_stale && br_kv_is_stale(kv))
-        br_kv_met_stale(kv);
+    if (is_complete && (sync->peer_flags & BR_KV_STALE) && br_kv_is_stale(kv))
+        br_kv_horizon_met_stale(kv);
     else if (is_complete)
-        br_kv_met(kv, sync->has_theirs ? &sync->theirs : NULL);
+        br_kv_horizon_synced(kv, has_context(sync) ? &sync->theirs : NULL);
     sync->count += is_complete;
-    sync->state = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
+    sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
     sync->failures = is_complete ? 0 : sync->failures + 1;
-    release(kv);
+    release_sync(kv);
     if (kv->options.sync_interval != 0)
-        plan(kv, is_complete ? usual(kv) : patience(kv));
+        plan_sync(kv, is_complete ? usual_interval(kv) : retry_delay(kv));
 }
 
 /* ------------------------------------------------------------------ time */
@@ -457,9 +479,9 @@ static void finish(struct br_kv *kv, bool is_complete, const char *outcome)
 bruit_time br_kv_sync_deadline(const struct br_kv *kv)
 {
     const struct br_kv_sync *sync = &kv->sync;
-    if (sync->step == BR_KV_STEP_IDLE)
+    if (sync->state == BR_KV_SYNC_IDLE)
         return sync->at;
-    if (sync->is_due)
+    if (sync->state == BR_KV_SYNC_READY)
         return br_time_min(sync->end_at, br_kv_budget_when(&kv->budget));
     return br_time_min(sync->end_at, sync->repeat_at);
 }
@@ -468,15 +490,15 @@ void br_kv_sync_tick(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     bruit_time now = br_kv_now(kv);
-    if (sync->step == BR_KV_STEP_IDLE) {
+    if (sync->state == BR_KV_SYNC_IDLE) {
         if (sync->at <= now)
-            start(kv);
+            start_sync(kv);
     } else if (sync->end_at <= now || !bruit_host_is_peer(kv->host, sync->node)) {
-        finish(kv, false, "it took too long, or they are gone");
-    } else if (sync->is_due) {
-        go_on(kv);
+        finish_sync(kv, false, "it took too long, or they are gone");
+    } else if (sync->state == BR_KV_SYNC_READY) {
+        continue_sync(kv);
     } else if (sync->repeat_at <= now && sync->attempts >= ATTEMPTS) {
-        finish(kv, false, "no answer");
+        finish_sync(kv, false, "no answer");
     } else if (sync->repeat_at <= now) {
         send_question(kv);
     }

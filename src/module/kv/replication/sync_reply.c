@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* Sixteen levels of sixteen children for each of the paths asked at once: more is not honest. */
+/* Sixteen levels of sixteen children for each path of a question. An honest peer causes no more. */
 #define PATHS_WAIT_MAX 32768
 #define WANTED_MAX 8192
 
@@ -38,11 +38,12 @@ static bool grow_push(struct br_kv *kv, size_t size)
     return true;
 }
 
-static void push(struct br_kv *kv, const struct br_kv_telling *telling)
+static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
 {
+    BR_ASSERT(kv->sync.node != 0);
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
-    size_t size = br_kv_telling_size(kv, telling);
+    size_t size = br_kv_key_delta_size(kv, delta);
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
         br_kv_push_flush(kv);
     size_t most = sync->push_size + size + BR_KV_BEGIN_MAX;
@@ -50,18 +51,17 @@ static void push(struct br_kv *kv, const struct br_kv_telling *telling)
         return; /* they get it by the next comparison */
     br_writer_init(&w, sync->push, sync->push_capacity);
     if (sync->push_size == 0)
-        br_kv_begin(kv, &w, BR_KV_KEYS, 0, BR_KV_PUSH);
+        br_kv_begin_session(kv, &w, BR_KV_KEYS, 0, BR_KV_PUSH);
     else
         (void)br_write_space(&w, sync->push_size);
-    br_kv_write_telling(kv, &w, telling);
+    br_kv_write_key_delta(kv, &w, delta);
     BR_ASSERT(!w.failed);
     sync->push_size = br_writer_size(&w);
 }
 
 /*
- * We were away too long, and they do not know the actor of a write that we hold: they may have seen and dropped it, and
- * forgotten whose it was. A context forgets actors as a whole; one that begins with the first write forgot nothing.
- * What came since this comparison began is covered again (br_kv_unlearn()): they will hear of it, too.
+ * During a reset: has the peer forgotten the actor of this write? Contexts forget actors as a whole. A write that
+ * arrived during this comparison is covered by our context, and is new, not forgotten.
  */
 static bool is_forgotten(const struct br_kv *kv, struct br_kv_dot dot)
 {
@@ -69,26 +69,26 @@ static bool is_forgotten(const struct br_kv *kv, struct br_kv_dot dot)
            !br_kv_context_covers(&kv->store.context, dot);
 }
 
-/* A write that they do not show: did they see it and drop it? */
+/* For a write that the peer does not show: has the peer seen and removed it? */
 static bool is_gone(const struct br_kv *kv, struct br_kv_dot dot)
 {
     return br_kv_context_covers(&kv->sync.theirs, dot) || is_forgotten(kv, dot);
 }
 
-static bool was_told(const struct br_kv_state *told, struct br_kv_dot dot)
+static bool was_received(const struct br_kv_state *received, struct br_kv_dot dot)
 {
-    for (uint32_t i = 0; told != NULL && i < told->write_count; i++)
-        if (br_kv_dot_equal(told->writes[i].dot, dot))
+    for (uint32_t i = 0; received != NULL && i < received->write_count; i++)
+        if (br_kv_dot_equal(received->writes[i].dot, dot))
             return true;
     return false;
 }
 
-/* What their context does not cover of a key; `told`: what they have just told us. And what of theirs is gone here. */
-static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name, const struct br_kv_state *told,
-                     const struct br_kv_dot *gone, uint32_t gone_count)
+/* Pushes the siblings that the peer lacks, and its dots that are gone here. `received` may be NULL. */
+static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name,
+                     const struct br_kv_state *received, const struct br_kv_dot *gone, uint32_t gone_count)
 {
     const struct br_kv_store *s = &kv->store;
-    struct br_kv_telling telling = {.key = key, .name = name, .gone = gone, .gone_count = gone_count};
+    struct br_kv_key_delta delta = {.key = key, .name = name, .gone = gone, .gone_count = gone_count};
     if (key != BR_KV_NONE && !br_kv_key_is_exposed(kv, key)) {
         kv->sync.is_incomplete = true;
         return;
@@ -96,18 +96,18 @@ static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name, co
     uint32_t i = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
     for (; i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         struct br_kv_dot dot = br_kv_store_dot(s, i);
-        bool is_theirs = br_kv_context_covers(&kv->sync.theirs, dot) || was_told(told, dot);
+        bool is_theirs = br_kv_context_covers(&kv->sync.theirs, dot) || was_received(received, dot);
         if (!is_theirs && !is_forgotten(kv, dot))
-            telling.siblings[telling.sibling_count++] = i;
+            delta.siblings[delta.sibling_count++] = i;
     }
-    if (telling.sibling_count > 0 || gone_count > 0)
-        push(kv, &telling);
+    if (delta.sibling_count > 0 || gone_count > 0)
+        push_delta(kv, &delta);
 }
 
 /* ------------------------------------------------------------------ what is to be asked for */
 
-/* The list with room for twice as many, but not for more than `most`; NULL: what was to be added will be missing. */
-static void *grow(struct br_kv *kv, void *list, size_t size, uint32_t *capacity, uint32_t most)
+/* Doubles a list, up to `most` items. On failure it returns NULL and marks the comparison incomplete. */
+static void *grow_list(struct br_kv *kv, void *list, size_t size, uint32_t *capacity, uint32_t most)
 {
     uint32_t wanted = *capacity == 0 ? 256 : 2 * *capacity;
     void *more = wanted > most ? NULL : bruit_host_resize(kv->host, list, *capacity * size, wanted * size);
@@ -118,11 +118,11 @@ static void *grow(struct br_kv *kv, void *list, size_t size, uint32_t *capacity,
     return more;
 }
 
-void br_kv_learn_about(struct br_kv *kv, struct br_kv_path path)
+void br_kv_sync_queue_path(struct br_kv *kv, struct br_kv_path path)
 {
     struct br_kv_sync *sync = &kv->sync;
     if (sync->path_count == sync->path_capacity) {
-        void *more = grow(kv, sync->paths, sizeof path, &sync->path_capacity, PATHS_WAIT_MAX);
+        void *more = grow_list(kv, sync->paths, sizeof path, &sync->path_capacity, PATHS_WAIT_MAX);
         if (more == NULL)
             return;
         sync->paths = more;
@@ -138,7 +138,7 @@ static void add_wanted(struct br_kv *kv, uint64_t hash, bool by_hash)
         return;
     }
     if (sync->wanted_count == sync->wanted_capacity) {
-        void *more = grow(kv, sync->wanted, sizeof *sync->wanted, &sync->wanted_capacity, WANTED_MAX);
+        void *more = grow_list(kv, sync->wanted, sizeof *sync->wanted, &sync->wanted_capacity, WANTED_MAX);
         if (more == NULL)
             return;
         sync->wanted = more;
@@ -160,12 +160,12 @@ static bool take_asked(struct br_kv *kv, struct br_kv_path path)
     return false;
 }
 
-/* All children: ours are too many to be looked at one by one. */
-static void split(struct br_kv *kv, struct br_kv_path path)
+/* For a path with too many of our keys for one list. */
+static void queue_children(struct br_kv *kv, struct br_kv_path path)
 {
     for (uint32_t i = 0; i < 16 && path.depth < 16; i++)
         if (br_kv_store_sum(&kv->store, br_kv_path_child(path, i)).count > 0)
-            br_kv_learn_about(kv, br_kv_path_child(path, i));
+            br_kv_sync_queue_path(kv, br_kv_path_child(path, i));
 }
 
 static void on_branch(struct br_kv *kv, const struct br_kv_branch *branch)
@@ -177,11 +177,11 @@ static void on_branch(struct br_kv *kv, const struct br_kv_branch *branch)
         if (ours.count == 0 && !theirs)
             continue;
         if (!theirs || ours.count == 0 || br_kv_short(ours.sum, kv->sync.salt) != branch->hashes[i])
-            br_kv_learn_about(kv, child);
+            br_kv_sync_queue_path(kv, child);
     }
 }
 
-/* A key that they do not show: what their context covers of it was removed there, the rest they lack. */
+/* Handles a key that the peer does not show. It has removed the siblings in its context, and lacks the others. */
 static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
 {
     if (is_half) {
@@ -196,10 +196,10 @@ static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
     for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i))
         if (!br_kv_store_sibling(s, i)->is_delete && is_gone(kv, br_kv_store_dot(s, i)))
             gone[state.gone_count++] = br_kv_store_dot(s, i);
-    memcpy(name, ours.data, ours.size); /* the store's own may go */
+    memcpy(name, ours.data, ours.size); /* the store may free its copy */
     state.key = br_bytes(name, ours.size);
     push_key(kv, key, state.key, NULL, NULL, 0);
-    if (state.gone_count > 0 && br_kv_take_key(kv, &state, false) != 0)
+    if (state.gone_count > 0 && br_kv_apply_key(kv, &state, false) != 0)
         kv->sync.is_incomplete = true;
 }
 
@@ -207,13 +207,12 @@ static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
 static void on_leaves(struct br_kv *kv, struct br_kv_path path, const struct br_kv_leaf *leaves,
                       uint32_t count, bool is_half)
 {
+    BR_ASSERT(count <= BR_KV_LEAVES_MAX);
     const struct br_kv_store *s = &kv->store;
     uint32_t keys[BR_KV_LEAVES_MAX];
     uint32_t ours = br_kv_store_below(s, path, keys, BR_KV_LEAVES_MAX), at = 0;
     if (ours > BR_KV_LEAVES_MAX) {
-        split(
-            kv,
-            path); /* what they hold of it will be told again with the children that we have; the rest now */
+        queue_children(kv, path);
         ours = 0;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -269,8 +268,9 @@ static bool read_path(struct br_kv *kv, struct br_reader *r)
     }
 }
 
-bool br_kv_learn_paths(struct br_kv *kv, struct br_reader *r)
+bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r)
 {
+    BR_ASSERT(kv->sync.state == BR_KV_SYNC_BRANCHES);
     while (br_reader_left(r) > 0)
         if (!read_path(kv, r)) {
             br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
@@ -293,34 +293,36 @@ static void forget_wanted(struct br_kv *kv, uint64_t hash)
         }
 }
 
-/* The same of a key that they hold, too. */
-static int drop_old(struct br_kv *kv, const struct br_kv_state *told)
+/* During a reset: drops the siblings of forgotten actors from a key that the peer also holds. */
+static int drop_forgotten(struct br_kv *kv, const struct br_kv_state *received)
 {
+    BR_ASSERT(kv->sync.is_reset);
     struct br_kv_before ours;
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    struct br_kv_state state = {.key = told->key, .gone = gone, .joining = &kv->sync.theirs};
-    br_kv_dots(kv, told->key, &ours);
+    struct br_kv_state state = {.key = received->key, .gone = gone, .joining = &kv->sync.theirs};
+    br_kv_key_dots(kv, received->key, &ours);
     for (uint32_t i = 0; i < ours.count; i++)
         if (!br_kv_context_covers(&kv->sync.theirs, ours.dots[i]) && is_forgotten(kv, ours.dots[i]) &&
-            !was_told(told, ours.dots[i]))
+            !was_received(received, ours.dots[i]))
             gone[state.gone_count++] = ours.dots[i];
-    return state.gone_count == 0 ? 0 : br_kv_take_key(kv, &state, false);
+    return state.gone_count == 0 ? 0 : br_kv_apply_key(kv, &state, false);
 }
 
-/* A key as they hold it; with `is_ours`, an answer to us: what they lack of it is pushed in return. */
-static bool take_item(struct br_kv *kv, const struct br_kv_state *state, bool is_ours, bool tell)
+/* Merges a key of the peer. After an answer, pushes in return what the peer lacks of that key. */
+static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool is_answer, bool forward)
 {
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX], dots[BR_KV_SIBLINGS_MAX];
     uint32_t gone_count = 0;
-    if (is_ours) {
+    if (is_answer) {
         for (uint32_t i = 0; i < state->write_count; i++)
             dots[i] = state->writes[i].dot;
         uint32_t key = br_kv_store_find(&kv->store, state->key);
         gone_count = br_kv_store_gone(&kv->store, key, dots, state->write_count, gone);
     }
-    if (br_kv_take_key(kv, state, tell) != 0 || (is_ours && kv->sync.is_reset && drop_old(kv, state) != 0))
+    if (br_kv_apply_key(kv, state, forward) != 0 ||
+        (is_answer && kv->sync.is_reset && drop_forgotten(kv, state) != 0))
         return false;
-    if (is_ours)
+    if (is_answer)
         push_key(kv, br_kv_store_find(&kv->store, state->key), state->key, state, gone, gone_count);
     return true;
 }
@@ -334,7 +336,7 @@ static bool read_siblings(struct br_reader *r, const struct br_kv_key_head *head
 }
 
 /* One item: false when it cannot be read. */
-static bool read_key(struct br_kv *kv, struct br_reader *r, bool is_ours, bool tell)
+static bool read_key(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward)
 {
     struct br_kv_write writes[BR_KV_SIBLINGS_MAX];
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
@@ -352,20 +354,21 @@ static bool read_key(struct br_kv *kv, struct br_reader *r, bool is_ours, bool t
                                 .write_count = head.sibling_count,
                                 .gone = gone,
                                 .gone_count = head.gone_count,
-                                .joining = is_ours ? &kv->sync.theirs : NULL};
-    if (is_read && !take_item(kv, &state, is_ours, tell))
+                                .joining = is_answer ? &kv->sync.theirs : NULL};
+    if (is_read && !merge_item(kv, &state, is_answer, forward))
         kv->sync.is_incomplete = true;
-    if (is_read && is_ours)
+    if (is_read && is_answer)
         forget_wanted(kv, br_kv_hash(head.key));
     if (size > 0)
         (void)bruit_host_resize(kv->host, past, size, 0);
     return is_read;
 }
 
-bool br_kv_learn_keys(struct br_kv *kv, struct br_reader *r, bool is_ours, bool tell)
+bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward)
 {
+    BR_ASSERT(!is_answer || kv->sync.state == BR_KV_SYNC_WANT);
     while (br_reader_left(r) > 0)
-        if (!read_key(kv, r, is_ours, tell)) {
+        if (!read_key(kv, r, is_answer, forward)) {
             br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
             return false;
         }

@@ -1,25 +1,26 @@
 /*
- * Loading key-value state after a restart: bruit_kv_load() accepts the records of disk.c in any order. Writes in
+ * Loading key-value state after a restart: bruit_kv_load() accepts the records of records.c in any order. Writes in
  * the context that no record shows were deleted. Writes in records are added to the context.
  */
+#include "base/check.h"
 #include "base/bytes.h"
 #include "module/kv/core.h"
 
 #define MS BRUIT_MILLISECOND
 
-static void age(const struct br_kv *kv, struct br_kv_write *write, uint64_t saved_ms)
+static void shorten_ttl(const struct br_kv *kv, struct br_kv_write *write, uint64_t saved_ms)
 {
-    uint64_t now = br_kv_disk_wall_ms(kv), gone = now > saved_ms && saved_ms != 0 ? now - saved_ms : 0;
+    uint64_t now = br_kv_wall_ms(kv), gone = now > saved_ms && saved_ms != 0 ? now - saved_ms : 0;
     if (write->life == BR_KV_EXPIRES)
         write->ttl_ms = write->ttl_ms > gone ? write->ttl_ms - gone : 1;
 }
 
 /*
- * How long we were away is known from a wall clock that may be wrong. It hides what expired meanwhile; to be removed
- * for everybody, by us, a value must have lived as long as it was to, without the time that we were away. When all are
- * started anew at once, they would all remove it at once: so each does at some moment within a grace (expiry.c).
+ * The wall clock may be wrong, so the downtime only hides a value. We delete it for all members after its whole saved
+ * ttl. A random delay keeps members that restart together from all deleting it at once.
  */
-static int put_off(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *write, uint64_t ttl_ms)
+static int defer_removal(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *write,
+                         uint64_t ttl_ms)
 {
     uint32_t slot = write->life == BR_KV_EXPIRES ? br_kv_store_find(&kv->store, key) : BR_KV_NONE;
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(&kv->store, slot, write->dot);
@@ -30,15 +31,15 @@ static int put_off(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_
     return br_kv_store_set_alarm(&kv->store, at, br_time_add(br_kv_now(kv), delay));
 }
 
-/* What the record shows and the store did not take: it is cleared away later. */
-static int owe_what_is_gone(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *writes,
-                            uint32_t count)
+/* The store does not load tombstones that wait for nothing. Their records are rewritten later. */
+static int mark_unloaded_dirty(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *writes,
+                               uint32_t count)
 {
     uint32_t slot = br_kv_store_find(&kv->store, key);
     int status = 0;
     for (uint32_t i = 0; i < count && status == 0; i++)
         if (slot == BR_KV_NONE || br_kv_store_find_dot(&kv->store, slot, writes[i].dot) == BR_KV_NONE)
-            status = br_kv_disk_owe(kv, key, writes[i].dot);
+            status = br_kv_disk_mark_dirty(kv, key, writes[i].dot);
     return status;
 }
 
@@ -46,18 +47,19 @@ static void note_record(struct br_kv *kv, struct bruit_bytes key)
 {
     uint32_t slot = br_kv_store_find(&kv->store, key);
     if (slot != BR_KV_NONE)
-        br_kv_store_recorded(&kv->store, slot, true);
+        br_kv_store_set_recorded(&kv->store, slot, true);
 }
 
 static int load_siblings(struct br_kv *kv, struct bruit_bytes key, struct br_reader *r,
                          struct br_kv_past *past, const struct br_kv_key_record *record)
 {
+    BR_ASSERT(record->sibling_count <= BR_KV_SIBLINGS_MAX);
     struct br_kv_write writes[BR_KV_SIBLINGS_MAX];
     uint64_t ttls[BR_KV_SIBLINGS_MAX];
     for (uint32_t i = 0; i < record->sibling_count; i++) {
         br_kv_read_item(r, key, &writes[i], past + (size_t)i * BR_KV_PAST_MAX);
         ttls[i] = writes[i].ttl_ms;
-        age(kv, &writes[i], record->saved_ms);
+        shorten_ttl(kv, &writes[i], record->saved_ms);
     }
     if (r->failed || br_reader_left(r) != 0)
         return BRUIT_EFORMAT;
@@ -67,12 +69,12 @@ static int load_siblings(struct br_kv *kv, struct bruit_bytes key, struct br_rea
     note_record(kv, key);
     for (uint32_t i = 0; i < record->sibling_count && status == 0; i++) {
         (void)br_kv_clock_see(&kv->clock, writes[i].hlc, br_kv_now(kv));
-        status = put_off(kv, key, &writes[i], ttls[i]);
+        status = defer_removal(kv, key, &writes[i], ttls[i]);
     }
     if (status != 0)
         return status;
-    br_kv_life_added(kv, key);
-    return owe_what_is_gone(kv, key, writes, record->sibling_count);
+    br_kv_expiry_on_key(kv, key);
+    return mark_unloaded_dirty(kv, key, writes, record->sibling_count);
 }
 
 static int load_key(struct br_kv *kv, struct bruit_bytes key, struct br_reader *r)
@@ -93,7 +95,7 @@ static int load_key(struct br_kv *kv, struct bruit_bytes key, struct br_reader *
 static void raise_counter(struct br_kv *kv, uint64_t counter)
 {
     if (counter > kv->store.counter)
-        br_kv_store_be(&kv->store, kv->store.actor, counter);
+        br_kv_store_set_actor(&kv->store, kv->store.actor, counter);
 }
 
 static int load_context(struct br_kv *kv, struct br_reader *r)
@@ -130,7 +132,7 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
             raise_counter(kv, dots[i].counter);
     }
     if (kv->disk.deltas <= index)
-        kv->disk.deltas = index + 1; /* what is there must not be written over before the next context */
+        kv->disk.deltas = index + 1; /* new records must not overwrite this one */
     return 0;
 }
 
@@ -138,20 +140,20 @@ static int load_actor(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_actor_record record;
     br_kv_read_actor_record(r, &record);
-    kv->disk.name_count = 0;
+    kv->actors.former_count = 0;
     while (!r->failed && br_reader_left(r) > 0) {
         struct br_kv_dot name;
         br_kv_read_name(r, &name);
-        if (!r->failed && br_kv_add_name(kv, name) != 0)
+        if (!r->failed && br_kv_actor_add_former(kv, name) != 0)
             return BRUIT_ENOMEM;
     }
     if (r->failed)
         return BRUIT_EFORMAT;
     uint64_t seen = br_kv_context_last(&kv->store.context, record.actor);
-    br_kv_store_be(&kv->store, record.actor, record.counter > seen ? record.counter : seen);
+    br_kv_store_set_actor(&kv->store, record.actor, record.counter > seen ? record.counter : seen);
     kv->disk.has_actor = true;
-    kv->disk.synced_ms = record.synced_ms;
-    kv->disk.synced_counter = record.counter;
+    kv->actors.synced_ms = record.synced_ms;
+    kv->actors.synced_counter = record.counter;
     return 0;
 }
 
@@ -159,12 +161,13 @@ static int load_forgot(struct br_kv *kv, struct br_reader *r)
 {
     if (br_read_u8(r) != BR_KV_VERSION || br_reader_left(r) != 0)
         return BRUIT_EFORMAT;
-    kv->has_forgotten = true;
+    kv->actors.has_forgotten = true;
     return 0;
 }
 
-static int load(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value)
+static int load_record(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value)
 {
+    BR_ASSERT(!kv->is_started);
     struct br_reader r;
     int status = BRUIT_EFORMAT;
     br_reader_init(&r, value);
@@ -181,10 +184,7 @@ static int load(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes val
     return status;
 }
 
-/*
- * Actors are loaded beyond actors_max. A store that knows so many takes one more each time that it needs a new name,
- * and must be able to start again.
- */
+/* Actors are loaded beyond actors_max: our own new actors may exceed it, and the store must still start. */
 int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value)
 {
     struct br_kv *kv = br_kv_of(engine);
@@ -194,9 +194,9 @@ int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct br
         return BRUIT_EBUSY;
     kv->is_loaded = true;
     kv->store.context.actors_max = UINT32_MAX;
-    int status = load(kv, key, value);
+    int status = load_record(kv, key, value);
     kv->store.context.actors_max = kv->options.actors_max;
     kv->disk.durable = kv->store.counter;
-    kv->disk.doubts = BR_KV_DOUBTS;
+    kv->actors.confirmations_due = BR_KV_CONFIRMATIONS;
     return status;
 }

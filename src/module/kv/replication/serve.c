@@ -18,20 +18,11 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* A branch's children cost 70 bytes, a key of a leaf ten: up to so many keys a list is shorter. */
+/* Up to so many keys, a list (10 bytes a key) is shorter than a branch (70 bytes). */
 #define LEAF_KEYS 8
 
 /* Questions that wait for the disk are looked at again after this. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
-
-void br_kv_begin(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id, uint8_t flags)
-{
-    br_kv_write_head(w, BR_KV_MESSAGE, kind);
-    br_kv_write_session(w, &(struct br_kv_session){.id = id, .flags = flags});
-    br_kv_write_from(w, br_kv_own_name(kv));
-    if (flags & BR_KV_ANSWER)
-        br_write_u32(w, kv->life);
-}
 
 struct br_kv_digest br_kv_own_digest(const struct br_kv *kv, uint64_t salt)
 {
@@ -43,8 +34,9 @@ struct br_kv_digest br_kv_own_digest(const struct br_kv *kv, uint64_t salt)
                                  .key_count = s->live_keys};
 }
 
-static void answer(struct br_kv *kv, bruit_node to, const struct br_writer *w)
+static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer *w)
 {
+    BR_ASSERT(to != 0);
     if (w->failed)
         return; /* without memory: asked again */
     br_kv_budget_take(&kv->budget, br_writer_size(w));
@@ -53,11 +45,12 @@ static void answer(struct br_kv *kv, bruit_node to, const struct br_writer *w)
 
 /* ------------------------------------------------------------------ digests and contexts */
 
-/* As of our last durable write. That our own base is all that is above it, `is_ready` has seen to. */
+/* Writes the context as of our last durable write. */
 static void write_context(struct br_kv *kv, struct br_writer *w, bool has_names)
 {
     struct br_kv_context *c = &kv->store.context;
-    uint32_t own = kv->disk.is_on ? br_kv_context_find(c, kv->store.actor) : BR_KV_ACTOR_NONE;
+    uint32_t own =
+        kv->disk.state == BR_KV_DISK_WORKING ? br_kv_context_find(c, kv->store.actor) : BR_KV_ACTOR_NONE;
     uint64_t base = own == BR_KV_ACTOR_NONE ? 0 : c->actors[own].base;
     if (base > kv->disk.durable)
         c->actors[own].base = kv->disk.durable;
@@ -67,8 +60,8 @@ static void write_context(struct br_kv *kv, struct br_writer *w, bool has_names)
 }
 
 /*
- * Who is stale shows nothing to who forgot, unless that one is stale, too, nor to who is new and cannot know: without a
- * context nothing is compared.
+ * A stale store hides its context from new peers, and from current peers that have forgotten actors. They would take
+ * its old values for new ones.
  */
 static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_session *session,
                           struct br_reader *r)
@@ -76,20 +69,18 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
-    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_age_flags(kv);
+    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv);
     bool is_hidden =
         (flags & BR_KV_STALE) &&
         ((session->flags & BR_KV_NEW) || (session->flags & (BR_KV_STALE | BR_KV_FORGOT)) == BR_KV_FORGOT);
     bool is_equal = is_hidden || (ours.root == theirs.root && ours.context == theirs.context);
     size_t size = BR_KV_BEGIN_MAX + 64 + (is_equal ? 0 : br_kv_context_size_max(&kv->store.context));
-    uint8_t *bytes = br_kv_scratch(kv, size);
-    struct br_writer w;
-    br_writer_init(&w, bytes, bytes == NULL ? 0 : size);
-    br_kv_begin(kv, &w, is_equal ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
+    struct br_writer w = br_kv_scratch_writer(kv, size);
+    br_kv_begin_session(kv, &w, is_equal ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
     br_kv_write_digest(&w, &ours);
     if (!is_equal)
         write_context(kv, &w, ours.actors != theirs.actors);
-    answer(kv, from, &w);
+    send_answer(kv, from, &w);
 }
 
 /* ------------------------------------------------------------------ branches and leaves */
@@ -98,7 +89,7 @@ static void write_leaf(const struct br_kv *kv, struct br_writer *w, struct br_kv
 {
     uint32_t keys[BR_KV_LEAVES_MAX]; /* more than LEAF_KEYS only when so many names have one hash */
     uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
-    bool is_whole = count <= BR_KV_LEAVES_MAX && !br_kv_disk_hides(kv, path);
+    bool is_whole = count <= BR_KV_LEAVES_MAX && !br_kv_disk_has_pending_delete(kv, path);
     count = count <= BR_KV_LEAVES_MAX ? count : 0;
     br_write_u8(w, is_whole ? BR_KV_IS_LEAF : BR_KV_IS_HALF_LEAF);
     br_kv_write_leaf_head(w, &(struct br_kv_leaf_head){.path = path, .key_count = count});
@@ -112,6 +103,7 @@ static void write_leaf(const struct br_kv *kv, struct br_writer *w, struct br_kv
 
 static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path, uint64_t salt)
 {
+    BR_ASSERT(path.depth <= 16);
     struct br_kv_branch branch = {.path = path, .key_count = br_kv_store_sum(&kv->store, path).count};
     if (branch.key_count <= LEAF_KEYS || path.depth >= 16) {
         write_leaf(kv, w, path, salt);
@@ -128,14 +120,12 @@ static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_
     br_kv_write_branch(w, &branch);
 }
 
-/* The salt stands in front of the paths: we keep nothing. */
+/* Each question repeats the salt, because this side keeps no state. */
 static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, struct br_reader *r)
 {
     size_t size = BR_KV_BEGIN_MAX + BR_KV_PATHS_MAX * 192;
-    uint8_t *bytes = br_kv_scratch(kv, size);
-    struct br_writer w;
-    br_writer_init(&w, bytes, bytes == NULL ? 0 : size);
-    br_kv_begin(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST);
+    struct br_writer w = br_kv_scratch_writer(kv, size);
+    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST);
     uint64_t salt = br_read_u64(r);
     for (uint32_t i = 0; i < BR_KV_PATHS_MAX && br_reader_left(r) > 0; i++) {
         struct br_kv_path path;
@@ -143,33 +133,35 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, stru
         if (!r->failed)
             write_branch(kv, &w, path, salt);
     }
-    answer(kv, from, &w);
+    send_answer(kv, from, &w);
 }
 
 /* ------------------------------------------------------------------ keys */
 
-size_t br_kv_telling_size(const struct br_kv *kv, const struct br_kv_telling *telling)
+size_t br_kv_key_delta_size(const struct br_kv *kv, const struct br_kv_key_delta *delta)
 {
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
-    size_t size = 64 + telling->name.size + 20 * (size_t)telling->gone_count;
-    for (uint32_t i = 0; i < telling->sibling_count; i++) {
-        br_kv_store_tell(&kv->store, telling->siblings[i], br_kv_now(kv), &write, past);
+    size_t size = 64 + delta->name.size + 20 * (size_t)delta->gone_count;
+    for (uint32_t i = 0; i < delta->sibling_count; i++) {
+        br_kv_store_export(&kv->store, delta->siblings[i], br_kv_now(kv), &write, past);
         size += br_kv_item_size_max(&write);
     }
     return size;
 }
 
-void br_kv_write_telling(const struct br_kv *kv, struct br_writer *w, const struct br_kv_telling *telling)
+void br_kv_write_key_delta(const struct br_kv *kv, struct br_writer *w, const struct br_kv_key_delta *delta)
 {
+    BR_ASSERT(delta->name.size > 0);
+    BR_ASSERT(delta->sibling_count <= BR_KV_SIBLINGS_MAX);
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
-    br_kv_write_key_head(w, &(struct br_kv_key_head){.key = telling->name,
-                                                     .gone = telling->gone,
-                                                     .gone_count = telling->gone_count,
-                                                     .sibling_count = telling->sibling_count});
-    for (uint32_t i = 0; i < telling->sibling_count; i++) {
-        br_kv_store_tell(&kv->store, telling->siblings[i], br_kv_now(kv), &write, past);
+    br_kv_write_key_head(w, &(struct br_kv_key_head){.key = delta->name,
+                                                     .gone = delta->gone,
+                                                     .gone_count = delta->gone_count,
+                                                     .sibling_count = delta->sibling_count});
+    for (uint32_t i = 0; i < delta->sibling_count; i++) {
+        br_kv_store_export(&kv->store, delta->siblings[i], br_kv_now(kv), &write, past);
         br_kv_write_item(w, &write, false);
     }
 }
@@ -186,42 +178,41 @@ struct keys_answer {
     struct br_writer w;
     uint32_t count;
     bool is_full;
-    bool is_announced; /* only what we announced a moment ago */
+    bool is_announced; /* include only the siblings that we announced recently */
 };
 
-/* A key is told as a whole: one that fits no message would never reach who lacks it. */
+/* A key is sent as a whole, so the largest one must fit into a message. */
 #define SIBLING_MOST (BR_KV_VALUE_MAX + BRUIT_NAME_MAX + 128 + 20 * BR_KV_PAST_MAX)
 _Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_KV_SIBLINGS_MAX <=
                    BRUIT_STREAM_MESSAGE_MAX,
                "the largest key fits a message");
 
-/* One key: what they lack of it, and what of theirs is gone. The first one always fits. */
+/* Adds the siblings that the peer lacks, and its dots that are gone here. The buffer grows for the first key. */
 static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struct bruit_bytes name,
                     const struct br_kv_want *want)
 {
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    struct br_kv_telling telling = {.key = key, .name = name, .gone = gone};
+    struct br_kv_key_delta delta = {.key = key, .name = name, .gone = gone};
     if (key != BR_KV_NONE && !br_kv_key_is_exposed(kv, key))
-        return; /* they learn from BR_KV_LAST that it cannot be had now */
-    telling.gone_count = br_kv_store_gone(&kv->store, key, want->dots, want->dot_count, gone);
+        return; /* BR_KV_LAST tells the peer that the key is not available now */
+    delta.gone_count = br_kv_store_gone(&kv->store, key, want->dots, want->dot_count, gone);
     for (uint32_t i = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, key); i != BR_KV_NONE;
          i = br_kv_store_next(&kv->store, i)) {
         struct br_kv_dot dot = br_kv_store_dot(&kv->store, i);
-        bool is_shown = !a->is_announced || br_told_find(&kv->told, dot.counter, dot.actor) != 0;
+        bool is_shown = !a->is_announced || br_told_find(&kv->gossip.sent, dot.counter, dot.actor) != 0;
         if (is_shown && !has_dot(want, dot))
-            telling.siblings[telling.sibling_count++] = i;
+            delta.siblings[delta.sibling_count++] = i;
     }
-    size_t size = br_kv_telling_size(kv, &telling), used = br_writer_size(&a->w);
+    size_t size = br_kv_key_delta_size(kv, &delta), used = br_writer_size(&a->w);
     if (size > br_writer_room(&a->w) && a->count > 0) {
         a->is_full = true;
         return;
     }
     if (size > br_writer_room(&a->w)) {
-        uint8_t *bytes = br_kv_scratch(kv, used + size);
-        br_writer_init(&a->w, bytes, bytes == NULL ? 0 : used + size);
-        (void)br_write_space(&a->w, used); /* which is still there */
+        a->w = br_kv_scratch_writer(kv, used + size);
+        (void)br_write_space(&a->w, used); /* the scratch keeps its contents */
     }
-    br_kv_write_telling(kv, &a->w, &telling);
+    br_kv_write_key_delta(kv, &a->w, &delta);
     a->count++;
 }
 
@@ -240,31 +231,30 @@ static void add_want(struct br_kv *kv, struct keys_answer *a, const struct br_kv
 }
 
 /*
- * Without an id: somebody heard our announcement. Who is stale gives what it announced, which is new, and none of the
- * siblings, which the others may have deleted and forgotten.
+ * Id 0 is a fetch after our announcement. A stale store then omits the older siblings: the others may have deleted
+ * them and forgotten their actors.
  */
 static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, struct br_reader *r)
 {
     struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     struct br_kv_want want;
     struct keys_answer a = {.is_announced = id == 0 && br_kv_is_stale(kv)};
-    uint8_t *bytes = br_kv_scratch(kv, BR_KV_CHUNK);
-    br_writer_init(&a.w, bytes, bytes == NULL ? 0 : BR_KV_CHUNK);
-    br_kv_begin(kv, &a.w, BR_KV_KEYS, id, BR_KV_ANSWER);
+    a.w = br_kv_scratch_writer(kv, BR_KV_CHUNK);
+    br_kv_begin_session(kv, &a.w, BR_KV_KEYS, id, BR_KV_ANSWER);
     size_t begin = br_writer_size(&a.w);
     bool is_last = false;
-    while (!a.is_full && !(is_last = br_reader_left(r) == 0)) {
+    while (!a.is_full && !a.w.failed && !(is_last = br_reader_left(r) == 0)) {
         br_kv_read_want(r, &want, dots);
         if (r->failed)
             break;
         add_want(kv, &a, &want);
     }
-    if (is_last && !a.is_full && !a.w.failed) { /* the flags stand in what was written first */
+    if (is_last && !a.is_full && !a.w.failed) { /* rewrite the flags in the header */
         struct br_writer head;
         br_writer_init(&head, a.w.start, begin);
-        br_kv_begin(kv, &head, BR_KV_KEYS, id, BR_KV_ANSWER | BR_KV_LAST);
+        br_kv_begin_session(kv, &head, BR_KV_KEYS, id, BR_KV_ANSWER | BR_KV_LAST);
     }
-    answer(kv, from, &a.w);
+    send_answer(kv, from, &a.w);
 }
 
 /* ------------------------------------------------------------------ questions */
@@ -278,7 +268,7 @@ static void take_turn(struct br_kv *kv, bruit_node from, struct br_reader *r)
         br_kv_sync_turn(kv, from);
 }
 
-/* `message` was read up to the name before. */
+/* The header of `message` has been validated. */
 static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_bytes message)
 {
     struct br_kv_session session;
@@ -303,98 +293,99 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
 }
 
-/* Nothing of ours is durable yet: there is no context that could be told. */
-static bool is_ready(const struct br_kv *kv)
+/* False while the first write of our actor waits for the disk: the context would reveal the actor. */
+static bool has_durable_context(const struct br_kv *kv)
 {
-    return !kv->disk.is_on || kv->disk.durable > 0 || kv->store.counter == 0;
+    return kv->disk.state != BR_KV_DISK_WORKING || kv->disk.durable > 0 || kv->store.counter == 0;
 }
 
 static bool is_parked(const struct br_kv *kv, bruit_node from, const struct br_kv_session *session)
 {
-    for (uint32_t i = 0; i < kv->parked_count; i++)
-        if (kv->parked[i].node == from && kv->parked[i].id == session->id)
+    for (uint32_t i = 0; i < kv->server.parked_count; i++)
+        if (kv->server.parked[i].node == from && kv->server.parked[i].id == session->id)
             return true;
     return false;
 }
 
 static bool may_answer(struct br_kv *kv)
 {
-    return is_ready(kv) && br_kv_budget_has(&kv->budget, br_kv_now(kv));
+    return has_durable_context(kv) && br_kv_budget_has(&kv->budget, br_kv_now(kv));
 }
 
-/*
- * Questions wait in rounds: the first of everybody, then the second of everybody. So whoever asks much waits for its
- * own, and when there is no room it is the last of them that has to go.
- */
+/* Orders the questions round-robin by peer, so a peer that asks much delays and loses only its own. */
 static uint32_t find_place(const struct br_kv *kv, bruit_node from, uint64_t *round)
 {
-    uint32_t place = kv->parked_count;
-    *round = kv->parked_count == 0 ? 0 : kv->parked[0].round;
-    for (uint32_t i = 0; i < kv->parked_count; i++)
-        if (kv->parked[i].node == from)
-            *round = kv->parked[i].round + 1;
-    while (place > 0 && kv->parked[place - 1].round > *round)
+    uint32_t place = kv->server.parked_count;
+    *round = kv->server.parked_count == 0 ? 0 : kv->server.parked[0].round;
+    for (uint32_t i = 0; i < kv->server.parked_count; i++)
+        if (kv->server.parked[i].node == from)
+            *round = kv->server.parked[i].round + 1;
+    while (place > 0 && kv->server.parked[place - 1].round > *round)
         place--;
     return place;
 }
 
-static void drop_at(struct br_kv *kv, uint32_t place)
+static void unpark(struct br_kv *kv, uint32_t place)
 {
-    br_buf_drop(kv->alloc, kv->parked[place].message);
-    kv->parked_count--;
-    memmove(kv->parked + place, kv->parked + place + 1, (kv->parked_count - place) * sizeof *kv->parked);
+    BR_ASSERT(place < kv->server.parked_count);
+    br_buf_drop(kv->alloc, kv->server.parked[place].message);
+    kv->server.parked_count--;
+    memmove(kv->server.parked + place, kv->server.parked + place + 1,
+            (kv->server.parked_count - place) * sizeof *kv->server.parked);
 }
 
-static void park(struct br_kv *kv, bruit_node from, uint64_t id, struct bruit_bytes message)
+static void park_question(struct br_kv *kv, bruit_node from, uint64_t id, struct bruit_bytes message)
 {
     uint64_t round;
     uint32_t place = find_place(kv, from, &round);
     struct br_buf *copy = NULL;
     if (place < BR_KV_PARKED_MAX && message.size <= BR_KV_CHUNK)
         copy = br_buf_new(kv->alloc, message);
-    if (copy == NULL || kv->parked_count == BR_KV_PARKED_MAX)
+    if (copy == NULL || kv->server.parked_count == BR_KV_PARKED_MAX)
         br_host_drop(kv->host, BRUIT_DROP_KV_BUSY); /* this one, or the last */
     if (copy == NULL)
         return;
-    if (kv->parked_count == BR_KV_PARKED_MAX)
-        drop_at(kv, BR_KV_PARKED_MAX - 1);
-    memmove(kv->parked + place + 1, kv->parked + place, (kv->parked_count - place) * sizeof *kv->parked);
-    kv->parked[place] = (struct br_kv_parked){.message = copy, .node = from, .id = id, .round = round};
-    kv->parked_count++;
-    kv->parked_at = br_kv_now(kv);
+    if (kv->server.parked_count == BR_KV_PARKED_MAX)
+        unpark(kv, BR_KV_PARKED_MAX - 1);
+    memmove(kv->server.parked + place + 1, kv->server.parked + place,
+            (kv->server.parked_count - place) * sizeof *kv->server.parked);
+    kv->server.parked[place] = (struct br_kv_parked){.message = copy, .node = from, .id = id, .round = round};
+    kv->server.parked_count++;
+    kv->server.parked_at = br_kv_now(kv);
 }
 
 void br_kv_serve(struct br_kv *kv, bruit_node from, const struct br_kv_session *session,
                  struct bruit_bytes message)
 {
-    if (kv->parked_count == 0 && may_answer(kv))
+    BR_ASSERT(!(session->flags & (BR_KV_ANSWER | BR_KV_PUSH)));
+    if (kv->server.parked_count == 0 && may_answer(kv))
         answer_question(kv, from, message);
-    else if (session->id == 0 || !is_parked(kv, from, session)) /* else asked again: it will be answered */
-        park(kv, from, session->id, message);
+    else if (session->id == 0 || !is_parked(kv, from, session)) /* else a repetition */
+        park_question(kv, from, session->id, message);
 }
 
 void br_kv_serve_fini(struct br_kv *kv)
 {
-    while (kv->parked_count > 0)
-        drop_at(kv, 0);
+    while (kv->server.parked_count > 0)
+        unpark(kv, 0);
 }
 
 bruit_time br_kv_serve_deadline(const struct br_kv *kv)
 {
-    if (kv->parked_count == 0)
+    if (kv->server.parked_count == 0)
         return BRUIT_NEVER;
     bruit_time when = br_kv_budget_when(&kv->budget);
-    return is_ready(kv) ? when : br_time_max(when, br_time_add(kv->parked_at, DISK_WAIT));
+    return has_durable_context(kv) ? when : br_time_max(when, br_time_add(kv->server.parked_at, DISK_WAIT));
 }
 
 void br_kv_serve_tick(struct br_kv *kv)
 {
-    while (kv->parked_count > 0 && may_answer(kv)) {
-        bruit_node from = kv->parked[0].node;
-        struct br_buf *message = br_buf_hold(kv->parked[0].message);
-        drop_at(kv, 0);
+    while (kv->server.parked_count > 0 && may_answer(kv)) {
+        bruit_node from = kv->server.parked[0].node;
+        struct br_buf *message = br_buf_hold(kv->server.parked[0].message);
+        unpark(kv, 0);
         answer_question(kv, from, br_buf_bytes(message));
         br_buf_drop(kv->alloc, message);
     }
-    kv->parked_at = br_kv_now(kv);
+    kv->server.parked_at = br_kv_now(kv);
 }

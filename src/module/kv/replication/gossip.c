@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "module/kv/core.h"
-#include "module/kv/store/history.h"
+#include "module/kv/store/edit.h"
 
 /* Order among our broadcasts: modules with a capability have a queue of their own. */
 #define ORDER 0
@@ -20,13 +20,13 @@
 /* Type, version, kind, a number of ten bytes, and a name. */
 #define HEAD_MAX 280
 
-/* A value that was asked for and did not come is asked for again when the next one announces it. */
+/* After this time, the next announcement of a value repeats its fetch. */
 #define FETCH_AGAIN (2 * BRUIT_SECOND)
 
-/* Items keep room for more than they turn out to need: their bytes' size comes first. */
+/* An item begins with its used size, because its buffer is reserved for the worst case. */
 #define SIZE_SIZE 4
 
-/* A gap is given time to be filled by what is under way. */
+/* Time for messages under way to fill a gap, before a comparison does. */
 #define GAP_DELAY BRUIT_SECOND
 
 /* ------------------------------------------------------------------ items */
@@ -48,6 +48,7 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put)
 
 void br_kv_item_fill(struct br_buf *item, const struct br_kv_write *write)
 {
+    BR_ASSERT(item->holders == 1);
     struct br_writer w;
     br_writer_init(&w, item->data + SIZE_SIZE, item->size - SIZE_SIZE);
     br_kv_write_item(&w, write, true);
@@ -68,14 +69,12 @@ static bool read_item(const struct br_buf *item, struct br_kv_write *write, stru
     return !r.failed;
 }
 
-/* ------------------------------------------------------------------ telling */
+/* ------------------------------------------------------------------ sending */
 
-/* The message of a write; NULL without memory. `name` is in it when somebody is to answer. */
+/* The message of a write, in the scratch; empty without memory. */
 static struct bruit_bytes write_message(struct br_kv *kv, struct bruit_bytes item, uint64_t ack)
 {
-    uint8_t *bytes = br_kv_scratch(kv, HEAD_MAX + item.size);
-    struct br_writer w;
-    br_writer_init(&w, bytes, bytes == NULL ? 0 : HEAD_MAX + item.size);
+    struct br_writer w = br_kv_scratch_writer(kv, HEAD_MAX + item.size);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_WRITE);
     br_kv_write_tell(&w, &(struct br_kv_tell){.ack = ack});
     br_write_bytes(&w, item);
@@ -84,29 +83,30 @@ static struct bruit_bytes write_message(struct br_kv *kv, struct bruit_bytes ite
     return w.failed ? br_bytes(NULL, 0) : br_writer_bytes(&w);
 }
 
-/* A write that we told is known again by its bytes, one that we announced by its actor. */
+/* Identifies a broadcast write. An announcement is identified by its actor. */
 static uint64_t identity_of(const struct br_kv *kv, struct bruit_bytes item)
 {
-    return br_kv_keep_hash(&kv->store, item);
+    return br_kv_table_hash(&kv->store, item);
 }
 
-static void broadcast(struct br_kv *kv, uint64_t counter, uint64_t identity, struct bruit_bytes message)
+static void broadcast_write(struct br_kv *kv, uint64_t counter, uint64_t identity, struct bruit_bytes message)
 {
     bruit_handle handle = bruit_host_broadcast(kv->host, message, ORDER);
     if (handle == 0)
-        return; /* nobody to tell, or no room: comparing will */
+        return; /* no peer or no memory: a comparison spreads the write */
     kv->bytes_out += message.size;
-    br_told_add(&kv->told, counter, identity, handle);
+    br_told_add(&kv->gossip.sent, counter, identity, handle);
 }
 
-/* Has it come back to us? Then there is nothing to learn from it, and it need not be told so often. */
-static bool is_told(struct br_kv *kv, uint64_t counter, uint64_t identity)
+/* Is this a copy of one of our recent broadcasts? Then the engine sends ours less often. */
+static bool is_echo(struct br_kv *kv, uint64_t counter, uint64_t identity)
 {
-    return br_told_hear(&kv->told, kv->host, counter, identity);
+    return br_told_hear(&kv->gossip.sent, kv->host, counter, identity);
 }
 
-static void announce(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size)
+void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size)
 {
+    BR_ASSERT(size <= BR_KV_VALUE_MAX);
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64];
     struct br_writer w;
     br_writer_init(&w, bytes, sizeof bytes);
@@ -114,22 +114,24 @@ static void announce(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes 
     br_kv_write_announce(&w, &(struct br_kv_announce){.key = key, .dot = dot, .size = (uint32_t)size});
     br_kv_write_from(&w, br_kv_own_name(kv));
     BR_ASSERT(!w.failed);
-    broadcast(kv, dot.counter, dot.actor, br_writer_bytes(&w));
+    broadcast_write(kv, dot.counter, dot.actor, br_writer_bytes(&w));
 }
 
-void br_kv_tell(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
+void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
 {
+    BR_ASSERT(br_kv_is_exposed(kv, dot));
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
     struct bruit_bytes bytes = br_kv_item_bytes(item);
     if (bytes.size + HEAD_MAX - BRUIT_NAME_MAX <= bruit_host_message_room(kv->host))
-        broadcast(kv, dot.counter, identity_of(kv, bytes), write_message(kv, bytes, 0));
+        broadcast_write(kv, dot.counter, identity_of(kv, bytes), write_message(kv, bytes, 0));
     else if (read_item(item, &write, past))
-        announce(kv, dot, write.key, write.value.size);
+        br_kv_announce_write(kv, dot, write.key, write.value.size);
 }
 
-int br_kv_tell_one(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack)
+int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack)
 {
+    BR_ASSERT(ack != 0);
     struct bruit_bytes message = write_message(kv, br_kv_item_bytes(item), ack);
     return message.size == 0 ? BRUIT_ENOMEM : br_kv_send(kv, to, message);
 }
@@ -161,8 +163,8 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
     br_kv_request_acked(kv, ack.ack, ack.dot, from, ack.status);
 }
 
-/* Somebody wants to know that we hold it: once all is durable that has been handed to the disk. */
-static void promise(struct br_kv *kv, bruit_node to, uint64_t ack, struct br_kv_dot dot, int status)
+/* `status` is the result of the merge. A refusal is sent at once. */
+static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, struct br_kv_dot dot, int status)
 {
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
@@ -170,63 +172,11 @@ static void promise(struct br_kv *kv, bruit_node to, uint64_t ack, struct br_kv_
     if (status != 0)
         br_kv_send_ack(kv, &member.addr, ack, dot, 1);
     else if (br_ring_count(&kv->disk.waits) < BR_KV_WAITS_MAX / 2) /* the other half is for writes of ours */
-        br_kv_disk_wait(kv,
-                        &(struct br_kv_wait){.is_promise = true, .ack = ack, .to = member.addr, .dot = dot});
+        br_kv_disk_wait(
+            kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_ACK, .ack = ack, .to = member.addr, .dot = dot});
 }
 
-/* ------------------------------------------------------------------ taking what others wrote */
-
-/* What a merge was told, and what it led to. */
-static void learnt(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_before *before,
-                   const struct br_kv_merged *merged)
-{
-    kv->merged += merged->added > 0 || merged->removed > 0;
-    if (!merged->is_news && !merged->is_more)
-        return;
-    br_kv_disk_key(kv, key, before);
-    if (merged->added > 0)
-        br_kv_life_added(kv, key);
-    br_kv_changed(kv);
-}
-
-static void see_stamp(struct br_kv *kv, uint64_t hlc)
-{
-    if (br_kv_clock_see(&kv->clock, hlc, br_kv_now(kv)))
-        return;
-    kv->clock_ahead++;
-    br_host_drop(kv->host, BRUIT_DROP_KV_CLOCK);
-}
-
-/* What we cannot take is not covered by our context either: it is asked for again by comparing. */
-static int refused(struct br_kv *kv, int status)
-{
-    if (status == BRUIT_EINVAL) {
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
-    } else {
-        kv->is_incomplete = true;
-        br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
-    }
-    br_kv_be_unique(kv);
-    return status;
-}
-
-static int take_write(struct br_kv *kv, const struct br_kv_write *write, struct br_kv_merged *merged)
-{
-    struct br_kv_before before;
-    *merged = (struct br_kv_merged){.key = BR_KV_NONE};
-    if (!br_kv_disk_has_room(kv, write->key, write->value.size))
-        return refused(kv, BRUIT_EFULL);
-    br_kv_before(kv, write->key, &before);
-    int status = br_kv_store_merge(&kv->store, write, br_kv_now(kv), merged);
-    if (status != 0)
-        return refused(kv, status);
-    see_stamp(kv, write->hlc);
-    before.come[before.come_count++] = write->dot;
-    learnt(kv, write->key, &before, merged);
-    if (merged->has_gap)
-        br_kv_sync_soon(kv, 0, GAP_DELAY);
-    return 0;
-}
+/* ------------------------------------------------------------------ receiving */
 
 void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes message)
 {
@@ -246,64 +196,31 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         return;
     }
     uint64_t identity = identity_of(kv, plain);
-    if (tell.ack == 0 && is_told(kv, write.dot.counter, identity))
+    if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
-    int status = take_write(kv, &write, &merged);
+    int status = br_kv_apply_write(kv, &write, &merged);
+    if (merged.has_gap)
+        br_kv_sync_soon(kv, 0, GAP_DELAY);
     if (tell.ack != 0 && from != 0)
-        promise(kv, from, tell.ack, write.dot, status);
+        ack_when_durable(kv, from, tell.ack, write.dot, status);
     if (status != 0 || !merged.is_news)
         return;
     if (tell.ack == 0)
-        broadcast(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
+        broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
     else if (plain.size + HEAD_MAX - BRUIT_NAME_MAX <= bruit_host_message_room(kv->host))
-        broadcast(kv, write.dot.counter, identity, write_message(kv, plain, 0));
+        broadcast_write(kv, write.dot.counter, identity, write_message(kv, plain, 0));
     else
-        announce(kv, write.dot, write.key, write.value.size);
-}
-
-/* All that is new of a key, to everybody: it came for us alone. */
-static void pass_on(struct br_kv *kv, const struct br_kv_state *state, const bool *is_new)
-{
-    for (uint32_t i = 0; i < state->write_count; i++)
-        if (is_new[i])
-            announce(kv, state->writes[i].dot, state->key, state->writes[i].value.size);
-}
-
-int br_kv_take_key(struct br_kv *kv, const struct br_kv_state *state, bool tell)
-{
-    struct br_kv_before before;
-    struct br_kv_merged merged = {.key = BR_KV_NONE};
-    bool is_new[BR_KV_SIBLINGS_MAX];
-    size_t size = 0;
-    for (uint32_t i = 0; i < state->write_count; i++) {
-        is_new[i] = !br_kv_context_covers(&kv->store.context, state->writes[i].dot);
-        size += state->writes[i].value.size;
-    }
-    if (!br_kv_disk_has_room(kv, state->key, size))
-        return refused(kv, BRUIT_EFULL);
-    br_kv_before(kv, state->key, &before);
-    int status = br_kv_store_merge_key(&kv->store, state, br_kv_now(kv), &merged);
-    if (status != 0)
-        return refused(kv, status);
-    for (uint32_t i = 0; i < state->write_count; i++)
-        if (is_new[i]) {
-            see_stamp(kv, state->writes[i].hlc);
-            before.come[before.come_count++] = state->writes[i].dot;
-        }
-    learnt(kv, state->key, &before, &merged);
-    if (tell)
-        pass_on(kv, state, is_new);
-    return 0;
+        br_kv_announce_write(kv, write.dot, write.key, write.value.size);
 }
 
 /* ------------------------------------------------------------------ large values */
 
-/* Was it asked for a moment ago? Remembers that it is now. */
+/* Returns whether the write was fetched recently, and otherwise notes that it is fetched now. */
 static bool is_fetched(struct br_kv *kv, struct br_kv_dot dot)
 {
     bruit_time now = br_kv_now(kv);
     for (uint32_t i = 0; i < BR_KV_FETCHES_MAX; i++) {
-        struct br_kv_fetch *fetch = &kv->fetches[i];
+        struct br_kv_fetch *fetch = &kv->gossip.fetches[i];
         if (!br_kv_dot_equal(fetch->dot, dot))
             continue;
         bool is_recent = now < br_time_add(fetch->at, FETCH_AGAIN);
@@ -311,22 +228,22 @@ static bool is_fetched(struct br_kv *kv, struct br_kv_dot dot)
             fetch->at = now;
         return is_recent;
     }
-    kv->fetches[kv->fetch_next] = (struct br_kv_fetch){.dot = dot, .at = now};
-    kv->fetch_next = (kv->fetch_next + 1) % BR_KV_FETCHES_MAX;
+    kv->gossip.fetches[kv->gossip.fetch_next] = (struct br_kv_fetch){.dot = dot, .at = now};
+    kv->gossip.fetch_next = (kv->gossip.fetch_next + 1) % BR_KV_FETCHES_MAX;
     return false;
 }
 
-static void fetch(struct br_kv *kv, bruit_node from, struct bruit_bytes key)
+static void fetch_key(struct br_kv *kv, bruit_node from, struct bruit_bytes key)
 {
     struct br_kv_before ours;
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64 + 20 * BR_KV_SIBLINGS_MAX];
     struct br_writer w;
-    br_kv_dots(kv, key, &ours);
+    br_kv_key_dots(kv, key, &ours);
     br_writer_init(&w, bytes, sizeof bytes);
-    br_kv_begin(kv, &w, BR_KV_WANT, 0, 0);
+    br_kv_begin_session(kv, &w, BR_KV_WANT, 0, 0);
     br_kv_write_want(&w, &(struct br_kv_want){.key = key, .dots = ours.dots, .dot_count = ours.count});
     BR_ASSERT(!w.failed);
-    (void)br_kv_send(kv, from, br_writer_bytes(&w)); /* lost: the next one who announces it is asked */
+    (void)br_kv_send(kv, from, br_writer_bytes(&w)); /* lost: the next announcement repeats it */
 }
 
 void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
@@ -339,7 +256,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
         return;
     }
     if (br_kv_context_covers(&kv->store.context, a.dot))
-        (void)is_told(kv, a.dot.counter, a.dot.actor); /* or it was too long ago */
+        (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
     else if (from != 0 && !is_fetched(kv, a.dot))
-        fetch(kv, from, a.key);
+        fetch_key(kv, from, a.key);
 }

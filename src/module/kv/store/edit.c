@@ -1,5 +1,5 @@
-/* Adding and removing keys and siblings; see history.h. */
-#include "module/kv/store/history.h"
+/* Adding and removing keys and siblings; see edit.h. */
+#include "module/kv/store/edit.h"
 
 #include "base/check.h"
 #include "base/siphash.h"
@@ -7,31 +7,33 @@
 
 #include <string.h>
 
-uint64_t br_kv_keep_hash(const struct br_kv_store *s, struct bruit_bytes name)
+uint64_t br_kv_table_hash(const struct br_kv_store *s, struct bruit_bytes name)
 {
     return br_siphash13(s->secret, name);
 }
 
-size_t br_kv_keep_pending_size(uint32_t count)
+size_t br_kv_pending_size(uint32_t count)
 {
     return sizeof(struct br_kv_pending) + count * sizeof(struct br_kv_past);
 }
 
-bool br_kv_keep_is_settled(const struct br_kv_store *s, const struct br_kv_past *past)
+bool br_kv_past_is_settled(const struct br_kv_store *s, const struct br_kv_past *past)
 {
     return past->is_prefix ? br_kv_context_covers_all(&s->context, past->dot)
                            : br_kv_context_covers(&s->context, past->dot);
 }
 
-bool br_kv_keep_is_shared(const struct br_kv_store *s, uint32_t sibling)
+bool br_kv_sibling_is_shared(const struct br_kv_store *s, uint32_t sibling)
 {
     return br_kv_context_is_shared(&s->context, br_kv_store_dot(s, sibling));
 }
 
 /* ---- keys ---------------------------------------------------------------------------------------------- */
 
-uint32_t br_kv_keep_key(struct br_kv_store *s, uint8_t *name, uint16_t size)
+uint32_t br_kv_key_add(struct br_kv_store *s, uint8_t *name, uint16_t size)
 {
+    BR_ASSERT(size > 0);
+    BR_ASSERT(size <= BR_KV_KEY_MAX);
     uint32_t at = br_kv_slots_take(&s->keys);
     struct br_kv_key *key = br_kv_key_at(&s->keys, at);
     struct bruit_bytes bytes = br_bytes(name, size);
@@ -39,7 +41,7 @@ uint32_t br_kv_keep_key(struct br_kv_store *s, uint8_t *name, uint16_t size)
     key->name = name;
     key->name_size = size;
     key->first = BR_KV_NONE;
-    br_table_insert(&s->by_name, br_kv_keep_hash(s, bytes), at);
+    br_table_insert(&s->by_name, br_kv_table_hash(s, bytes), at);
     br_kv_tree_link(&s->tree, &s->keys, at);
     br_kv_order_insert(&s->order, &s->keys, at);
     s->bytes += size;
@@ -47,7 +49,7 @@ uint32_t br_kv_keep_key(struct br_kv_store *s, uint8_t *name, uint16_t size)
     return at;
 }
 
-bool br_kv_keep_release(struct br_kv_store *s, uint32_t at)
+bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
 {
     struct br_kv_key *key = br_kv_key_at(&s->keys, at);
     if (key->sibling_count > 0 || key->change_count > 0)
@@ -55,7 +57,7 @@ bool br_kv_keep_release(struct br_kv_store *s, uint32_t at)
     struct bruit_bytes name = br_bytes(key->name, key->name_size);
     br_kv_order_remove(&s->order, &s->keys, at);
     br_kv_tree_unlink(&s->tree, &s->keys, at);
-    (void)br_table_remove(&s->by_name, br_kv_keep_hash(s, name), at); /* it is in */
+    (void)br_table_remove(&s->by_name, br_kv_table_hash(s, name), at); /* it is in */
     s->bytes -= key->name_size;
     s->empty_keys--;
     br_alloc_free(s->alloc, key->name, key->name_size);
@@ -68,6 +70,7 @@ bool br_kv_keep_release(struct br_kv_store *s, uint32_t at)
 
 static void count_live(struct br_kv_store *s, const struct br_kv_sibling *sibling, uint32_t at, int by)
 {
+    BR_ASSERT(!sibling->is_delete);
     struct br_kv_key *key = br_kv_key_at(&s->keys, sibling->key);
     uint64_t hash = br_kv_sibling_hash(key->hash, br_kv_store_dot(s, at), sibling->hlc);
     bool had = key->live_count > 0;
@@ -82,6 +85,7 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
 
 static void free_data(struct br_kv_store *s, struct br_kv_sibling *sibling)
 {
+    BR_ASSERT(s->bytes >= (uint32_t)(sibling->value_size + sibling->owner_size));
     uint32_t size = sibling->value_size + sibling->owner_size;
     s->bytes -= size;
     br_alloc_free(s->alloc, sibling->data, size);
@@ -93,7 +97,7 @@ static void free_data(struct br_kv_store *s, struct br_kv_sibling *sibling)
 /* ---- siblings ------------------------------------------------------------------------------------------ */
 
 /* The winner first. */
-static void insert(struct br_kv_store *s, uint32_t at)
+static void link_sibling(struct br_kv_store *s, uint32_t at)
 {
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     struct br_kv_key *key = br_kv_key_at(&s->keys, sibling->key);
@@ -111,9 +115,10 @@ static void insert(struct br_kv_store *s, uint32_t at)
     key->sibling_count++;
 }
 
-uint32_t br_kv_keep_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write, uint32_t actor,
-                        uint8_t *data, struct br_kv_pending *pending, bruit_time now)
+uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write,
+                           uint32_t actor, uint8_t *data, struct br_kv_pending *pending, bruit_time now)
 {
+    BR_ASSERT(s->context.actors[actor].id == write->dot.actor);
     uint32_t at = br_kv_slots_take(&s->siblings);
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     sibling->actor = actor;
@@ -129,10 +134,10 @@ uint32_t br_kv_keep_add(struct br_kv_store *s, uint32_t key, const struct br_kv_
     sibling->pending = pending;
     s->context.actors[actor].sibling_count++;
     s->bytes += write->value.size + write->owner.size;
-    insert(s, at);
+    link_sibling(s, at);
     if (write->is_delete) {
-        s->grave_count++;
-        br_heap_push(&s->graves, at, br_time_add(now, s->limits.tombstone_ns));
+        s->tombstone_count++;
+        br_heap_push(&s->tombstones, at, br_time_add(now, s->limits.tombstone_ns));
     } else {
         count_live(s, sibling, at, 1);
     }
@@ -143,16 +148,17 @@ uint32_t br_kv_keep_add(struct br_kv_store *s, uint32_t key, const struct br_kv_
     return at;
 }
 
-void br_kv_keep_pending(struct br_kv_store *s, uint32_t at, struct br_kv_pending *pending)
+void br_kv_sibling_set_pending(struct br_kv_store *s, uint32_t at, struct br_kv_pending *pending)
 {
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     if (sibling->pending != NULL)
-        br_alloc_free(s->alloc, sibling->pending, br_kv_keep_pending_size(sibling->pending->count));
+        br_alloc_free(s->alloc, sibling->pending, br_kv_pending_size(sibling->pending->count));
     sibling->pending = pending;
 }
 
-void br_kv_keep_remove(struct br_kv_store *s, uint32_t at)
+void br_kv_sibling_remove(struct br_kv_store *s, uint32_t at)
 {
+    BR_ASSERT(br_kv_sibling_at(&s->siblings, at)->key != BR_KV_NONE);
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     struct br_kv_key *key = br_kv_key_at(&s->keys, sibling->key);
     uint32_t *link = &key->first;
@@ -162,31 +168,31 @@ void br_kv_keep_remove(struct br_kv_store *s, uint32_t at)
     key->sibling_count--;
     s->empty_keys += key->sibling_count == 0;
     if (sibling->is_delete)
-        s->grave_count--;
+        s->tombstone_count--;
     else
         count_live(s, sibling, at, -1);
-    (void)br_heap_remove(&s->graves, at); /* where it is in */
+    (void)br_heap_remove(&s->tombstones, at); /* it may be absent */
     (void)br_heap_remove(&s->alarms, at);
-    br_kv_keep_pending(s, at, NULL);
+    br_kv_sibling_set_pending(s, at, NULL);
     free_data(s, sibling);
     s->context.actors[sibling->actor].sibling_count--;
     sibling->key = BR_KV_NONE;
     br_kv_slots_give(&s->siblings, at);
 }
 
-void br_kv_keep_bury(struct br_kv_store *s, uint32_t at, bruit_time now)
+void br_kv_sibling_to_tombstone(struct br_kv_store *s, uint32_t at, bruit_time now)
 {
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     if (sibling->is_delete)
         return;
     count_live(s, sibling, at, -1);
-    (void)br_heap_remove(&s->alarms, at); /* where it is in */
+    (void)br_heap_remove(&s->alarms, at); /* it may be absent */
     free_data(s, sibling);
     sibling->is_delete = true;
     sibling->life = BR_KV_FOREVER;
     sibling->expires = BRUIT_NEVER;
-    s->grave_count++;
-    br_heap_push(&s->graves, at, br_time_add(now, s->limits.tombstone_ns));
+    s->tombstone_count++;
+    br_heap_push(&s->tombstones, at, br_time_add(now, s->limits.tombstone_ns));
 }
 
 /* ---- changes ------------------------------------------------------------------------------------------- */
@@ -197,10 +203,11 @@ static void forget_oldest(struct br_kv_store *s)
     uint32_t key = oldest->key;
     (void)br_ring_pop(&s->changes); /* there is one */
     br_kv_key_at(&s->keys, key)->change_count--;
-    (void)br_kv_keep_release(s, key); /* unless it is still needed */
+    (void)br_kv_key_release(s, key); /* unless it is still needed */
 }
 
-void br_kv_keep_change(struct br_kv_store *s, uint32_t key, enum br_kv_change_kind kind, struct br_kv_dot dot)
+void br_kv_change_record(struct br_kv_store *s, uint32_t key, enum br_kv_change_kind kind,
+                         struct br_kv_dot dot)
 {
     if (br_ring_is_full(&s->changes))
         forget_oldest(s);

@@ -1,0 +1,238 @@
+/*
+ * How writes travel between members. docs/wire/kv.md has the formats.
+ *
+ *     replication/message.c     peers, sending, and dispatching what arrives
+ *     replication/apply.c       passes writes of others to the store, the disk and the watchers
+ *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
+ *     replication/sync.c        comparison with a peer: asks the questions
+ *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
+ *     replication/serve.c       comparison with a peer: answers its questions
+ */
+#ifndef BR_MODULE_KV_REPLICATION_H
+#define BR_MODULE_KV_REPLICATION_H
+
+#include "base/buf.h"
+#include "module/broadcast_log.h"
+#include "module/kv/store/map.h"
+
+#include <bruit/kv.h>
+
+struct br_kv;
+
+/* ---- message.c ---- */
+
+/* The first byte of all our messages. */
+#define BR_KV_MESSAGE 0xB1
+
+/* The flags of a session. */
+enum {
+    BR_KV_ANSWER = 1,  /* answers a question of the receiver */
+    BR_KV_LAST = 2,    /* the answer is complete: what it lacks is not available now */
+    BR_KV_TURN = 4,    /* asks the receiver to start a comparison with the sender */
+    BR_KV_PUSH = 8,    /* sent without a question */
+    BR_KV_STALE = 16,  /* the sender was away for longer than the horizon */
+    BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
+    BR_KV_NEW = 64,    /* the sender started empty, and has met only new or stale peers */
+};
+
+struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
+/* A peer is another live member that carries the module. These return 0 if there is none. */
+bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name);
+bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
+bruit_node br_kv_random_peer(struct br_kv *kv);
+
+/* The name of the sender. The source address of a stream cannot be used for the answer. */
+void br_kv_write_from(struct br_writer *w, struct bruit_bytes name);
+struct bruit_bytes br_kv_read_from(struct br_reader *r);
+/* Writes type, kind, session and our name: at most BR_KV_BEGIN_MAX bytes. */
+void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id,
+                         uint8_t flags);
+#define BR_KV_BEGIN_MAX 288
+
+/* Sends a datagram, or opens a stream if the message is too long. Returns 0, or the error of the host. */
+int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
+int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message);
+
+/* The hook on_message. */
+void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                      const struct bruit_addr *from);
+
+/* ---- apply.c ---- */
+
+/* Both return 0, or the error of the store. With `forward`, new siblings are announced to all. */
+int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct br_kv_merged *merged);
+int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forward);
+
+/* ---- gossip.c ---- */
+
+/* Fetches of large values that are remembered: about those of one second. */
+#define BR_KV_FETCHES_MAX 64
+
+struct br_kv_fetch {
+    struct br_kv_dot dot;
+    bruit_time at;
+};
+
+struct br_kv_gossip {
+    struct br_told sent;
+    struct br_kv_fetch fetches[BR_KV_FETCHES_MAX]; /* a ring */
+    uint32_t fetch_next;
+};
+
+/* An item is an encoded write with its key. Its memory is reserved before the store changes, and filled after. */
+struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put);
+void br_kv_item_fill(struct br_buf *item, const struct br_kv_write *write);
+struct bruit_bytes br_kv_item_bytes(const struct br_buf *item);
+
+/* Broadcasts our write, or announces it if it does not fit into a datagram. */
+void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size);
+/* Sends a write to one peer, which acknowledges it with the number `ack`. */
+int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack);
+void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack, struct br_kv_dot dot,
+                    uint8_t status);
+
+void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes message);
+void br_kv_on_announce(struct br_kv *kv, struct br_reader *r);
+void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
+
+/* ---- sync.c and sync_reply.c ---- */
+
+/* Bytes of one message of a comparison. A key that is larger is sent alone. */
+#define BR_KV_CHUNK 49152
+
+/* Paths and keys in one question. */
+#define BR_KV_PATHS_MAX 128
+#define BR_KV_WANTS_MAX 256
+
+/* The tag of an item of BR_KV_LEAVES. Keys that a half leaf omits do not count as deleted. */
+enum { BR_KV_IS_BRANCH, BR_KV_IS_LEAF, BR_KV_IS_HALF_LEAF };
+
+/* sync.c has the transitions. */
+enum br_kv_sync_state {
+    BR_KV_SYNC_IDLE,
+    BR_KV_SYNC_DIGEST,   /* asked for the peer's digest and context */
+    BR_KV_SYNC_READY,    /* has the peer's context, and no open question */
+    BR_KV_SYNC_BRANCHES, /* asked for branches or leaves */
+    BR_KV_SYNC_WANT,     /* asked for keys */
+};
+
+/* Keys of one hash that differ between the two stores. */
+struct br_kv_wanted {
+    uint64_t hash;
+    bool is_asked;
+    bool by_hash; /* the peer may have keys of this hash whose names we do not know */
+};
+
+struct br_kv_sync {
+    enum br_kv_sync_state state;
+
+    /* The current comparison. */
+    bruit_node node;
+    uint64_t salt;
+    bruit_time end_at;
+    bool is_turn;       /* the peer asked for it, so we do not ask for one in return */
+    bool is_incomplete; /* a key could not be merged, so the contexts must not be joined */
+    bool is_reset;      /* we are stale, and drop the values of actors that the peer does not know */
+
+    /* Both sides at its beginning. */
+    uint32_t life;               /* the peer's */
+    uint8_t peer_flags;          /* BR_KV_STALE, BR_KV_FORGOT, BR_KV_NEW */
+    struct br_kv_context theirs; /* from BR_KV_SYNC_READY on */
+    struct br_kv_digest digest;  /* the peer's */
+    struct br_kv_digest ours;
+    uint64_t ours_counter; /* our last durable write */
+    uint32_t ours_former;  /* the number of our former actors */
+
+    /* Its remaining work. All arrays are owned. */
+    struct br_kv_path *paths; /* a stack of paths that differ */
+    uint32_t path_count;
+    uint32_t path_capacity;
+    struct br_kv_path *asked; /* the paths of the open question */
+    uint32_t asked_count;
+    struct br_kv_wanted *wanted;
+    uint32_t wanted_count;
+    uint32_t wanted_capacity;
+    uint8_t *push; /* an unfinished message with keys that the peer lacks */
+    size_t push_size;
+    size_t push_capacity;
+
+    /* The open question. */
+    uint32_t id;
+    struct br_buf *question; /* held, to be repeated */
+    uint32_t attempts;
+    bruit_time repeat_at;
+
+    /* The next comparison. */
+    bruit_time at;   /* BRUIT_NEVER: none is planned */
+    bruit_node next; /* 0: a random peer */
+    bool next_is_turn;
+
+    /* Earlier comparisons. */
+    enum bruit_kv_sync result; /* of the last one */
+    uint32_t failures;         /* incomplete ones in a row */
+    bruit_time equal_at;       /* the end of the last complete one */
+    uint64_t count;            /* complete ones */
+};
+
+void br_kv_sync_init(struct br_kv *kv);
+void br_kv_sync_fini(struct br_kv *kv);
+/* Plans a comparison with `node` (0: any peer) after one to two times `delay`. */
+void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay);
+/* Plans the comparison that `node` has asked for. */
+void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
+void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+bruit_time br_kv_sync_deadline(const struct br_kv *kv);
+void br_kv_sync_tick(struct br_kv *kv);
+/* Handles an answer or a push. `r` stands behind the name. */
+void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
+                       bruit_node from, struct br_reader *r);
+
+void br_kv_sync_queue_path(struct br_kv *kv, struct br_kv_path path);
+/* These handle the items of BR_KV_LEAVES and BR_KV_KEYS. They count malformed input and return false. */
+bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r);
+bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward);
+/* Sends `push`. */
+void br_kv_push_flush(struct br_kv *kv);
+
+/* ---- serve.c ---- */
+
+/* Questions that wait for the budget or the disk, each of at most BR_KV_CHUNK bytes. */
+#define BR_KV_PARKED_MAX 16
+
+struct br_kv_parked {
+    struct br_buf *message; /* held */
+    bruit_node node;
+    uint64_t id;
+    uint64_t round; /* each peer gets one answer in a round */
+};
+
+struct br_kv_server {
+    struct br_kv_parked parked[BR_KV_PARKED_MAX]; /* by round */
+    uint32_t parked_count;
+    bruit_time parked_at; /* the last attempt to answer them */
+};
+
+void br_kv_serve_fini(struct br_kv *kv);
+/* Answers a question now, or parks it. */
+void br_kv_serve(struct br_kv *kv, bruit_node from, const struct br_kv_session *session,
+                 struct bruit_bytes message);
+bruit_time br_kv_serve_deadline(const struct br_kv *kv);
+void br_kv_serve_tick(struct br_kv *kv);
+
+struct br_kv_digest br_kv_own_digest(const struct br_kv *kv, uint64_t salt);
+
+/* An item of BR_KV_KEYS: the siblings that the peer lacks, and those of the peer that are gone here. */
+struct br_kv_key_delta {
+    uint32_t key; /* or BR_KV_NONE */
+    struct bruit_bytes name;
+    const struct br_kv_dot *gone;
+    uint32_t gone_count;
+    uint32_t siblings[BR_KV_SIBLINGS_MAX];
+    uint32_t sibling_count;
+};
+/* An upper bound of its encoded size. */
+size_t br_kv_key_delta_size(const struct br_kv *kv, const struct br_kv_key_delta *delta);
+void br_kv_write_key_delta(const struct br_kv *kv, struct br_writer *w, const struct br_kv_key_delta *delta);
+
+#endif

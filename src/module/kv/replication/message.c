@@ -1,0 +1,117 @@
+/* Finds peers, sends messages to them, and dispatches the messages that arrive. */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+struct bruit_bytes br_kv_own_name(const struct br_kv *kv)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return bruit_member_name(engine, bruit_member_self(engine));
+}
+
+bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    bruit_node node = name.size == 0 ? 0 : bruit_member_find(engine, name);
+    if (node == 0 || node == bruit_member_self(engine) || !bruit_host_is_peer(kv->host, node))
+        return 0;
+    return node;
+}
+
+bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    bruit_node node = bruit_member_next(engine, previous);
+    while (node != 0 && (node == bruit_member_self(engine) || !bruit_host_is_peer(kv->host, node)))
+        node = bruit_member_next(engine, node);
+    return node;
+}
+
+bruit_node br_kv_random_peer(struct br_kv *kv)
+{
+    bruit_node chosen = 0;
+    uint64_t count = 0;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        if (bruit_host_random_below(kv->host, ++count) == 0)
+            chosen = node;
+    return chosen;
+}
+
+void br_kv_write_from(struct br_writer *w, struct bruit_bytes name)
+{
+    BR_ASSERT(name.size <= UINT8_MAX);
+    br_write_u8(w, (uint8_t)name.size);
+    br_write_bytes(w, name);
+}
+
+struct bruit_bytes br_kv_read_from(struct br_reader *r)
+{
+    return br_read_bytes(r, br_read_u8(r));
+}
+
+void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id,
+                         uint8_t flags)
+{
+    BR_ASSERT(kind >= BR_KV_WANT);
+    br_kv_write_head(w, BR_KV_MESSAGE, kind);
+    br_kv_write_session(w, &(struct br_kv_session){.id = id, .flags = flags});
+    br_kv_write_from(w, br_kv_own_name(kv));
+    if (flags & BR_KV_ANSWER)
+        br_write_u32(w, kv->life);
+}
+
+int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    BR_ASSERT(message.size > 0);
+    BR_ASSERT(message.data[0] == BR_KV_MESSAGE);
+    kv->bytes_out += message.size;
+    if (message.size <= bruit_host_message_room(kv->host))
+        return bruit_host_send(kv->host, to, message);
+    return bruit_host_send_stream(kv->host, to, message);
+}
+
+int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message)
+{
+    struct bruit_member member;
+    if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
+        return BRUIT_ENOENT;
+    return br_kv_send_addr(kv, &member.addr, message);
+}
+
+/* Dispatches the questions and answers of comparisons. `r` stands behind the kind. */
+static void on_session(struct br_kv *kv, enum br_kv_kind kind, struct br_reader *r,
+                       struct bruit_bytes message)
+{
+    struct br_kv_session session;
+    br_kv_read_session(r, &session);
+    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    if (r->failed || from == 0) {
+        br_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
+        return;
+    }
+    if (session.flags & (BR_KV_ANSWER | BR_KV_PUSH))
+        br_kv_sync_answer(kv, kind, &session, from, r);
+    else
+        br_kv_serve(kv, from, &session, message);
+}
+
+void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                      const struct bruit_addr *from)
+{
+    struct br_kv *kv = self;
+    struct br_reader r;
+    (void)from; /* messages that need an answer name their sender */
+    br_reader_init(&r, body);
+    enum br_kv_kind kind = br_kv_read_head(&r);
+    kv->bytes_in += message.size;
+    kv->is_started = true;
+    switch (kind) {
+    case BR_KV_WRITE: br_kv_on_write(kv, &r, message); break;
+    case BR_KV_ANNOUNCE: br_kv_on_announce(kv, &r); break;
+    case BR_KV_ACK: br_kv_on_ack(kv, &r); break;
+    default:
+        if (r.failed)
+            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        else
+            on_session(kv, kind, &r, message);
+    }
+}

@@ -1,0 +1,32 @@
+/* Our writes that the program waits for: until they are durable here, and until k members hold them. */
+#ifndef BR_MODULE_KV_REQUEST_H
+#define BR_MODULE_KV_REQUEST_H
+
+#include "base/buf.h"
+#include "codec/kv.h"
+
+struct br_kv;
+
+struct br_kv_requests {
+    struct br_kv_request *slots; /* owned; at most BRUIT_KV_REQUESTS_MAX */
+    uint32_t capacity;
+    uint32_t count;
+    uint32_t last;     /* counts requests, to make their numbers unique */
+    bruit_time due_at; /* no request has a timer before this */
+};
+
+void br_kv_requests_fini(struct br_kv *kv);
+void br_kv_requests_tick(struct br_kv *kv);
+
+/* Returns the number of a new request, or 0 at the limit or without memory. The others ignore unknown numbers. */
+uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout);
+/* Ends a request without an event. */
+void br_kv_request_drop(struct br_kv *kv, uint32_t number);
+/* The result of our disk. The request holds `item` while it asks others. */
+void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot dot, struct br_buf *item,
+                           int error);
+/* The answer of a peer. `status` 0: it holds the write. */
+void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, bruit_node node,
+                         uint8_t status);
+
+#endif

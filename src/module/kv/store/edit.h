@@ -1,0 +1,49 @@
+/*
+ * Adding and removing keys and siblings: the basic operations of map.h. Each keeps tables, order, hash tree,
+ * heaps, counts and the context consistent. They cannot fail, because the memory is reserved before.
+ */
+#ifndef BR_MODULE_KV_STORE_EDIT_H
+#define BR_MODULE_KV_STORE_EDIT_H
+
+#include "module/kv/store/map.h"
+
+/* The hash under which names are in the table. */
+uint64_t br_kv_table_hash(const struct br_kv_store *s, struct bruit_bytes name);
+
+/* A new key without siblings; `name` (of `size` bytes) becomes the store's. */
+uint32_t br_kv_key_add(struct br_kv_store *s, uint8_t *name, uint16_t size);
+
+/* Forgets a key that has no siblings and of which no change is remembered. True: it is gone. */
+bool br_kv_key_release(struct br_kv_store *s, uint32_t key);
+
+/* Adds a sibling of an actor whose number is known; `data` and `pending` become the store's. Returns its slot. */
+uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write,
+                           uint32_t actor, uint8_t *data, struct br_kv_pending *pending, bruit_time now);
+
+/* Takes a sibling out; the key stays, even if it was the last one. */
+void br_kv_sibling_remove(struct br_kv_store *s, uint32_t sibling);
+
+/* Turns a sibling into a tombstone with the same dot, which keeps its pending dots. */
+void br_kv_sibling_to_tombstone(struct br_kv_store *s, uint32_t sibling, bruit_time now);
+
+/* Gives a sibling another list of what is pending (NULL: none), which becomes the store's. */
+void br_kv_sibling_set_pending(struct br_kv_store *s, uint32_t sibling, struct br_kv_pending *pending);
+
+/* Remembers a change, for which there is room or an older one to be forgotten. */
+void br_kv_change_record(struct br_kv_store *s, uint32_t key, enum br_kv_change_kind kind,
+                         struct br_kv_dot dot);
+
+/* Does the context cover this entry of a past? Then the entry need not stay pending. */
+bool br_kv_past_is_settled(const struct br_kv_store *s, const struct br_kv_past *past);
+
+/*
+ * Do others know what this sibling replaces? Until then its past is sent with it and with its successors, even if it
+ * is settled here. Otherwise the loss of our disk could leave the old value beside the new one. BR_KV_SETTLED_MAX
+ * limits these entries, so that a write of a busy key still fits into a datagram.
+ */
+bool br_kv_sibling_is_shared(const struct br_kv_store *s, uint32_t sibling);
+#define BR_KV_SETTLED_MAX 32
+
+size_t br_kv_pending_size(uint32_t count);
+
+#endif

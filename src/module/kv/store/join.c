@@ -1,0 +1,164 @@
+/* The union of two contexts. It is planned for all actors first, so that a failure changes nothing. */
+#include "base/check.h"
+#include "module/kv/store/context.h"
+
+/* The new state of one actor, with its memory. */
+struct plan {
+    uint32_t ours; /* or BR_KV_ACTOR_NONE: a new one */
+    bool is_wanted;
+    uint64_t base;
+    struct br_kv_run *runs;
+    uint32_t run_count;
+    uint32_t run_capacity;
+};
+
+/* The pieces of an actor in order, the base being the first when there is one. */
+static bool next_piece(const struct br_kv_actor *actor, uint32_t *at, struct br_kv_run *piece)
+{
+    uint32_t has_base = actor->base > 0;
+    if (*at >= actor->run_count + has_base)
+        return false;
+    *piece = *at < has_base ? (struct br_kv_run){.from = 1, .to = actor->base} : actor->runs[*at - has_base];
+    ++*at;
+    return true;
+}
+
+static void add_piece(struct plan *plan, struct br_kv_run piece)
+{
+    uint64_t *last = plan->run_count > 0 ? &plan->runs[plan->run_count - 1].to : &plan->base;
+    if (piece.from <= *last + 1) {
+        *last = piece.to > *last ? piece.to : *last;
+        return;
+    }
+    BR_ASSERT(plan->run_count < plan->run_capacity);
+    plan->runs[plan->run_count++] = piece;
+}
+
+static void unite_runs(struct plan *plan, const struct br_kv_actor *a, const struct br_kv_actor *b)
+{
+    uint32_t at_a = 0, at_b = 0;
+    struct br_kv_run piece_a = {0},
+                     piece_b = {0}; /* gcc at -O3 cannot see that they are set before they are used */
+    bool has_a = next_piece(a, &at_a, &piece_a);
+    bool has_b = next_piece(b, &at_b, &piece_b);
+    while (has_a || has_b) {
+        if (has_a && (!has_b || piece_a.from <= piece_b.from)) {
+            add_piece(plan, piece_a);
+            has_a = next_piece(a, &at_a, &piece_a);
+        } else {
+            add_piece(plan, piece_b);
+            has_b = next_piece(b, &at_b, &piece_b);
+        }
+    }
+}
+
+static const struct br_kv_actor nobody;
+
+static enum br_kv_refusal plan_actor(struct br_kv_context *c, const struct br_kv_actor *theirs,
+                                     bool takes_retired, struct plan *plan)
+{
+    plan->ours = br_kv_context_find(c, theirs->id);
+    bool is_new = br_kv_actor_last(theirs) > 0 && (takes_retired || !theirs->is_retired);
+    plan->is_wanted = plan->ours != BR_KV_ACTOR_NONE || is_new;
+    if (!plan->is_wanted)
+        return BR_KV_ACCEPTED;
+    const struct br_kv_actor *ours = plan->ours == BR_KV_ACTOR_NONE ? &nobody : &c->actors[plan->ours];
+    plan->run_capacity = ours->run_count + theirs->run_count;
+    if (plan->run_capacity > 0) {
+        plan->runs = br_alloc_array(c->alloc, plan->run_capacity, sizeof *plan->runs);
+        if (plan->runs == NULL)
+            return BR_KV_NO_MEMORY;
+    }
+    unite_runs(plan, ours, theirs);
+    return BR_KV_ACCEPTED;
+}
+
+static enum br_kv_refusal plan_join(struct br_kv_context *c, const struct br_kv_context *other,
+                                    uint64_t except, bool takes_retired, struct plan *plans)
+{
+    uint32_t new_actors = 0;
+    uint64_t runs = c->run_count;
+    for (uint32_t i = 0; i < other->actor_count; i++) {
+        const struct br_kv_actor *theirs = &other->actors[other->order[i]];
+        if (theirs->id == except)
+            continue;
+        enum br_kv_refusal refusal = plan_actor(c, theirs, takes_retired, &plans[i]);
+        if (refusal != BR_KV_ACCEPTED)
+            return refusal;
+        if (!plans[i].is_wanted)
+            continue;
+        runs += plans[i].run_count;
+        if (plans[i].ours == BR_KV_ACTOR_NONE)
+            new_actors++;
+        else
+            runs -= c->actors[plans[i].ours].run_count;
+    }
+    return runs > c->runs_max ? BR_KV_RUNS_FULL : br_kv_context_reserve_actors(c, new_actors);
+}
+
+static void apply_plan(struct br_kv_context *c, const struct br_kv_actor *theirs, struct plan *plan,
+                       bruit_time now)
+{
+    BR_ASSERT(plan->is_wanted);
+    if (plan->ours == BR_KV_ACTOR_NONE)
+        plan->ours = br_kv_context_add_actor(c, theirs->id);
+    struct br_kv_actor *ours = &c->actors[plan->ours];
+    uint64_t last = br_kv_actor_last(ours);
+    c->run_count += plan->run_count - ours->run_count;
+    br_kv_context_free_runs(c, ours);
+    ours->base = plan->base;
+    if (plan->run_count > 0) {
+        ours->runs = plan->runs;
+        ours->run_count = plan->run_count;
+        ours->run_capacity = plan->run_capacity;
+        plan->runs = NULL;
+    }
+    if (br_kv_actor_last(ours) > last) {
+        ours->changed = now;
+        ours->is_retired = ours->is_retired && theirs->is_retired;
+    }
+    /* A peer that has missed later writes of the actor cannot retire it. */
+    if (theirs->is_retired && br_kv_actor_last(theirs) >= last)
+        (void)br_kv_context_retire(c, ours->id, now); /* unless it has siblings here */
+}
+
+static enum br_kv_refusal join_contexts(struct br_kv_context *c, const struct br_kv_context *other,
+                                        uint64_t except, bool takes_retired, bruit_time now)
+{
+    BR_ASSERT(c != other);
+    if (other->actor_count == 0)
+        return BR_KV_ACCEPTED;
+    struct plan *plans = br_alloc_array(c->alloc, other->actor_count, sizeof *plans);
+    if (plans == NULL)
+        return BR_KV_NO_MEMORY;
+    enum br_kv_refusal refusal = plan_join(c, other, except, takes_retired, plans);
+    for (uint32_t i = 0; i < other->actor_count; i++) {
+        if (refusal == BR_KV_ACCEPTED && plans[i].is_wanted)
+            apply_plan(c, &other->actors[other->order[i]], &plans[i], now);
+        br_alloc_free(c->alloc, plans[i].runs, plans[i].run_capacity * sizeof *plans[i].runs);
+    }
+    br_alloc_free(c->alloc, plans, other->actor_count * sizeof *plans);
+    return refusal;
+}
+
+enum br_kv_refusal br_kv_context_join(struct br_kv_context *c, const struct br_kv_context *other,
+                                      uint64_t except, bruit_time now)
+{
+    return join_contexts(c, other, except, false, now);
+}
+
+enum br_kv_refusal br_kv_context_restore(struct br_kv_context *c, const struct br_kv_context *saved,
+                                         bruit_time now)
+{
+    return join_contexts(c, saved, 0, true, now);
+}
+
+bool br_kv_context_lacks_retired(const struct br_kv_context *c, const struct br_kv_context *other)
+{
+    for (uint32_t i = 0; i < other->actor_count; i++) {
+        const struct br_kv_actor *theirs = &other->actors[other->order[i]];
+        if (theirs->is_retired && br_kv_context_find(c, theirs->id) == BR_KV_ACTOR_NONE)
+            return true;
+    }
+    return false;
+}
