@@ -174,7 +174,7 @@ static const char *find_late_flag(const struct br_flag *flags, size_t count, int
 {
     bool is_ended = rest > 0 && strcmp(argv[rest - 1], "--") == 0;
     for (int i = rest; i < argc && !is_ended; i++)
-        if (br_flags_has(flags, count, argv[i]))
+        if (br_flags_has(&(struct br_flags_syntax){.flags = flags, .count = count}, argv[i]))
             return argv[i];
     return NULL;
 }
@@ -197,7 +197,8 @@ int br_parse_flags(const struct br_command *command, const struct br_flag *flags
     char name[64], why[BR_WHY_MAX] = "";
     (void)snprintf(name, sizeof name, "bruit %s", command->name);
     has_data = command->has_data;
-    enum br_flags_result result = br_flags_parse(flags, count, target, name, argc, argv, rest, why);
+    br_flags_defaults(flags, count, target);
+    enum br_flags_result result = br_flags_read(flags, count, target, name, argc, argv, rest, why);
     if (result == BR_FLAGS_HELP) {
         struct br_blob help = BR_BLOB_EMPTY;
         command->help(&help);

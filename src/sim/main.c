@@ -24,7 +24,7 @@ static int unknown(const char *word)
     const char *names[COMMANDS];
     for (size_t i = 0; i < COMMANDS; i++)
         names[i] = commands[i]->name;
-    const char *nearest = br_tool_nearest(word, names, COMMANDS);
+    const char *nearest = br_word_nearest(word, names, COMMANDS);
     if (nearest != NULL)
         return br_tool_fail("bruit-sim", "there is no command \"%s\": did you mean \"%s\"?", word, nearest);
     return br_tool_fail("bruit-sim", "there is no command \"%s\": see \"bruit sim --help\".", word);

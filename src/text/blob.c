@@ -1,8 +1,8 @@
 /* Growing byte buffers; see blob.h. */
 #include "text/blob.h"
 
-#include <stdarg.h>
-#include <stdio.h>
+#include "base/check.h"
+
 #include <stdlib.h>
 
 /* The first piece of memory taken: most answers and lines fit. Nothing special about 256. */
@@ -59,25 +59,39 @@ void br_blob_text(struct br_blob *blob, const char *text)
     br_blob_add(blob, br_bytes_string(text));
 }
 
-void br_blob_printf(struct br_blob *blob, const char *format, ...)
+void br_blob_vprintf(struct br_blob *blob, const char *format, va_list arguments)
 {
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(NULL, 0, format, arguments);
-    va_end(arguments);
+    va_list copy;
+    va_copy(copy, arguments);
+    int size = vsnprintf(NULL, 0, format, copy);
+    va_end(copy);
     uint8_t *place = size < 0 ? NULL : br_blob_reserve(blob, (size_t)size + 1);
     if (place == NULL) {
         blob->failed = true;
         return;
     }
-    va_start(arguments, format);
     (void)vsnprintf((char *)place, (size_t)size + 1, format, arguments);
-    va_end(arguments);
     blob->size += (size_t)size;
+}
+
+void br_blob_printf(struct br_blob *blob, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    br_blob_vprintf(blob, format, arguments);
+    va_end(arguments);
+}
+
+void br_blob_flush(struct br_blob *blob, FILE *file)
+{
+    if (blob->size > 0)
+        (void)fwrite(blob->data, 1, blob->size, file);
+    br_blob_release(blob);
 }
 
 void br_blob_consume(struct br_blob *blob, size_t size)
 {
+    BR_ASSERT(size <= blob->size);
     blob->size -= size;
     if (blob->size > 0)
         memmove(blob->data, blob->data + size, blob->size);

@@ -10,6 +10,9 @@
 
 #include "base/bytes.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
 struct br_blob {
     uint8_t *data;
     size_t size;
@@ -19,7 +22,7 @@ struct br_blob {
 
 #define BR_BLOB_EMPTY ((struct br_blob){.data = NULL})
 
-/* Frees what it holds; it is empty, and as good as new, afterwards. */
+/* Frees the memory. The blob is empty afterwards and can be used again. */
 void br_blob_release(struct br_blob *blob);
 
 /* Room for `extra` bytes behind what is there: the place of the first, or NULL (and `failed`). */
@@ -28,11 +31,16 @@ uint8_t *br_blob_reserve(struct br_blob *blob, size_t extra);
 void br_blob_add(struct br_blob *blob, struct bruit_bytes bytes);
 void br_blob_text(struct br_blob *blob, const char *text);
 void br_blob_printf(struct br_blob *blob, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void br_blob_vprintf(struct br_blob *blob, const char *format, va_list arguments)
+    __attribute__((format(printf, 2, 0)));
+
+/* Writes the bytes to `file` and releases the blob. The stream remembers a write error. */
+void br_blob_flush(struct br_blob *blob, FILE *file);
 
 /* Takes away the first `size` bytes. */
 void br_blob_consume(struct br_blob *blob, size_t size);
 
-/* Gives back the room that is not used: for what is to wait. */
+/* Frees the unused capacity, for blobs that are kept for long. */
 void br_blob_trim(struct br_blob *blob);
 
 /* The text so far, ended by a zero that does not count; "" when memory ran out. */

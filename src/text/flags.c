@@ -1,146 +1,117 @@
 /* Command-line flags; see flags.h. */
 #include "text/flags.h"
 
-#include "text/blob.h"
+#include "base/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-/* A word of the command line taken apart. */
-struct word {
-    const char *name;
-    size_t name_size;
-    const char *value; /* NULL when there is no '=' */
+/* No flag has a longer name; a longer word is cut for the error message. */
+#define NAME_SIZE_MAX 64
+
+/* What an error message asks for. */
+static const char *const wanted[BR_FLAG_HEADING] = {
+    [BR_FLAG_TEXT] = "a text",
+    [BR_FLAG_SWITCH] = "true or false",
+    [BR_FLAG_INT] = "a whole number",
+    [BR_FLAG_DURATION] = "a time with its unit",
+    [BR_FLAG_LIST] = "fewer values: memory ran out",
+    [BR_FLAG_FILE] = "a file that can be written, in a folder that is there",
+    [BR_FLAG_FOLDER] = "a folder that is there and can be written to",
+    [BR_FLAG_COUNT] = "a whole number, such as 20000, 20k or 1M",
+    [BR_FLAG_POSITIVE] = "a whole number from 1 on, such as 20, 20k or 1M",
+    [BR_FLAG_PART] = "a part, such as 0.02 or 2%",
+    [BR_FLAG_TIME] = "a time with its unit, such as 200ms, 1.5s or 2m",
+    [BR_FLAG_COUNTS] = "whole numbers with commas between, such as 1000,10k,1M",
+    [BR_FLAG_PARTS] = "parts with commas between, such as 0,1%,0.05",
 };
 
-static enum br_flags_result set_value(const struct br_flag *flag, void *target, const char *text, char *why);
-static enum br_flags_result parse_word(const struct br_flag *flags, size_t count, void *target,
-                                       const char *command, const struct word *word, const char *next,
-                                       bool *took_next, char *why);
+/* ------------------------------------------------------------------ values */
 
-static bool is_flag(const char *text)
-{
-    return text[0] == '-' && text[1] != 0;
-}
+/* A kind of number: its suffixes with their factors, and its range. */
+struct scale {
+    struct {
+        const char *suffix;
+        double factor;
+    } units[6];
+    double max;
+    bool is_whole;
+};
 
-static struct word take_apart(const char *text)
-{
-    struct word word = {.name = text + 1 + (text[1] == '-')};
-    const char *sign = strchr(word.name, '=');
-    word.name_size = sign == NULL ? strlen(word.name) : (size_t)(sign - word.name);
-    word.value = sign == NULL ? NULL : sign + 1;
-    return word;
-}
+static const struct scale counts = {{{"", 1}, {"k", 1e3}, {"M", 1e6}, {"G", 1e9}}, 9e15, true};
+static const struct scale parts = {{{"", 1}, {"%", 0.01}}, 1, false};
+static const struct scale times = {
+    {{"us", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}}, 9e18, false};
 
-static bool is_named(const struct word *word, const char *name)
-{
-    return strlen(name) == word->name_size && memcmp(name, word->name, word->name_size) == 0;
-}
-
-static bool is_help(const struct word *word)
-{
-    return is_named(word, "h") || is_named(word, "help");
-}
-
-bool br_flags_has(const struct br_flag *flags, size_t count, const char *text)
-{
-    if (!is_flag(text))
-        return false;
-    struct word word = take_apart(text);
-    bool is_one = is_help(&word);
-    for (size_t i = 0; i < count && !is_one; i++)
-        is_one = is_named(&word, flags[i].name);
-    return is_one;
-}
-
-enum br_flags_result br_flags_parse(const struct br_flag *flags, size_t count, void *target,
-                                    const char *command, int argc, char **argv, int *rest,
-                                    char why[BR_WHY_MAX])
-{
-    br_flags_defaults(flags, count, target);
-    return br_flags_read(flags, count, target, command, argc, argv, rest, why);
-}
-
-void br_flags_defaults(const struct br_flag *flags, size_t count, void *target)
-{
-    char why[BR_WHY_MAX];
-    for (size_t i = 0; i < count; i++)
-        if (flags[i].fallback != NULL)
-            (void)set_value(&flags[i], target, flags[i].fallback, why); /* our own texts: they can be read */
-}
-
-enum br_flags_result br_flags_read(const struct br_flag *flags, size_t count, void *target,
-                                   const char *command, int argc, char **argv, int *rest,
-                                   char why[BR_WHY_MAX])
-{
-    enum br_flags_result result = BR_FLAGS_OK;
-    int at = 0;
-    for (; at < argc && result == BR_FLAGS_OK && is_flag(argv[at]); at++) {
-        if (strcmp(argv[at], "--") == 0) {
-            at++;
-            break;
-        }
-        struct word word = take_apart(argv[at]);
-        bool took_next = false;
-        if (word.name_size == 0 || word.name[0] == '-') {
-            (void)snprintf(why, BR_WHY_MAX, "bad flag syntax: %.100s; \"%s -help\" lists all", argv[at],
-                           command);
-            return BR_FLAGS_BAD_USAGE;
-        }
-        if (is_help(&word))
-            return BR_FLAGS_HELP;
-        result = parse_word(flags, count, target, command, &word, at + 1 < argc ? argv[at + 1] : NULL,
-                            &took_next, why);
-        at += took_next;
-    }
-    *rest = at;
-    return result;
-}
-
-/* ------------------------------------------------------------------ setting one */
-
-static void *member(const struct br_flag *flag, void *target)
-{
-    return (char *)target + flag->offset;
-}
-
-static enum br_flags_result set_switch(bool *out, const struct br_flag *flag, const char *text, char *why)
-{
-    static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"};
-    static const char *const no[] = {"0", "f", "F", "false", "FALSE", "False"};
-    for (size_t i = 0; i < sizeof yes / sizeof yes[0]; i++) {
-        if (strcmp(text, yes[i]) == 0 || strcmp(text, no[i]) == 0) {
-            *out = text == yes[i] || strcmp(text, yes[i]) == 0;
-            return BR_FLAGS_OK;
-        }
-    }
-    (void)snprintf(why, BR_WHY_MAX, "invalid boolean value \"%.60s\" for -%s: write -%s=true or -%s=false",
-                   text, flag->name, flag->name, flag->name);
-    return BR_FLAGS_BAD_USAGE;
-}
-
-static enum br_flags_result set_int(int64_t *out, const struct br_flag *flag, const char *text, char *why)
+/* Parses the first `size` bytes of `text` as a decimal number with a suffix of `scale`. */
+static bool parse_scaled(const char *text, size_t size, const struct scale *scale, double *out)
 {
     char *end;
-    long long value = strtoll(text, &end, 0);
-    if (*text == 0 || *end != 0 || value > INT32_MAX || value < INT32_MIN) {
-        (void)snprintf(why, BR_WHY_MAX, "invalid value \"%.60s\" for flag -%s: write a whole number", text,
-                       flag->name);
-        return BR_FLAGS_BAD_USAGE;
+    double number = strtod(text, &end);
+    if (end == text || strspn(text, "0123456789.") == 0 || strpbrk(text, "xX") != NULL)
+        return false;
+    struct bruit_bytes suffix = br_bytes(end, size - (size_t)(end - text));
+    for (size_t i = 0; scale->units[i].suffix != NULL; i++) {
+        *out = number * scale->units[i].factor;
+        if (br_bytes_equal(suffix, br_bytes_string(scale->units[i].suffix)))
+            return *out <= scale->max && (!scale->is_whole || *out == (double)(uint64_t)*out);
     }
-    *out = value;
-    return BR_FLAGS_OK;
+    return false;
 }
 
-static enum br_flags_result set_duration(bruit_time *out, const struct br_flag *flag, const char *text,
-                                         char *why)
+static bool parse_unsigned(const char *text, const struct scale *scale, uint64_t *out)
 {
-    char reason[BR_WHY_MAX];
-    if (br_duration_parse(out, text, reason) == 0)
-        return BR_FLAGS_OK;
-    (void)snprintf(why, BR_WHY_MAX, "%.200s: write -%s with a unit, such as 30s or 1m30s", reason,
-                   flag->name);
-    return BR_FLAGS_BAD_VALUE;
+    double number;
+    if (!parse_scaled(text, strlen(text), scale, &number))
+        return false;
+    *out = (uint64_t)number;
+    return true;
+}
+
+/* Appends numbers that are separated by commas. */
+static bool parse_numbers(const char *text, const struct scale *scale, struct br_numbers *out)
+{
+    for (text += strspn(text, ","); *text != 0; text += strspn(text, ",")) {
+        size_t size = strcspn(text, ",");
+        if (out->count == BR_NUMBERS_MAX || !parse_scaled(text, size, scale, &out->items[out->count++]))
+            return false;
+        text += size;
+    }
+    return true;
+}
+
+static bool parse_switch(const char *text, bool *out)
+{
+    *out = br_word_is_one_of(text, "1|t|T|true|TRUE|True");
+    return *out || br_word_is_one_of(text, "0|f|F|false|FALSE|False");
+}
+
+static bool parse_int(const char *text, int64_t *out)
+{
+    char *end;
+    *out = strtoll(text, &end, 0);
+    return *text != 0 && *end == 0 && *out >= INT32_MIN && *out <= INT32_MAX;
+}
+
+/* Tries to open the file, and leaves no new file behind. */
+static bool is_writable_file(const char *path)
+{
+    bool exists = access(path, F_OK) == 0;
+    FILE *file = fopen(path, "a");
+    if (file == NULL)
+        return false;
+    (void)fclose(file);
+    if (!exists)
+        (void)unlink(path);
+    return true;
+}
+
+static bool is_writable_folder(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && S_ISDIR(status.st_mode) && access(path, W_OK | X_OK) == 0;
 }
 
 bool br_values_add(struct br_values *values, const char *text)
@@ -153,132 +124,218 @@ bool br_values_add(struct br_values *values, const char *text)
     return true;
 }
 
-static enum br_flags_result add_value(struct br_values *values, const char *text, char *why)
+/* Parses `text` into the flag's member of `target`. Only an invalid duration has a `reason`. */
+static bool store_value(const struct br_flag *flag, void *target, const char *text, char reason[BR_WHY_MAX])
 {
-    if (br_values_add(values, text))
-        return BR_FLAGS_OK;
-    (void)snprintf(why, BR_WHY_MAX, "out of memory");
-    return BR_FLAGS_BAD_VALUE;
-}
-
-static enum br_flags_result set_value(const struct br_flag *flag, void *target, const char *text, char *why)
-{
+    BR_ASSERT(target != NULL);
+    void *member = (char *)target + flag->offset;
     switch (flag->kind) {
-    case BR_FLAG_TEXT: *(const char **)member(flag, target) = text; return BR_FLAGS_OK;
-    case BR_FLAG_SWITCH: return set_switch(member(flag, target), flag, text, why);
-    case BR_FLAG_INT: return set_int(member(flag, target), flag, text, why);
-    case BR_FLAG_DURATION: return set_duration(member(flag, target), flag, text, why);
-    case BR_FLAG_LIST: return add_value(member(flag, target), text, why);
+    case BR_FLAG_TEXT: *(const char **)member = text; return true;
+    case BR_FLAG_SWITCH: return parse_switch(text, member);
+    case BR_FLAG_INT: return parse_int(text, member);
+    case BR_FLAG_DURATION: return br_duration_parse(member, text, reason) == 0;
+    case BR_FLAG_LIST: return br_values_add(member, text);
+    case BR_FLAG_FILE: *(const char **)member = text; return is_writable_file(text);
+    case BR_FLAG_FOLDER: *(const char **)member = text; return is_writable_folder(text);
+    case BR_FLAG_COUNT: return parse_unsigned(text, &counts, member);
+    case BR_FLAG_POSITIVE: return parse_unsigned(text, &counts, member) && *(uint64_t *)member > 0;
+    case BR_FLAG_PART: return parse_scaled(text, strlen(text), &parts, member);
+    case BR_FLAG_TIME: return parse_unsigned(text, &times, member);
+    case BR_FLAG_COUNTS: return parse_numbers(text, &counts, member);
+    case BR_FLAG_PARTS: return parse_numbers(text, &parts, member);
+    case BR_FLAG_HEADING: break;
     }
-    return BR_FLAGS_BAD_USAGE;
+    return false;
 }
 
-/* ------------------------------------------------------------------ one word */
-
-/* The flag whose name is nearest to what was typed, if any is near enough to be meant. */
-static const struct br_flag *nearest(const struct br_flag *flags, size_t count, const char *typed)
+void br_flags_defaults(const struct br_flag *flags, size_t count, void *target)
 {
-    unsigned best = br_word_reach(typed);
-    const struct br_flag *found = NULL;
-    for (size_t i = 0; i < count; i++)
-        if (br_word_is_nearer(typed, flags[i].name, &best))
-            found = &flags[i];
-    return found;
-}
-
-static enum br_flags_result unknown_flag(const struct br_flag *flags, size_t count, const char *command,
-                                         const struct word *word, char *why)
-{
-    char typed[64];
-    size_t size = word->name_size < sizeof typed - 1 ? word->name_size : sizeof typed - 1;
-    memcpy(typed, word->name, size);
-    typed[size] = 0;
-    const struct br_flag *near = nearest(flags, count, typed);
-    if (near != NULL)
-        (void)snprintf(why, BR_WHY_MAX,
-                       "flag provided but not defined: -%s; did you mean -%s? \"%s -help\" lists all", typed,
-                       near->name, command);
-    else
-        (void)snprintf(why, BR_WHY_MAX,
-                       "flag provided but not defined: -%s; \"%s -help\" lists those that are", typed,
-                       command);
-    return BR_FLAGS_BAD_USAGE;
-}
-
-static bool is_switch(const struct br_flag *flag)
-{
-    return flag->kind == BR_FLAG_SWITCH;
-}
-
-static enum br_flags_result parse_word(const struct br_flag *flags, size_t count, void *target,
-                                       const char *command, const struct word *word, const char *next,
-                                       bool *took_next, char *why)
-{
+    char reason[BR_WHY_MAX];
     for (size_t i = 0; i < count; i++) {
-        const struct br_flag *flag = &flags[i];
-        if (!is_named(word, flag->name))
-            continue;
-        if (word->value != NULL)
-            return set_value(flag, target, word->value, why);
-        if (is_switch(flag))
-            return set_value(flag, target, "true", why);
-        *took_next = next != NULL;
-        if (next != NULL)
-            return set_value(flag, target, next, why);
-        (void)snprintf(why, BR_WHY_MAX, "flag needs an argument: -%s; write -%s=%s", flag->name, flag->name,
-                       flag->argument == NULL ? "value" : flag->argument);
-        return BR_FLAGS_BAD_USAGE;
+        bool is_valid =
+            flags[i].fallback == NULL || store_value(&flags[i], target, flags[i].fallback, reason);
+        BR_ASSERT(is_valid);
     }
-    return unknown_flag(flags, count, command, word, why);
 }
 
 void br_flags_release(const struct br_flag *flags, size_t count, void *target)
 {
     for (size_t i = 0; i < count; i++) {
-        struct br_values *values = member(&flags[i], target);
         if (flags[i].kind != BR_FLAG_LIST)
             continue;
+        struct br_values *values = (void *)((char *)target + flags[i].offset);
         free(values->items);
         *values = (struct br_values){.items = NULL};
     }
 }
 
-/* ------------------------------------------------------------------ help */
+/* ------------------------------------------------------------------ words */
 
-/* Where the text of a flag begins, below the flag if that is too long, and how wide it gets. */
-#define HELP_COLUMN 28
-#define HELP_WIDTH 52
+#define REFUSE(why, ...) ((void)snprintf(why, BR_WHY_MAX, __VA_ARGS__), BR_FLAGS_BAD_USAGE)
 
-/* As many whole words as fit in a line. */
-static size_t line_size(const char *text)
+static bool is_flag(const char *word)
 {
-    size_t size = strlen(text);
-    if (size <= HELP_WIDTH)
-        return size;
-    for (size = HELP_WIDTH; size > 1 && text[size] != ' '; size--)
-        continue;
-    return size;
+    return word[0] == '-' && word[1] != 0;
 }
 
-static void help_of(const struct br_flag *flag, struct br_blob *out)
+/* Splits "--name=value". Returns the value, or NULL without '='. */
+static const char *split_flag(const char *word, char name[NAME_SIZE_MAX])
 {
-    char head[96];
-    (void)snprintf(head, sizeof head, "-%s%s%s", flag->name, flag->argument == NULL ? "" : "=",
-                   flag->argument == NULL ? "" : flag->argument);
-    br_blob_printf(out, "  %-*s ", HELP_COLUMN - 3, head);
-    if (strlen(head) > HELP_COLUMN - 3)
-        br_blob_printf(out, "\n%*s", HELP_COLUMN, "");
-    for (const char *line = flag->help; *line != 0;) {
-        size_t size = line_size(line);
-        br_blob_printf(out, "%.*s\n", (int)size, line);
-        line += size + (line[size] == ' ');
-        if (*line != 0)
-            br_blob_printf(out, "%*s", HELP_COLUMN, "");
+    BR_ASSERT(is_flag(word));
+    word += 1 + (word[1] == '-');
+    size_t size = strcspn(word, "=");
+    (void)snprintf(name, NAME_SIZE_MAX, "%.*s", (int)size, word);
+    return word[size] == '=' ? word + size + 1 : NULL;
+}
+
+static const struct br_flag *find_flag(const struct br_flags_syntax *syntax, const char *name)
+{
+    for (size_t i = 0; i < syntax->count; i++)
+        if (syntax->flags[i].kind != BR_FLAG_HEADING && strcmp(syntax->flags[i].name, name) == 0)
+            return &syntax->flags[i];
+    return NULL;
+}
+
+bool br_flags_has(const struct br_flags_syntax *syntax, const char *word)
+{
+    char name[NAME_SIZE_MAX] = "";
+    if (is_flag(word))
+        (void)split_flag(word, name);
+    return br_word_is_one_of(name, "h|help") || find_flag(syntax, name) != NULL;
+}
+
+/* Says that there is no such flag, and suggests the nearest one. */
+static enum br_flags_result refuse_name(const struct br_flags_syntax *syntax, const char *name, char *why)
+{
+    unsigned best = br_word_reach(name);
+    const char *nearest = br_word_is_nearer(name, "help", &best) ? "help" : NULL;
+    for (size_t i = 0; i < syntax->count; i++)
+        if (syntax->flags[i].kind != BR_FLAG_HEADING && br_word_is_nearer(name, syntax->flags[i].name, &best))
+            nearest = syntax->flags[i].name;
+    if (syntax->style == BR_FLAGS_GNU && nearest != NULL)
+        return REFUSE(why, "there is no flag --%s: did you mean --%s?", name, nearest);
+    if (syntax->style == BR_FLAGS_GNU)
+        return REFUSE(why, "there is no flag --%s: see \"%s --help\".", name, syntax->command);
+    if (nearest != NULL)
+        return REFUSE(why, "flag provided but not defined: -%s; did you mean -%s? \"%s -help\" lists all",
+                      name, nearest, syntax->command);
+    return REFUSE(why, "flag provided but not defined: -%s; \"%s -help\" lists those that are", name,
+                  syntax->command);
+}
+
+/* Sets a flag by the rules of Go's style. `value` is NULL if none was given. */
+static enum br_flags_result set_go_flag(const struct br_flag *flag, void *target, const char *value,
+                                        char *why)
+{
+    char reason[BR_WHY_MAX] = "";
+    const char *name = flag->name;
+    if (value == NULL && flag->kind != BR_FLAG_SWITCH)
+        return REFUSE(why, "flag needs an argument: -%s; write -%s=%s", name, name,
+                      flag->argument == NULL ? "value" : flag->argument);
+    value = value == NULL ? "true" : value;
+    if (store_value(flag, target, value, reason))
+        return BR_FLAGS_OK;
+    if (flag->kind == BR_FLAG_SWITCH)
+        return REFUSE(why, "invalid boolean value \"%.60s\" for -%s: write -%s=true or -%s=false", value,
+                      name, name, name);
+    if (reason[0] == 0)
+        return REFUSE(why, "invalid value \"%.60s\" for flag -%s: write %s", value, name, wanted[flag->kind]);
+    (void)snprintf(why, BR_WHY_MAX, "%.200s: write -%s with a unit, such as 30s or 1m30s", reason, name);
+    return BR_FLAGS_BAD_VALUE;
+}
+
+/* Sets a flag by the rules of the GNU style. `value` is NULL if none was given. */
+static enum br_flags_result set_gnu_flag(const struct br_flag *flag, void *target, const char *value,
+                                         char *why)
+{
+    if (value != NULL && flag->kind == BR_FLAG_SWITCH)
+        return REFUSE(why, "--%s takes no value: write it alone.", flag->name);
+    if (value == NULL && flag->kind != BR_FLAG_SWITCH)
+        return REFUSE(why, "--%s wants %s behind it.", flag->name, wanted[flag->kind]);
+    value = value == NULL ? "true" : value;
+    if (value[0] == 0 || !store_value(flag, target, value, why))
+        return REFUSE(why, "--%s cannot be \"%.800s\": give it %s.", flag->name, value, wanted[flag->kind]);
+    return BR_FLAGS_OK;
+}
+
+/* Parses the flag at argv[*at], and moves `*at` past the flag and its value. */
+static enum br_flags_result parse_flag(const struct br_flags_syntax *syntax, void *target, int argc,
+                                       char **argv, int *at, char *why)
+{
+    char name[NAME_SIZE_MAX];
+    const char *word = argv[(*at)++], *value = split_flag(word, name);
+    if (name[0] == 0 || name[0] == '-')
+        return REFUSE(why, "bad flag syntax: %.100s; \"%s -help\" lists all", word, syntax->command);
+    if (br_word_is_one_of(name, "h|help"))
+        return BR_FLAGS_HELP;
+    const struct br_flag *flag = find_flag(syntax, name);
+    if (flag == NULL)
+        return refuse_name(syntax, name, why);
+    if (value == NULL && flag->kind != BR_FLAG_SWITCH && *at < argc)
+        value = argv[(*at)++];
+    return (syntax->style == BR_FLAGS_GO ? set_go_flag : set_gnu_flag)(flag, target, value, why);
+}
+
+enum br_flags_result br_flags_parse(const struct br_flags_syntax *syntax, void *target, int argc, char **argv,
+                                    int *rest, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(argc >= 0);
+    enum br_flags_result result = BR_FLAGS_OK;
+    bool takes_flags = true;
+    *rest = 0;
+    for (int end = argc; *rest < end && result == BR_FLAGS_OK;) {
+        char *word = argv[*rest];
+        if (takes_flags && strcmp(word, "--") == 0) {
+            takes_flags = false;
+            ++*rest;
+        } else if (takes_flags && is_flag(word)) {
+            result = parse_flag(syntax, target, end, argv, rest, why);
+        } else if (syntax->style == BR_FLAGS_GO) {
+            break;
+        } else { /* The word moves to the end, behind the words that moved there before. */
+            memmove(argv + *rest, argv + *rest + 1, (size_t)(argc - *rest - 1) * sizeof *argv);
+            argv[argc - 1] = word;
+            end--;
+        }
+    }
+    return result;
+}
+
+enum br_flags_result br_flags_read(const struct br_flag *flags, size_t count, void *target,
+                                   const char *command, int argc, char **argv, int *rest,
+                                   char why[BR_WHY_MAX])
+{
+    struct br_flags_syntax syntax = {flags, count, command, BR_FLAGS_GO};
+    return br_flags_parse(&syntax, target, argc, argv, rest, why);
+}
+
+/* ------------------------------------------------------------------ help */
+
+void br_flags_describe(const struct br_flags_syntax *syntax, struct br_blob *out)
+{
+    static const struct layout {
+        const char *dashes, *separator;
+        int name_end, text_start, text_end; /* columns */
+    } layouts[] = {[BR_FLAGS_GO] = {"-", "=", 27, 28, 80}, [BR_FLAGS_GNU] = {"--", " ", 24, 26, 100}};
+    const struct layout *layout = &layouts[syntax->style];
+    for (size_t i = 0; i < syntax->count; i++) {
+        const struct br_flag *flag = &syntax->flags[i];
+        size_t start = out->size;
+        if (flag->kind == BR_FLAG_HEADING) {
+            br_blob_printf(out, "%s\n", flag->name);
+            continue;
+        }
+        br_blob_printf(out, "  %s%s", layout->dashes, flag->name);
+        if (flag->argument != NULL)
+            br_blob_printf(out, "%s%s", layout->separator, flag->argument);
+        int used = (int)(out->size - start);
+        bool fits = used <= layout->name_end;
+        br_blob_printf(out, "%s%*s", fits ? "" : "\n", layout->text_start - (fits ? used : 0), "");
+        br_word_wrap(out, flag->help, layout->text_start, (size_t)(layout->text_end - layout->text_start));
     }
 }
 
 void br_flags_help(const struct br_flag *flags, size_t count, struct br_blob *out)
 {
-    for (size_t i = 0; i < count; i++)
-        help_of(&flags[i], out);
+    br_flags_describe(&(struct br_flags_syntax){flags, count, NULL, BR_FLAGS_GO}, out);
 }

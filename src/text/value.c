@@ -229,7 +229,7 @@ void br_base64_encode(struct bruit_bytes bytes, char *out)
     *out = 0;
 }
 
-/* ------------------------------------------------------------------ pairs, levels, words */
+/* ------------------------------------------------------------------ pairs and levels */
 
 bool br_pair_split(const char *text, struct bruit_bytes *key, struct bruit_bytes *value)
 {
@@ -257,42 +257,6 @@ int br_level_parse(const char *text, size_t size)
 const char *br_level_name(int level)
 {
     return level >= BRUIT_TRACE_OFF && level <= BRUIT_TRACE_TRACE ? level_names[level] : "?";
-}
-
-/* Levenshtein's distance, one row of his table at a time. */
-static unsigned distance_of(const char *a, const char *b)
-{
-    enum { LONGEST = 40 };
-    size_t b_size = strlen(b);
-    unsigned row[LONGEST + 1];
-    if (strlen(a) > LONGEST || b_size > LONGEST)
-        return 99;
-    for (unsigned j = 0; j <= b_size; j++)
-        row[j] = j;
-    for (; *a != 0; a++) {
-        unsigned diagonal = row[0]++;
-        for (size_t j = 1; j <= b_size; j++) {
-            unsigned change = diagonal + (*a != b[j - 1]);
-            unsigned shorter = (row[j] < row[j - 1] ? row[j] : row[j - 1]) + 1;
-            diagonal = row[j];
-            row[j] = change < shorter ? change : shorter;
-        }
-    }
-    return row[b_size];
-}
-
-unsigned br_word_reach(const char *typed)
-{
-    return strlen(typed) < 4 ? 2 : 3; /* distances from here on are guesses nobody is helped by */
-}
-
-bool br_word_is_nearer(const char *typed, const char *known, unsigned *best)
-{
-    unsigned distance = distance_of(typed, known);
-    if (distance >= *best)
-        return false;
-    *best = distance;
-    return true;
 }
 
 /* ------------------------------------------------------------------ endpoints */

@@ -7,7 +7,7 @@
 #ifndef BR_TEXT_VALUE_H
 #define BR_TEXT_VALUE_H
 
-#include "base/bytes.h"
+#include "text/word.h"
 
 #include <bruit/error.h>
 
@@ -40,13 +40,6 @@ int br_level_parse(const char *text, size_t size);
 
 /* "TRACE", "DEBUG", "INFO", "WARN", "ERR": Serf's names. */
 const char *br_level_name(int level);
-
-/*
- * Which of many words may have been meant: begin with `best` as br_word_reach() gives it, and ask of each. True: it
- * is nearer than all before it, by letters added, dropped or changed, and `best` becomes its distance.
- */
-unsigned br_word_reach(const char *typed);
-bool br_word_is_nearer(const char *typed, const char *known, unsigned *best);
 
 /*
  * host, host:port, [v6], [v6]:port, :port and a bare v6. `host` is filled without brackets (room for 256

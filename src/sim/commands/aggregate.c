@@ -36,38 +36,38 @@ struct options {
 
 #define AT(member) offsetof(struct options, member)
 
-static const struct br_tool_flag flags[] = {
-    {"Which way", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"mode", BR_TOOL_TEXT, AT(mode), "NAME", "exact, estimate, or both, one after the other. Default: both."},
-    {"Among whom", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"nodes", BR_TOOL_COUNT, AT(nodes), "N",
+static const struct br_flag flags[] = {
+    {.name = "Which way", .kind = BR_FLAG_HEADING},
+    {"mode", BR_FLAG_TEXT, AT(mode), "NAME", NULL,
+     "exact, estimate, or both, one after the other. Default: both."},
+    {.name = "Among whom", .kind = BR_FLAG_HEADING},
+    {"nodes", BR_FLAG_COUNT, AT(nodes), "N", NULL,
      "How many nodes, up to 5k: each holds what all publish. Default: 1000."},
-    {"loss", BR_TOOL_PART, AT(loss), "P", "The part of the datagrams that is lost. Default: 2%."},
-    {"churn", BR_TOOL_PART, AT(churn), "P",
+    {"loss", BR_FLAG_PART, AT(loss), "P", NULL, "The part of the datagrams that is lost. Default: 2%."},
+    {"churn", BR_FLAG_PART, AT(churn), "P", NULL,
      "The part of the nodes that dies in a minute; each comes back 30 s later with another number. Default: 1%."},
-    {"changes", BR_TOOL_PART, AT(changes), "P",
+    {"changes", BR_FLAG_PART, AT(changes), "P", NULL,
      "The part of the numbers that changes in a second. Default: 0."},
-    {"values", BR_TOOL_TEXT, AT(values), "NAME",
+    {"values", BR_FLAG_TEXT, AT(values), "NAME", NULL,
      "uniform (0 to 100), or latency (log-normal: half of them within a factor of 2). Default: uniform."},
-    {"How it is run", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"time", BR_TOOL_TIME, AT(time), "TIME",
+    {.name = "How it is run", .kind = BR_FLAG_HEADING},
+    {"time", BR_FLAG_TIME, AT(time), "TIME", NULL,
      "How long to go on when all nodes have come within 1 %. Default: 10m."},
-    {"every", BR_TOOL_TIME, AT(every), "TIME",
+    {"every", BR_FLAG_TIME, AT(every), "TIME", NULL,
      "The time between two rounds of questions. Default: 5s."},
-    {"sample", BR_TOOL_COUNT, AT(sample), "N",
+    {"sample", BR_FLAG_COUNT, AT(sample), "N", NULL,
      "How many nodes are asked each time; 0: all. Default: 50."},
-    {"seed", BR_TOOL_COUNT, AT(seed), "S", "The same seed gives the same answer. Default: 1."},
-    {"shards", BR_TOOL_COUNT, AT(shards), "N", "Threads. Never changes the answer. Default: 1."},
+    {"seed", BR_FLAG_COUNT, AT(seed), "S", NULL, "The same seed gives the same answer. Default: 1."},
+    {"shards", BR_FLAG_COUNT, AT(shards), "N", NULL, "Threads. Never changes the answer. Default: 1."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };
 
 static const struct br_tool_usage usage = {
     .command = COMMAND,
     .synopsis = "[FLAGS]",
-    .about =
-        "  Every node publishes a number, and some nodes are asked about all of them: count, mean and\n"
-        "  quantiles. The answers are compared with the true values of that moment, and the traffic is\n"
-        "  counted.\n",
+    .about = "  Every node publishes a number, and some nodes are asked about all of them: count, mean and\n"
+             "  quantiles. The answers are compared with the true values of that moment, and the traffic is\n"
+             "  counted.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples =

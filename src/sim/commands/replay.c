@@ -14,9 +14,9 @@ struct options {
     struct br_tool_output output;
 };
 
-static const struct br_tool_flag flags[] = {
-    {"What to show", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"trace", BR_TOOL_SWITCH, offsetof(struct options, trace), NULL, "Print all records of its trace."},
+static const struct br_flag flags[] = {
+    {.name = "What to show", .kind = BR_FLAG_HEADING},
+    {"trace", BR_FLAG_SWITCH, offsetof(struct options, trace), NULL, NULL, "Print all records of its trace."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };
 

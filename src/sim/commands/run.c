@@ -26,18 +26,18 @@ struct options {
 
 #define NO_SEED UINT64_MAX
 
-static const struct br_tool_flag flags[] = {
-    {"What to run", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"seed", BR_TOOL_COUNT, offsetof(struct options, seed), "N",
+static const struct br_flag flags[] = {
+    {.name = "What to run", .kind = BR_FLAG_HEADING},
+    {"seed", BR_FLAG_COUNT, offsetof(struct options, seed), "N", NULL,
      "Use this seed instead of the file's."},
-    {"memory", BR_TOOL_COUNT, offsetof(struct options, memory), "BYTES",
+    {"memory", BR_FLAG_COUNT, offsetof(struct options, memory), "BYTES", NULL,
      "How much memory it may use. Default: what the machine has free."},
-    {"What to show", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"trace", BR_TOOL_SWITCH, offsetof(struct options, trace), NULL,
+    {.name = "What to show", .kind = BR_FLAG_HEADING},
+    {"trace", BR_FLAG_SWITCH, offsetof(struct options, trace), NULL, NULL,
      "Print all trace records of all engines."},
-    {"record", BR_TOOL_TEXT, offsetof(struct options, record), "nX=FILE",
+    {"record", BR_FLAG_TEXT, offsetof(struct options, record), "nX=FILE", NULL,
      "Record the inputs of node X in a file, for bruit-sim replay."},
-    {"language", BR_TOOL_SWITCH, offsetof(struct options, language), NULL,
+    {"language", BR_FLAG_SWITCH, offsetof(struct options, language), NULL, NULL,
      "Print all statements of the language, and stop."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };

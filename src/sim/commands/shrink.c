@@ -17,14 +17,14 @@ struct options {
     const char *out;
 };
 
-static const struct br_tool_flag flags[] = {
-    {"What to shrink", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"seed", BR_TOOL_COUNT, offsetof(struct options, seed), "SEED",
+static const struct br_flag flags[] = {
+    {.name = "What to shrink", .kind = BR_FLAG_HEADING},
+    {"seed", BR_FLAG_COUNT, offsetof(struct options, seed), "SEED", NULL,
      "A seed of the swarm, instead of a file."},
-    {"runs", BR_TOOL_COUNT, offsetof(struct options, runs), "N",
+    {"runs", BR_FLAG_COUNT, offsetof(struct options, runs), "N", NULL,
      "How many runs it may use. Default: 2000."},
-    {"Output", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"out", BR_TOOL_TEXT, offsetof(struct options, out), "FILE",
+    {.name = "Output", .kind = BR_FLAG_HEADING},
+    {"out", BR_FLAG_TEXT, offsetof(struct options, out), "FILE", NULL,
      "Write the scenario to this file. Default: stdout."},
 };
 

@@ -23,7 +23,7 @@
 
 struct options {
     bool push, pull, push_pull, flood;
-    struct br_tool_list nodes, fanout, loss, dead, interest;
+    struct br_numbers nodes, fanout, loss, dead, interest;
     const char *variant;
     bool self_too, demers, model, engine, heartbeat, in_rounds;
     uint64_t trials, seed, threads;
@@ -32,47 +32,48 @@ struct options {
 
 #define AT(member) offsetof(struct options, member)
 
-static const struct br_tool_flag flags[] = {
-    {"How it spreads (give several to compare)", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"push", BR_TOOL_SWITCH, AT(push), NULL, "Nodes that know the rumour tell others. The default."},
-    {"pull", BR_TOOL_SWITCH, AT(pull), NULL, "Nodes that do not know it ask others."},
-    {"push-pull", BR_TOOL_SWITCH, AT(push_pull), NULL, "Both at once."},
-    {"flood", BR_TOOL_SWITCH, AT(flood), NULL,
+static const struct br_flag flags[] = {
+    {.name = "How it spreads (give several to compare)", .kind = BR_FLAG_HEADING},
+    {"push", BR_FLAG_SWITCH, AT(push), NULL, NULL, "Nodes that know the rumour tell others. The default."},
+    {"pull", BR_FLAG_SWITCH, AT(pull), NULL, NULL, "Nodes that do not know it ask others."},
+    {"push-pull", BR_FLAG_SWITCH, AT(push_pull), NULL, NULL, "Both at once."},
+    {"flood", BR_FLAG_SWITCH, AT(flood), NULL, NULL,
      "Over fixed connections, as Bitcoin does: announce to all neighbours, who fetch what is new to them."},
-    {"The nodes (lists with commas run one case for each combination)", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"nodes", BR_TOOL_COUNTS, AT(nodes), "N", "How many nodes, up to 1G. Default: 1000."},
-    {"fanout", BR_TOOL_COUNTS, AT(fanout), "K",
+    {.name = "The nodes (lists with commas run one case for each combination)", .kind = BR_FLAG_HEADING},
+    {"nodes", BR_FLAG_COUNTS, AT(nodes), "N", NULL, "How many nodes, up to 1G. Default: 1000."},
+    {"fanout", BR_FLAG_COUNTS, AT(fanout), "K", NULL,
      "How many peers each talks to in a round; for --flood, how many connections each opens. Default: 1; 8 for "
      "--flood."},
-    {"loss", BR_TOOL_PARTS, AT(loss), "P", "The part of the messages that is lost, such as 2%. Default: 0."},
-    {"dead", BR_TOOL_PARTS, AT(dead), "P",
+    {"loss", BR_FLAG_PARTS, AT(loss), "P", NULL,
+     "The part of the messages that is lost, such as 2%. Default: 0."},
+    {"dead", BR_FLAG_PARTS, AT(dead), "P", NULL,
      "The part of the nodes that is dead without the others knowing it. Default: 0."},
-    {"Variants (Demers et al. 1987): nodes lose interest in telling it", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"variant", BR_TOOL_TEXT, AT(variant), "NAME",
+    {.name = "Variants (Demers et al. 1987): nodes lose interest in telling it", .kind = BR_FLAG_HEADING},
+    {"variant", BR_FLAG_TEXT, AT(variant), "NAME", NULL,
      "feedback-counter, feedback-coin, blind-counter, blind-coin, or minimisation (push-pull; of two that know, the "
      "one that knows fewer useless contacts counts one). Default: nobody loses interest."},
-    {"interest", BR_TOOL_COUNTS, AT(interest), "K",
+    {"interest", BR_FLAG_COUNTS, AT(interest), "K", NULL,
      "After this many useless contacts in a row (feedback) or rounds (blind); with a coin, with probability 1/K "
      "at each. Default: 2."},
-    {"demers", BR_TOOL_SWITCH, AT(demers), NULL,
+    {"demers", BR_FLAG_SWITCH, AT(demers), NULL, NULL,
      "Print the 13 rows of the paper's tables beside bruit's results."},
-    {"How it is run", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"trials", BR_TOOL_SOME, AT(trials), "T",
+    {.name = "How it is run", .kind = BR_FLAG_HEADING},
+    {"trials", BR_FLAG_POSITIVE, AT(trials), "T", NULL,
      "How often each case is run. Default: 1000, fewer for many nodes."},
-    {"seed", BR_TOOL_COUNT, AT(seed), "S", "The same seed gives the same answer. Default: 1."},
-    {"threads", BR_TOOL_COUNT, AT(threads), "N",
+    {"seed", BR_FLAG_COUNT, AT(seed), "S", NULL, "The same seed gives the same answer. Default: 1."},
+    {"threads", BR_FLAG_COUNT, AT(threads), "N", NULL,
      "Processors to use. Never changes the answer. Default: all."},
-    {"self", BR_TOOL_SWITCH, AT(self_too), NULL,
+    {"self", BR_FLAG_SWITCH, AT(self_too), NULL, NULL,
      "A node may choose itself as its peer, in vain, as in the paper of Demers et al."},
-    {"model", BR_TOOL_SWITCH, AT(model), NULL,
+    {"model", BR_FLAG_SWITCH, AT(model), NULL, NULL,
      "Use the model: synchronized rounds, without the engine. The default."},
-    {"engine", BR_TOOL_SWITCH, AT(engine), NULL,
+    {"engine", BR_FLAG_SWITCH, AT(engine), NULL, NULL,
      "Use real engines, up to 10,000. They spread a Serf user event by push; results are in "
      "milliseconds. Default fan-out: 3."},
-    {"heartbeat", BR_TOOL_SWITCH, AT(heartbeat), NULL,
+    {"heartbeat", BR_FLAG_SWITCH, AT(heartbeat), NULL, NULL,
      "Use real engines with heartbeats, up to 10,000. Shows how all learn of a new member, in rounds "
      "of 1 s. Defaults: --push-pull, fan-out 2."},
-    {"in-rounds", BR_TOOL_SWITCH, AT(in_rounds), NULL,
+    {"in-rounds", BR_FLAG_SWITCH, AT(in_rounds), NULL, NULL,
      "With --engine or --heartbeat: synchronize the rounds, and show the model beside the engine."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };
@@ -122,7 +123,7 @@ static const struct variant *find_variant(const char *name)
         if (strcmp(variants[i].name, name) == 0)
             return &variants[i];
     }
-    const char *nearest = br_tool_nearest(name, names, VARIANTS);
+    const char *nearest = br_word_nearest(name, names, VARIANTS);
     if (nearest != NULL)
         (void)br_tool_fail(COMMAND, "there is no variant \"%s\": did you mean \"%s\"?", name, nearest);
     else
@@ -141,7 +142,7 @@ struct cases {
     size_t count;
 };
 
-static void put_default(struct br_tool_list *list, double value)
+static void put_default(struct br_numbers *list, double value)
 {
     if (list->count == 0)
         list->items[list->count++] = value;
@@ -157,7 +158,7 @@ static uint32_t narrowed(double count)
 static bool add_cases(struct cases *cases, const struct options *options, enum br_model_mode mode,
                       const struct variant *variant)
 {
-    struct br_tool_list fanouts = options->fanout, interests = options->interest;
+    struct br_numbers fanouts = options->fanout, interests = options->interest;
     put_default(&fanouts, mode == BR_MODEL_FLOOD ? 8 : 1);
     if (variant->forget != BR_MODEL_NEVER)
         put_default(&interests, 2);
@@ -431,7 +432,7 @@ static void set_common(struct br_report *report, const struct options *options)
     br_report_set(report, "version", "%s", BRUIT_VERSION);
 }
 
-static void set_list(struct br_report *report, const char *key, const struct br_tool_list *list, double unit,
+static void set_list(struct br_report *report, const char *key, const struct br_numbers *list, double unit,
                      const char *suffix)
 {
     char text[512] = "";
@@ -455,13 +456,13 @@ static void set_configuration(struct br_report *report, const struct options *op
     set_common(report, options);
     br_report_set(report, "mode", "%s", modes);
     set_list(report, "nodes", &options->nodes, 1, "");
-    struct br_tool_list fanouts = options->fanout;
+    struct br_numbers fanouts = options->fanout;
     put_default(&fanouts, cases->configs[0].fanout);
     set_list(report, "fanout", &fanouts, 1, "");
     set_list(report, "loss", &options->loss, 100, "%");
     set_list(report, "dead", &options->dead, 100, "%");
     br_report_set(report, "variant", "%s", variant_name(&cases->configs[0]));
-    struct br_tool_list interests = options->interest;
+    struct br_numbers interests = options->interest;
     put_default(&interests, cases->configs[0].interest);
     if (cases->configs[0].forget != BR_MODEL_NEVER)
         set_list(report, "interest", &interests, 1, "");

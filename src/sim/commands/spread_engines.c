@@ -205,7 +205,7 @@ static void draw(struct br_chart *chart, const struct br_rumour_result *result, 
             br_line_point(line, i * result->step, result->curve[i]);
 }
 
-static void set_list(struct br_report *report, const char *key, const struct br_tool_list *list)
+static void set_list(struct br_report *report, const char *key, const struct br_numbers *list)
 {
     char text[512] = "";
     size_t at = 0;

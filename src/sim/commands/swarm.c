@@ -23,20 +23,20 @@ struct options {
 
 #define NONE UINT64_MAX
 
-static const struct br_tool_flag flags[] = {
-    {"What to run", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"seeds", BR_TOOL_SOME, offsetof(struct options, seeds), "N", "How many. Default: 1000."},
-    {"from", BR_TOOL_COUNT, offsetof(struct options, from), "SEED", "The first of them. Default: 1."},
-    {"minutes", BR_TOOL_SOME, offsetof(struct options, minutes), "M",
+static const struct br_flag flags[] = {
+    {.name = "What to run", .kind = BR_FLAG_HEADING},
+    {"seeds", BR_FLAG_POSITIVE, offsetof(struct options, seeds), "N", NULL, "How many. Default: 1000."},
+    {"from", BR_FLAG_COUNT, offsetof(struct options, from), "SEED", NULL, "The first of them. Default: 1."},
+    {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
      "End after this long, whatever is left."},
-    {"jobs", BR_TOOL_SOME, offsetof(struct options, jobs), "J",
+    {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
      "Processes at once. Default: one for each core."},
-    {"keep-going", BR_TOOL_SWITCH, offsetof(struct options, keep_going), NULL,
+    {"keep-going", BR_FLAG_SWITCH, offsetof(struct options, keep_going), NULL, NULL,
      "Do not end at the first failure."},
-    {"What to show", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"show", BR_TOOL_COUNT, offsetof(struct options, show), "SEED",
+    {.name = "What to show", .kind = BR_FLAG_HEADING},
+    {"show", BR_FLAG_COUNT, offsetof(struct options, show), "SEED", NULL,
      "Print the scenario of a seed, and stop."},
-    {"into", BR_TOOL_FOLDER, offsetof(struct options, into), "DIR",
+    {"into", BR_FLAG_FOLDER, offsetof(struct options, into), "DIR", NULL,
      "The directory for failing scenarios. Default: the current one."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };

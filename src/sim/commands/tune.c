@@ -30,26 +30,26 @@ struct options {
 
 #define AT(member) offsetof(struct options, member)
 
-static const struct br_tool_flag flags[] = {
-    {"Goals", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"detect-within", BR_TOOL_TIME, AT(goals.within), "T",
+static const struct br_flag flags[] = {
+    {.name = "Goals", .kind = BR_FLAG_HEADING},
+    {"detect-within", BR_FLAG_TIME, AT(goals.within), "T", NULL,
      "All nodes know of a crash after this time. Required."},
-    {"sure", BR_TOOL_PART, AT(goals.sure), "P",
+    {"sure", BR_FLAG_PART, AT(goals.sure), "P", NULL,
      "The part of the crashes for which that must be true, 50% to 99%. Default: 95%."},
-    {"false-deaths", BR_TOOL_TEXT, AT(false_deaths), "N/UNIT",
+    {"false-deaths", BR_FLAG_TEXT, AT(false_deaths), "N/UNIT", NULL,
      "How many healthy nodes of the whole cluster may be declared dead in an hour, day, week, month "
      "or year: 1/month. Default: any number."},
-    {"bandwidth", BR_TOOL_TEXT, AT(bandwidth), "B",
+    {"bandwidth", BR_FLAG_TEXT, AT(bandwidth), "B", NULL,
      "How much a node may send in a second, with IP and UDP headers: 2kB/s, 500B/s, 16kbit/s. "
      "Default: any."},
-    {"Conditions", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"nodes", BR_TOOL_COUNT, AT(nodes), "N", "How many nodes, 5 to 10k. Default: 100."},
-    {"loss", BR_TOOL_PART, AT(goals.loss), "P", "The part of the datagrams that is lost. Default: 0."},
-    {"latency", BR_TOOL_TIME, AT(goals.latency), "T",
+    {.name = "Conditions", .kind = BR_FLAG_HEADING},
+    {"nodes", BR_FLAG_COUNT, AT(nodes), "N", NULL, "How many nodes, 5 to 10k. Default: 100."},
+    {"loss", BR_FLAG_PART, AT(goals.loss), "P", NULL, "The part of the datagrams that is lost. Default: 0."},
+    {"latency", BR_FLAG_TIME, AT(goals.latency), "T", NULL,
      "The least time a packet takes; some take twice as long. Default: 500us."},
-    {"How it is run", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"seed", BR_TOOL_COUNT, AT(seed), "S", "The same seed gives the same answer. Default: 1."},
-    {"threads", BR_TOOL_COUNT, AT(threads), "N",
+    {.name = "How it is run", .kind = BR_FLAG_HEADING},
+    {"seed", BR_FLAG_COUNT, AT(seed), "S", NULL, "The same seed gives the same answer. Default: 1."},
+    {"threads", BR_FLAG_COUNT, AT(threads), "N", NULL,
      "Processors to use. Never changes the answer. Default: all."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
 };
@@ -459,9 +459,10 @@ static void show_false_deaths(struct br_report *report, const struct br_tune_goa
     }
     for (uint32_t i = e->level_count; i-- > 0;)
         if (e->levels[i].deaths > 0)
-            br_line_point(line, e->levels[i].loss,
-                          br_num_log10(br_detect_monthly((double)e->levels[i].deaths, e->levels[i].node_hours) *
-                                goals->nodes));
+            br_line_point(
+                line, e->levels[i].loss,
+                br_num_log10(br_detect_monthly((double)e->levels[i].deaths, e->levels[i].node_hours) *
+                             goals->nodes));
     if (isfinite(e->power))
         br_report_note(
             report,

@@ -25,16 +25,18 @@ struct options {
 #define AT(member) offsetof(struct options, member)
 #define NO_SEED UINT64_MAX
 
-static const struct br_tool_flag flags[] = {
-    {"nodes", BR_TOOL_COUNT, AT(nodes), "N", "How many nodes, 3 to 10k. Default: 1000."},
-    {"loss", BR_TOOL_PART, AT(loss), "P", "The part of the datagrams that is lost. Default: 0."},
-    {"latency", BR_TOOL_TIME, AT(latency), "T",
+static const struct br_flag flags[] = {
+    {"nodes", BR_FLAG_COUNT, AT(nodes), "N", NULL, "How many nodes, 3 to 10k. Default: 1000."},
+    {"loss", BR_FLAG_PART, AT(loss), "P", NULL, "The part of the datagrams that is lost. Default: 0."},
+    {"latency", BR_FLAG_TIME, AT(latency), "T", NULL,
      "The least time a packet takes; some take twice as long. Default: 500us."},
-    {"seed", BR_TOOL_COUNT, AT(seed), "S",
+    {"seed", BR_FLAG_COUNT, AT(seed), "S", NULL,
      "The same seed gives the same cluster. Default: 1, or the scenario's."},
-    {"speed", BR_TOOL_TEXT, AT(speed), "X", "Seconds of the cluster in a second, 0.01 to 100. Default: 1."},
-    {"for", BR_TOOL_TIME, AT(length), "T", "End after this time of the cluster. Default: when q is pressed."},
-    {"rumour", BR_TOOL_SWITCH, AT(rumour), NULL,
+    {"speed", BR_FLAG_TEXT, AT(speed), "X", NULL,
+     "Seconds of the cluster in a second, 0.01 to 100. Default: 1."},
+    {"for", BR_FLAG_TIME, AT(length), "T", NULL,
+     "End after this time of the cluster. Default: when q is pressed."},
+    {"rumour", BR_FLAG_SWITCH, AT(rumour), NULL, NULL,
      "Start a rumour at once, and show which nodes know it."},
 };
 

@@ -8,6 +8,7 @@
 #include "sim/report/parts.h"
 
 #include "base/num.h"
+#include "text/word.h"
 
 #include <bruit/error.h>
 
@@ -17,7 +18,7 @@
 #define COLUMNS 64 /* of a drawn curve: with its labels it fits into 80 */
 #define ROWS 8
 #define CELL_MAX 4 /* columns for each of few points */
-#define WRAP 100   /* columns of notes */
+#define WRAP 99    /* columns of notes */
 #define LN10 2.302585092994045684
 
 static const char *const eighths[9] = {" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
@@ -268,21 +269,12 @@ static void print_chart(const struct br_chart *chart, FILE *out)
 
 /* ------------------------------------------------------------------ all of it */
 
-static void print_wrapped(const char *text, FILE *out)
+static void print_note(const char *note, FILE *out)
 {
-    int column = 0;
-    while (*text != 0) {
-        size_t word = strcspn(text, " ");
-        if (column > 0 && column + 1 + (int)word > WRAP) {
-            (void)fputc('\n', out);
-            column = 0;
-        }
-        (void)fputs(column == 0 ? "  " : " ", out);
-        (void)fwrite(text, 1, word, out);
-        column += (int)word + 1;
-        text += word + strspn(text + word, " ");
-    }
-    (void)fputc('\n', out);
+    struct br_blob lines = BR_BLOB_EMPTY;
+    br_blob_text(&lines, "  ");
+    br_word_wrap(&lines, note, 2, WRAP);
+    br_blob_flush(&lines, out);
 }
 
 int br_report_print_text(const struct br_report *report, FILE *out)
@@ -292,6 +284,6 @@ int br_report_print_text(const struct br_report *report, FILE *out)
     for (size_t i = 0; i < report->sheet_count; i++)
         print_sheet(report->sheets[i], out);
     for (size_t i = 0; i < report->note_count; i++)
-        print_wrapped(report->notes[i], out);
+        print_note(report->notes[i], out);
     return finish(out);
 }

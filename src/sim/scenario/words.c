@@ -1,6 +1,8 @@
 /* The words of one line; see words.h. */
 #include "sim/scenario/words.h"
 
+#include "text/word.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -69,48 +71,6 @@ void br_words_fail(struct br_words *w, const char *format, ...)
     w->failed = true;
 }
 
-static uint32_t least_of(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
-/* Optimal string alignment (Damerau's distance without a second look at what was swapped). */
-#define DISTANCE_MAX 32
-uint32_t br_words_distance(const char *a, size_t a_size, const char *b, size_t b_size)
-{
-    uint32_t rows[3][DISTANCE_MAX + 1];
-    if (a_size > DISTANCE_MAX || b_size > DISTANCE_MAX)
-        return UINT32_MAX;
-    for (uint32_t j = 0; j <= b_size; j++)
-        rows[0][j] = j;
-    for (uint32_t i = 1; i <= a_size; i++) {
-        uint32_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *second = rows[(i + 1) % 3];
-        row[0] = i;
-        for (uint32_t j = 1; j <= b_size; j++) {
-            row[j] = least_of(least_of(row[j - 1], above[j]) + 1, above[j - 1] + (a[i - 1] != b[j - 1]));
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-                row[j] = least_of(row[j], second[j - 2] + 1);
-        }
-    }
-    return rows[a_size % 3][b_size];
-}
-
-/* The nearest name, or NULL when none is so near that it may be meant. */
-static const char *nearest(const struct br_word *word, const char *const *names, size_t count)
-{
-    const char *best = NULL;
-    uint32_t best_distance = UINT32_MAX;
-    for (size_t i = 0; i < count; i++) {
-        uint32_t distance = br_words_distance(word->text, word->size, names[i], strlen(names[i]));
-        if (distance < best_distance) {
-            best = names[i];
-            best_distance = distance;
-        }
-    }
-    /* A third of the letters may be wrong, and always one. */
-    return best_distance <= 1 + word->size / 3 ? best : NULL;
-}
-
 #define SHOWN(word) (int)((word)->size > 40 ? 40 : (word)->size), (word)->text
 
 void br_words_expected(struct br_words *w, const char *what, const char *const *names, size_t count)
@@ -120,7 +80,9 @@ void br_words_expected(struct br_words *w, const char *what, const char *const *
         return;
     }
     const struct br_word *word = &w->words[w->next];
-    const char *near = nearest(word, names, count);
+    char typed[64];
+    (void)snprintf(typed, sizeof typed, "%.*s", SHOWN(word));
+    const char *near = br_word_nearest(typed, names, count);
     if (near != NULL)
         br_words_fail(w, "expected %s, but found \"%.*s\"; the nearest word is \"%s\"", what, SHOWN(word),
                       near);

@@ -62,7 +62,4 @@ size_t br_words_hex(struct br_words *w, const char *what, uint8_t *out, size_t m
 /* n3 | n3..n9 | all | 5% | zone1 | a group, joined by commas, and `but` those of another such list. */
 void br_words_nodes(struct br_words *w, struct br_node_set *set);
 
-/* The distance of two words: how many letters to add, leave out, change or swap with their neighbour. */
-uint32_t br_words_distance(const char *a, size_t a_size, const char *b, size_t b_size);
-
 #endif

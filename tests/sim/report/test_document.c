@@ -175,18 +175,18 @@ struct target {
     uint64_t count;
     double part;
     bruit_time time;
-    struct br_tool_list counts, parts;
+    struct br_numbers counts, parts;
 };
 
-static const struct br_tool_flag flags[] = {
-    {"Heading", BR_TOOL_SWITCH, 0, NULL, NULL},
-    {"on", BR_TOOL_SWITCH, offsetof(struct target, on), NULL, "A switch."},
-    {"text", BR_TOOL_TEXT, offsetof(struct target, text), "TEXT", "A text."},
-    {"count", BR_TOOL_COUNT, offsetof(struct target, count), "N", "A count."},
-    {"part", BR_TOOL_PART, offsetof(struct target, part), "P", "A part."},
-    {"time", BR_TOOL_TIME, offsetof(struct target, time), "TIME", "A time."},
-    {"counts", BR_TOOL_COUNTS, offsetof(struct target, counts), "N", "Counts."},
-    {"parts", BR_TOOL_PARTS, offsetof(struct target, parts), "P", "Parts."},
+static const struct br_flag flags[] = {
+    {.name = "Heading", .kind = BR_FLAG_HEADING},
+    {"on", BR_FLAG_SWITCH, offsetof(struct target, on), NULL, NULL, "A switch."},
+    {"text", BR_FLAG_TEXT, offsetof(struct target, text), "TEXT", NULL, "A text."},
+    {"count", BR_FLAG_COUNT, offsetof(struct target, count), "N", NULL, "A count."},
+    {"part", BR_FLAG_PART, offsetof(struct target, part), "P", NULL, "A part."},
+    {"time", BR_FLAG_TIME, offsetof(struct target, time), "TIME", NULL, "A time."},
+    {"counts", BR_FLAG_COUNTS, offsetof(struct target, counts), "N", NULL, "Counts."},
+    {"parts", BR_FLAG_PARTS, offsetof(struct target, parts), "P", NULL, "Parts."},
 };
 
 static const struct br_tool_usage usage = {"test", "[FLAGS]", "", flags, sizeof flags / sizeof flags[0],
@@ -243,9 +243,9 @@ static void test_the_nearest_word_is_offered(void **state)
 {
     (void)state;
     static const char *const names[] = {"spread", "detect", "tune"};
-    assert_string_equal(br_tool_nearest("spraed", names, 3), "spread");
-    assert_string_equal(br_tool_nearest("tun", names, 3), "tune");
-    assert_null(br_tool_nearest("xyzzy", names, 3));
+    assert_string_equal(br_word_nearest("spraed", names, 3), "spread");
+    assert_string_equal(br_word_nearest("tun", names, 3), "tune");
+    assert_null(br_word_nearest("xyzzy", names, 3));
 }
 
 int main(void)
