@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -17,6 +18,7 @@ static const char *const wanted[BR_FLAG_HEADING] = {
     [BR_FLAG_SWITCH] = "true or false",
     [BR_FLAG_INT] = "a whole number",
     [BR_FLAG_DURATION] = "a time with its unit",
+    [BR_FLAG_SIGNED_DURATION] = "a time with its unit",
     [BR_FLAG_LIST] = "fewer values: memory ran out",
     [BR_FLAG_FILE] = "a file that can be written, in a folder that is there",
     [BR_FLAG_FOLDER] = "a folder that is there and can be written to",
@@ -88,11 +90,25 @@ static bool parse_switch(const char *text, bool *out)
     return *out || br_word_is_one_of(text, "0|f|F|false|FALSE|False");
 }
 
+/* Parses an integer of 32 bits in Go's syntax: -12, 1_000, 0x1f, 0b11, 0o17, 017. */
 static bool parse_int(const char *text, int64_t *out)
 {
-    char *end;
-    *out = strtoll(text, &end, 0);
-    return *text != 0 && *end == 0 && *out >= INT32_MIN && *out <= INT32_MAX;
+    static const char digits[] = "0123456789abcdef";
+    text += strspn(text, " \t"); /* `wc -l` pads its numbers on some systems */
+    const char *start = text + (*text == '+' || *text == '-');
+    int prefix = start[0] == '0' ? tolower((unsigned char)start[1]) : 0;
+    int base = prefix == 'x' ? 16 : prefix == 'b' ? 2 : prefix != 0 ? 8 : 10;
+    const char *at = prefix != 0 && strchr("xbo", prefix) != NULL ? start + 2 : start;
+    int64_t value = 0;
+    do {
+        at += *at == '_' && at > start;
+        const char *digit = memchr(digits, tolower((unsigned char)*at), (size_t)base);
+        if (digit == NULL || value > INT32_MAX)
+            return false;
+        value = value * base + (digit - digits);
+    } while (*++at != 0);
+    *out = *text == '-' ? -value : value;
+    return *out >= INT32_MIN && *out <= INT32_MAX;
 }
 
 /* Tries to open the file, and leaves no new file behind. */
@@ -134,6 +150,7 @@ static bool store_value(const struct br_flag *flag, void *target, const char *te
     case BR_FLAG_SWITCH: return parse_switch(text, member);
     case BR_FLAG_INT: return parse_int(text, member);
     case BR_FLAG_DURATION: return br_duration_parse(member, text, reason) == 0;
+    case BR_FLAG_SIGNED_DURATION: return br_duration_parse_signed(member, text, reason) == 0;
     case BR_FLAG_LIST: return br_values_add(member, text);
     case BR_FLAG_FILE: *(const char **)member = text; return is_writable_file(text);
     case BR_FLAG_FOLDER: *(const char **)member = text; return is_writable_folder(text);
@@ -240,7 +257,9 @@ static enum br_flags_result set_go_flag(const struct br_flag *flag, void *target
                       name, name, name);
     if (reason[0] == 0)
         return REFUSE(why, "invalid value \"%.60s\" for flag -%s: write %s", value, name, wanted[flag->kind]);
-    (void)snprintf(why, BR_WHY_MAX, "%.200s: write -%s with a unit, such as 30s or 1m30s", reason, name);
+    bool has_wrong_sign = value[0] == '-' && flag->kind == BR_FLAG_DURATION;
+    (void)snprintf(why, BR_WHY_MAX, "%.200s: write -%s %s, such as 30s or 1m30s", reason, name,
+                   has_wrong_sign ? "without a minus" : "with a unit");
     return BR_FLAGS_BAD_VALUE;
 }
 

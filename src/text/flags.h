@@ -17,20 +17,21 @@
 #include "text/value.h"
 
 enum br_flag_kind {
-    BR_FLAG_TEXT,     /* const char *, borrowed from argv */
-    BR_FLAG_SWITCH,   /* bool */
-    BR_FLAG_INT,      /* int64_t */
-    BR_FLAG_DURATION, /* bruit_time, in Go's syntax */
-    BR_FLAG_LIST,     /* struct br_values; may be repeated */
-    BR_FLAG_FILE,     /* const char *: a file that can be written, which a long run must know in advance */
-    BR_FLAG_FOLDER,   /* const char *: an existing folder in which files can be made */
-    BR_FLAG_COUNT,    /* uint64_t: 20000, 20k, 1M, 1e6 */
-    BR_FLAG_POSITIVE, /* the same, at least 1 */
-    BR_FLAG_PART,     /* double: 0.02 or 2% */
-    BR_FLAG_TIME,     /* bruit_time: one number with its unit, such as 200ms or 1e3s */
-    BR_FLAG_COUNTS,   /* struct br_numbers: 10,1k,1M; may be repeated */
-    BR_FLAG_PARTS,    /* struct br_numbers: 0,1%,0.02 */
-    BR_FLAG_HEADING,  /* no flag: `name` is a heading in the help */
+    BR_FLAG_TEXT,            /* const char *, borrowed from argv */
+    BR_FLAG_SWITCH,          /* bool */
+    BR_FLAG_INT,             /* int64_t */
+    BR_FLAG_DURATION,        /* bruit_time, in Go's syntax */
+    BR_FLAG_SIGNED_DURATION, /* the same, and a negative one becomes BR_DURATION_NEGATIVE */
+    BR_FLAG_LIST,            /* struct br_values; may be repeated */
+    BR_FLAG_FILE,            /* const char *: a file that can be written, checked before a long run */
+    BR_FLAG_FOLDER,          /* const char *: an existing folder in which files can be made */
+    BR_FLAG_COUNT,           /* uint64_t: 20000, 20k, 1M, 1e6 */
+    BR_FLAG_POSITIVE,        /* the same, at least 1 */
+    BR_FLAG_PART,            /* double: 0.02 or 2% */
+    BR_FLAG_TIME,            /* bruit_time: one number with its unit, such as 200ms or 1e3s */
+    BR_FLAG_COUNTS,          /* struct br_numbers: 10,1k,1M; may be repeated */
+    BR_FLAG_PARTS,           /* struct br_numbers: 0,1%,0.02 */
+    BR_FLAG_HEADING,         /* no flag: `name` is a heading in the help */
 };
 
 struct br_flag {

@@ -3,6 +3,7 @@
 
 #include <bruit/trace.h>
 
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -68,9 +69,9 @@ static const struct unit *read_unit(const char **at, size_t *size)
     return NULL;
 }
 
-int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX])
+/* Parses the part of `text` behind its sign, which begins at `at`. */
+static int parse_magnitude(bruit_time *out, const char *text, const char *at, char why[BR_WHY_MAX])
 {
-    const char *at = text + (*text == '+');
     uint64_t total = 0;
     if (strcmp(at, "0") == 0) {
         *out = 0;
@@ -103,6 +104,19 @@ int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX])
     }
     *out = total;
     return 0;
+}
+
+int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX])
+{
+    return parse_magnitude(out, text, text + (*text == '+'), why);
+}
+
+int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_MAX])
+{
+    int error = parse_magnitude(out, text, text + (*text == '+' || *text == '-'), why);
+    if (error == 0 && *text == '-' && *out != 0)
+        *out = BR_DURATION_NEGATIVE;
+    return error;
 }
 
 /* `whole` of `unit` and `rest` of `scale` parts of it, without trailing zeros. */
@@ -261,11 +275,17 @@ const char *br_level_name(int level)
 
 /* ------------------------------------------------------------------ endpoints */
 
+/* As in Go, a port is a number, the name of a service, or empty for 0. */
 static int parse_port(const char *text, uint16_t *port, char why[BR_WHY_MAX])
 {
     unsigned value = 0;
     size_t digits = strspn(text, "0123456789");
-    if (*text == 0 || text[digits] != 0) {
+    const struct servent *service = text[digits] == 0 ? NULL : getservbyname(text, "tcp");
+    if (service != NULL) {
+        *port = ntohs((uint16_t)service->s_port);
+        return 0;
+    }
+    if (text[digits] != 0) {
         (void)snprintf(why, BR_WHY_MAX, "address tcp/%.60s: unknown port", text);
         return BRUIT_EINVAL;
     }

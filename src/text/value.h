@@ -16,9 +16,16 @@
 
 /*
  * "1h30m", "1.5s", "300ms", "0": a sequence of decimal numbers with units. Returns 0, or BRUIT_EINVAL with
- * a sentence in `why`. A negative duration is refused: nothing here has a use for one.
+ * a sentence in `why`. A negative duration is refused.
  */
 int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX]);
+
+/*
+ * The same for settings where Serf accepts a negative duration. That becomes the shortest duration: like a negative
+ * one in Go, it has always expired and is below every minimum, but it is not 0, which means "not set".
+ */
+#define BR_DURATION_NEGATIVE ((bruit_time)1)
+int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_MAX]);
 
 /* As Go prints it: "30s", "1m30s", "1.5s", "300ms". `out` has room for 32 bytes. */
 void br_duration_format(bruit_time duration, char out[32]);
@@ -44,7 +51,7 @@ const char *br_level_name(int level);
 /*
  * host, host:port, [v6], [v6]:port, :port and a bare v6. `host` is filled without brackets (room for 256
  * bytes, empty when there is none), `port` stays what it was when there is none. Returns 0, or
- * BRUIT_EINVAL with a sentence in `why`.
+ * BRUIT_EINVAL with a sentence in `why`. A port may be a service, as in ":http"; an empty one, as in "host:", is 0.
  */
 int br_endpoint_parse(const char *text, char host[256], uint16_t *port, char why[BR_WHY_MAX]);
 

@@ -10,6 +10,8 @@
 
 #include <bruit/trace.h>
 
+#include <netdb.h>
+
 static char why[BR_WHY_MAX];
 
 static uint64_t duration(const char *text)
@@ -171,6 +173,9 @@ static void test_endpoint_takes_all_forms_of_an_address(void **state)
     endpoint("10.0.0.1", "10.0.0.1", 7946);
     endpoint("10.0.0.1:80", "10.0.0.1", 80);
     endpoint(":80", "", 80);
+    endpoint("10.0.0.1:", "10.0.0.1", 0);
+    if (getservbyname("http", "tcp") != NULL) /* small containers have no /etc/services */
+        endpoint(":http", "", 80);
     endpoint("host.example", "host.example", 7946);
     endpoint("::1", "::1", 7946);
     endpoint("[::1]", "::1", 7946);
@@ -185,7 +190,6 @@ static void test_endpoint_refuses_ports_that_are_none(void **state)
         {"127.0.0.1:99999", "address 99999: invalid port"},
         {"127.0.0.1:65536", "address 65536: invalid port"},
         {"127.0.0.1:abc", "address tcp/abc: unknown port"},
-        {"127.0.0.1:", "address tcp/: unknown port"},
         {"[::1", "address [::1: missing ']' in address"},
         {"[::1]7946", "address [::1]7946: missing ']' in address"},
     };
@@ -218,17 +222,10 @@ static void test_nearest_word_is_by_letters(void **state)
     static const struct {
         const char *typed, *nearest;
     } rows[] = {
-        {"node", "node"},
-        {"nod", "node"},
-        {"ndoe", "node"},
-        {"mdoe", "mode"},
-        {"jonn", "join"},
-        {"sittings", "sitting"},
-        {"kitten", NULL},
-        {"x", NULL},
-        {"", NULL},
-        {"joi", "join"},
-        {"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", NULL},
+        {"node", "node"}, {"nod", "node"},  {"ndoe", "node"},
+        {"mdoe", "mode"}, {"jonn", "join"}, {"sittings", "sitting"},
+        {"kitten", NULL}, {"role", NULL},   {"x", NULL},
+        {"", NULL},       {"joi", "join"},  {"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", NULL},
     };
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

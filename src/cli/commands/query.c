@@ -34,7 +34,7 @@ static const struct br_flag flags[] = {
     BR_AGENT_FLAGS,
     {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "key=regexp", NULL,
      "Ask only members whose tag matches; may be repeated."},
-    {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "15s", NULL,
+    {"timeout", BR_FLAG_SIGNED_DURATION, offsetof(struct options, timeout), "15s", NULL,
      "How long to wait for answers. Default: depends on the size of the cluster."},
     {"until", BR_FLAG_TEXT, offsetof(struct options, until), "timeout|acked|responded", "timeout",
      "End as soon as all alive members that were asked have acknowledged or responded. Default: "
