@@ -183,7 +183,7 @@ static void test_a_refused_connection_is_named(void **state)
 static void test_an_unreachable_address_is_named(void **state)
 {
     (void)state;
-    struct bruit_addr none = {.size = 0}, unroutable = addr4(255, 255, 255, 255, 7946);
+    struct bruit_addr none = {.size = 0}, unroutable = addr4(127, 255, 255, 255, 7946);
     expect_failure(&none, "closed 7 BRUIT_EUNREACHABLE");
     expect_failure(&unroutable, "closed 7 BRUIT_EUNREACHABLE");
 }
