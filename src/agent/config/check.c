@@ -30,18 +30,32 @@
 #define INTERFACE_ADVICE " does not exist: \"ip link\" lists those that do"
 #define KEY_ADVICE ": \"bruit keygen\" makes a good one"
 
+/* Like br_why, and names the origin of the wrong value. */
+#define REFUSE(what, error, ...) br_options_cite(options, what, br_why(why, error, __VA_ARGS__), why)
+
+int br_options_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX])
+{
+    const struct br_config_value *origin =
+        error == 0 ? NULL : br_config_origin(&options->files, options, what);
+    if (origin == NULL)
+        return error;
+    return br_why(why, error, "%s: see '%s' in line %d of '%.300s'", why, origin->option->key, origin->line,
+                  origin->path);
+}
+
 /* ------------------------------------------------------------------ at the start and at each reload */
 
 static int check_interface_names(const struct br_options *options, char *why)
 {
     if (options->iface != NULL && if_nametoindex(options->iface) == 0)
-        return br_why(why, BRUIT_ENOENT, "Invalid network interface: '%.60s'" INTERFACE_ADVICE,
+        return REFUSE(options->iface, BRUIT_ENOENT, "Invalid network interface: '%.60s'" INTERFACE_ADVICE,
                       options->iface);
     if (options->mdns_iface != NULL && options->discover == NULL)
-        return br_why(why, BRUIT_EINVAL, "mDNS interface specified without enabling mDNS discovery");
+        return REFUSE(options->mdns_iface, BRUIT_EINVAL,
+                      "mDNS interface specified without enabling mDNS discovery");
     if (options->mdns_iface != NULL && if_nametoindex(options->mdns_iface) == 0)
-        return br_why(why, BRUIT_EINVAL, "Invalid mDNS network interface: '%.60s'" INTERFACE_ADVICE,
-                      options->mdns_iface);
+        return REFUSE(options->mdns_iface, BRUIT_EINVAL,
+                      "Invalid mDNS network interface: '%.60s'" INTERFACE_ADVICE, options->mdns_iface);
     if (options->discover != NULL && options->mdns_disable_ipv4 && options->mdns_disable_ipv6)
         return br_why(why, BRUIT_EINVAL,
                       "Invalid mDNS configuration: both IPv4 and IPv6 are disabled: leave one of them on");
@@ -70,6 +84,10 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
         note(context, "Warning: 'BroadcastTimeout' is too low. Setting to 1s");
         options->broadcast_timeout = BRUIT_SECOND;
     }
+    if (options->reconnect_interval == BR_DURATION_NEGATIVE) {
+        note(context, "Warning: 'ReconnectInterval' is too low. Setting to 1s");
+        options->reconnect_interval = BRUIT_SECOND;
+    }
     if (options->rejoin && options->snapshot == NULL)
         note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
     if (is_swim && options->generation_file != NULL)
@@ -90,9 +108,14 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     /* Other empty flags count as absent. Here an unset shell variable would silently keep the state in memory. */
     if (options->data_dir != NULL && options->data_dir[0] == 0)
         return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
+    options->files = (struct br_config_files){.warn = note, .context = context};
     int error = br_options_merge(options, why);
-    for (size_t i = 0; i < options->event_handlers.count && error == 0; i++)
-        error = br_scripts_add(&options->scripts, options->event_handlers.items[i], why);
+    for (size_t i = 0; i < options->event_handlers.count && error == 0; i++) {
+        const char *handler = options->event_handlers.items[i];
+        error = br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why);
+    }
+    if (error == 0 && options->handler_timeout == BR_DURATION_NEGATIVE)
+        return br_why(why, BRUIT_EINVAL, "The handler timeout is negative: write a duration such as 10m");
     if (error == 0)
         error = check_interface_names(options, why);
     if (error == 0)
@@ -109,7 +132,7 @@ int br_options_level(const struct br_options *options, char why[BR_WHY_MAX])
         return level;
     for (size_t i = 0; i + 1 < sizeof upper && options->log_level[i] != 0; i++)
         upper[i] = (char)toupper((unsigned char)options->log_level[i]);
-    return br_why(why, BRUIT_EINVAL,
+    return REFUSE(options->log_level, BRUIT_EINVAL,
                   "Invalid log level: %s. Valid log levels are: [TRACE DEBUG INFO WARN ERR]", upper);
 }
 
@@ -120,9 +143,15 @@ int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
     int error = 0;
     if (options->tags_file != NULL)
         return 0;
-    for (size_t i = 0; i < options->tags.count && error == 0; i++)
-        if (br_pair_split(options->tags.items[i], &key, &value))
-            error = br_tag_set_put(&set, key, value);
+    for (size_t i = 0; i < options->tags.count && error == 0; i++) {
+        const struct br_config_value *origin =
+            br_config_origin(&options->files, options, options->tags.items[i]);
+        bool is_pair = br_pair_split(options->tags.items[i], &key, &value);
+        BR_ASSERT(is_pair);
+        if (origin != NULL) /* a value from a file may contain zero bytes */
+            value.size = origin->size - key.size - 1;
+        error = br_tag_set_put(&set, key, value);
+    }
     if (error == 0 && options->role != NULL)
         error = br_tag_set_put(&set, br_bytes_text("role"), br_bytes_string(options->role));
     if (error == 0)
@@ -170,17 +199,17 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
     struct bruit_addr found;
     int error = resolve_endpoint(options->bind, BR_GOSSIP_PORT, &options->bind_addr, why);
     if (error != 0)
-        return br_why(why, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
+        return REFUSE(options->bind, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
     if (options->iface == NULL)
         return 0;
     bool is_found = find_on_interface(options->iface, &options->bind_addr, &found);
     br_addr_format_ip(is_found ? &found : &options->bind_addr, host);
     if (!br_addr_is_unspecified(&options->bind_addr))
-        return is_found
-                   ? 0
-                   : br_why(why, BRUIT_ENOENT, "Interface '%s' has no '%s' address", options->iface, host);
+        return is_found ? 0
+                        : REFUSE(options->iface, BRUIT_ENOENT, "Interface '%s' has no '%s' address",
+                                 options->iface, host);
     if (!is_found)
-        return br_why(why, BRUIT_ENOENT, "Interface '%s' has no addresses", options->iface);
+        return REFUSE(options->iface, BRUIT_ENOENT, "Interface '%s' has no addresses", options->iface);
     found.port = options->bind_addr.port;
     options->bind_addr = found;
     (void)snprintf(sentence, sizeof sentence, "Using interface '%.60s' address '%s'", options->iface, host);
@@ -188,16 +217,20 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
     return 0;
 }
 
-static int check_advertise(struct br_options *options, char *why)
+static int check_advertise(struct br_options *options, br_options_note_fn note, void *context, char *why)
 {
     int error = resolve_endpoint(options->advertise, BR_GOSSIP_PORT, &options->advertise_addr, why);
     if (error != 0)
-        return br_why(why, error, "Invalid advertise address: %s" ADDRESS_ADVICE, why);
+        return REFUSE(options->advertise, error, "Invalid advertise address: %s" ADDRESS_ADVICE, why);
     if (br_addr_is_unspecified(&options->advertise_addr))
-        return br_why(why, BRUIT_EINVAL,
+        return REFUSE(options->advertise, BRUIT_EINVAL,
                       "Invalid advertise address: nobody can reach %.60s: "
                       "give one that the other members can send to",
                       options->advertise);
+    if (!br_addr_is_unspecified(&options->bind_addr) &&
+        br_addr_unmapped(&options->bind_addr).size != br_addr_unmapped(&options->advertise_addr).size)
+        note(context, "Warning: one of -bind and -advertise is IPv4 and the other IPv6: "
+                      "bind to 0.0.0.0, or other members may not reach this one");
     return 0;
 }
 
@@ -208,7 +241,7 @@ int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX])
     bool has_port = colon != NULL && (text[0] != '[' || colon[-1] == ']');
     int error = has_port ? resolve_endpoint(text, 0, &options->rpc_bind, why)
                          : br_why(why, BRUIT_EINVAL, "address %.200s: missing port in address", text);
-    return error == 0 ? 0 : br_why(why, error, "listen tcp: %s: write host:port", why);
+    return error == 0 ? 0 : REFUSE(text, error, "listen tcp: %s: write host:port", why);
 }
 
 /* ------------------------------------------------------------------ at the start only */
@@ -217,7 +250,7 @@ static int decode_key(struct br_options *options, char *why)
 {
     options->key_size = sizeof options->key;
     int error = br_base64_decode(options->encrypt, options->key, &options->key_size, why);
-    return error == 0 ? 0 : br_why(why, error, "Invalid encryption key: %s" KEY_ADVICE, why);
+    return error == 0 ? 0 : REFUSE(options->encrypt, error, "Invalid encryption key: %s" KEY_ADVICE, why);
 }
 
 /* Fills `config` from -profile, -detector and -heartbeat. */
@@ -230,15 +263,18 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     else if (strcmp(options->profile, "local") == 0)
         bruit_config_local(config);
     else
-        return br_why(why, BRUIT_EINVAL, "Unknown profile: %.60s: write lan, wan or local", options->profile);
+        return REFUSE(options->profile, BRUIT_EINVAL, "Unknown profile: %.60s: write lan, wan or local",
+                      options->profile);
     if (strcmp(options->detector, "heartbeat") == 0)
         config->detector = BRUIT_DETECTOR_HEARTBEAT;
     else if (strcmp(options->detector, "swim") != 0)
-        return br_why(why, BRUIT_EINVAL, "Unknown detector: %.60s: write swim or heartbeat",
+        return REFUSE(options->detector, BRUIT_EINVAL, "Unknown detector: %.60s: write swim or heartbeat",
                       options->detector);
     int error = 0;
-    for (size_t i = 0; i < options->heartbeat.count && error == 0; i++)
-        error = br_heartbeat_read(options->heartbeat.items[i], &config->heartbeat, why);
+    for (size_t i = 0; i < options->heartbeat.count && error == 0; i++) {
+        const char *pair = options->heartbeat.items[i];
+        error = br_options_cite(options, pair, br_heartbeat_read(pair, &config->heartbeat, why), why);
+    }
     return error;
 }
 
@@ -253,10 +289,10 @@ int br_options_check(struct br_options *options, br_options_note_fn note, void *
     if (options->level < 0)
         return options->level;
     if (options->syslog && syslog != NULL && br_syslog_open(syslog, options->syslog_facility, NULL, why) != 0)
-        return br_why(why, BRUIT_EIO, "Syslog setup failed: %s", why);
+        return REFUSE(options->syslog_facility, BRUIT_EIO, "Syslog setup failed: %s", why);
     error = check_bind(options, note, context, why);
     if (error == 0 && options->advertise != NULL)
-        error = check_advertise(options, why);
+        error = check_advertise(options, note, context, why);
     if (error == 0 && options->encrypt != NULL)
         error = decode_key(options, why);
     return error != 0 ? error : read_timings(options, &config, why);
@@ -265,7 +301,7 @@ int br_options_check(struct br_options *options, br_options_note_fn note, void *
 static int choose_name(struct br_options *options, char *why)
 {
     if (options->node != NULL && strlen(options->node) > BRUIT_NAME_MAX)
-        return br_why(why, BRUIT_EINVAL,
+        return REFUSE(options->node, BRUIT_EINVAL,
                       "Node name is %zu characters. Valid length is between 1 and %d characters",
                       strlen(options->node), BRUIT_NAME_MAX);
     if (options->node != NULL)
@@ -279,19 +315,21 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
 {
     BR_ASSERT(options->bind_addr.size != 0); /* br_options_check came first */
     if (options->user_event_size_limit > BRUIT_USER_EVENT_SIZE_MAX)
-        return br_why(why, BRUIT_EINVAL, "user event size limit exceeds limit of %d bytes",
-                      BRUIT_USER_EVENT_SIZE_MAX);
+        return REFUSE(&options->user_event_size_limit, BRUIT_EINVAL,
+                      "user event size limit exceeds limit of %d bytes", BRUIT_USER_EVENT_SIZE_MAX);
     int error = choose_name(options, why);
     if (error == 0 && (options->protocol < PROTOCOL_MIN || options->protocol > PROTOCOL_MAX))
-        return br_why(why, BRUIT_EINVAL, "Protocol version '%lld' too %s. Must be in range: [%d, %d]",
+        return REFUSE(&options->protocol, BRUIT_EINVAL,
+                      "Protocol version '%lld' too %s. Must be in range: [%d, %d]",
                       (long long)options->protocol, options->protocol < PROTOCOL_MIN ? "low" : "high",
                       PROTOCOL_MIN, PROTOCOL_MAX);
     if (error == 0)
         error = br_options_encode_tags(options, why);
     if (error == 0 && options->key_size != 0 && !br_is_key_size(options->key_size))
-        return br_why(why, BRUIT_EINVAL, "Failed to create memberlist: " BR_KEY_SIZES KEY_ADVICE);
+        return REFUSE(options->encrypt, BRUIT_EINVAL,
+                      "Failed to create memberlist: " BR_KEY_SIZES KEY_ADVICE);
     if (error == 0 && options->label != NULL && strlen(options->label) > BRUIT_LABEL_MAX)
-        return br_why(why, BRUIT_EINVAL, "a label may have at most %d bytes", BRUIT_LABEL_MAX);
+        return REFUSE(options->label, BRUIT_EINVAL, "a label may have at most %d bytes", BRUIT_LABEL_MAX);
     return error;
 }
 

@@ -1,33 +1,26 @@
 /* Configuration files; see file.h. */
 #include "agent/config/file.h"
 
-#include "agent/config/why.h"
+#include "agent/config/json.h"
 #include "base/check.h"
-#include "text/blob.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <jansson.h>
-#include <poll.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <unistd.h>
 
 /* Maximum number of errors reported for one file. */
 #define ERRORS_MAX 32
-
-/* How long a pipe, such as a shell's <(command), may be silent. A reload must not wait for ever. */
-#define PIPE_TIMEOUT_MS 1000
 
 struct reader {
     const struct br_option *options;
     size_t count;
     void *target;
-    struct br_values *owned;
+    struct br_config_files *files;
+    const char *path; /* a copy that lives as long as `files` */
+    struct br_json_file file;
     char *errors[ERRORS_MAX];
     size_t error_count;
-    char advice[128];
     char duration_error[BR_WHY_MAX]; /* Serf reports only the first, and only if there is no other error */
     bool is_out_of_memory;
 };
@@ -36,37 +29,9 @@ struct reader {
 struct field {
     json_t *value;
     char name[128];
+    int line;
+    const struct br_option *option;
 };
-
-/* Go's messages are those of the C library without the capital letter. */
-int br_file_error(const char *verb, const char *path, char why[BR_WHY_MAX])
-{
-    const char *text = strerror(errno);
-    return br_why(why, errno == ENOENT ? BRUIT_ENOENT : BRUIT_EIO, "%s %.300s: %c%s", verb, path,
-                  text[0] | 0x20, text + 1);
-}
-
-int br_file_read(const char *path, struct br_blob *out, char why[BR_WHY_MAX])
-{
-    struct pollfd file = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), .events = POLLIN};
-    int error = 0;
-    BR_ASSERT(out->size == 0);
-    if (file.fd < 0)
-        return br_file_error("open", path, why);
-    for (ssize_t size = 1; size != 0 && error == 0;) {
-        uint8_t *place = br_blob_reserve(out, 4096);
-        size = place == NULL ? -1 : read(file.fd, place, 4096);
-        if (size >= 0)
-            out->size += (size_t)size;
-        else if (errno != EAGAIN || poll(&file, 1, PIPE_TIMEOUT_MS) != 1)
-            error = br_file_error("read", path, why);
-        if (out->size > BR_CONFIG_FILE_MAX)
-            error = br_why(why, BRUIT_ETOOBIG, "read %.300s: it has more than %zu bytes", path,
-                           BR_CONFIG_FILE_MAX);
-    }
-    (void)close(file.fd);
-    return error;
-}
 
 /* ------------------------------------------------------------------ errors */
 
@@ -108,7 +73,8 @@ static const char *go_kind(const json_t *value)
 }
 
 /* Returns `is_right`, and reports the field if that is false. */
-static bool expect_type(struct reader *reader, const struct field *field, bool is_right, const char *type)
+static bool expect_type(struct reader *reader, const struct field *field, bool is_right, const char *type,
+                        const char *advice)
 {
     const json_t *value = field->value;
     char number[32];
@@ -117,16 +83,18 @@ static bool expect_type(struct reader *reader, const struct field *field, bool i
     BR_ASSERT(!json_is_null(value));
     (void)snprintf(number, sizeof number, "%.15g", json_number_value(value));
     const char *shown = json_is_number(value) ? number : go_names[json_typeof(value)].shown;
-    add_error(reader, "'%s' expected type '%s', got unconvertible type '%s', value: '%.60s'", field->name,
-              type, go_names[json_typeof(value)].type,
-              json_is_string(value) ? json_string_value(value) : shown);
+    add_error(reader,
+              "'%s' expected type '%s', got unconvertible type '%s', value: '%.60s': line %d: write %s",
+              field->name, type, go_names[json_typeof(value)].type,
+              json_is_string(value) ? json_string_value(value) : shown, field->line, advice);
     return false;
 }
 
 static bool expect_object(struct reader *reader, const struct field *field)
 {
     if (!json_is_object(field->value))
-        add_error(reader, "'%s' expected a map, got '%s'", field->name, go_kind(field->value));
+        add_error(reader, "'%s' expected a map, got '%s': line %d: write {\"name\": \"value\"}", field->name,
+                  go_kind(field->value), field->line);
     return json_is_object(field->value);
 }
 
@@ -141,30 +109,53 @@ static int report_errors(struct reader *reader, char *why)
     int error = br_why(why, BRUIT_EINVAL, "%zu error(s) decoding:\n", reader->error_count);
     for (size_t i = 0; i < reader->error_count; i++)
         error = br_why(why, error, "%s\n* %s", why, reader->errors[i]);
-    return br_why(why, error, "%s%s", why, reader->advice);
+    return error;
 }
 
 /* ------------------------------------------------------------------ values */
 
+/* Copies a value with its origin. Returns the copy, or NULL without memory. */
+static const char *keep_value(struct reader *reader, const struct field *field, struct bruit_bytes bytes)
+{
+    struct br_config_value *value = calloc(1, sizeof *value + bytes.size + 1);
+    reader->is_out_of_memory |= value == NULL;
+    if (value == NULL)
+        return NULL;
+    *value =
+        (struct br_config_value){reader->files->values, field->option, reader->path, field->line, bytes.size};
+    reader->files->values = value;
+    return bytes.size == 0 ? value->bytes : memcpy(value->bytes, bytes.data, bytes.size);
+}
+
+/* A tag may be null, which means empty, and may contain zero bytes. All other texts are used as C strings. */
+static bool is_tags(const struct field *field)
+{
+    return strcmp(field->option->key, "tags") == 0;
+}
+
 /* Returns a copy of the text, as "name=text" if there is a name; NULL after an error. */
 static const char *read_text(struct reader *reader, const struct field *field, const char *name)
 {
-    char *copy;
-    if (!expect_type(reader, field, json_is_string(field->value), "string"))
+    struct br_blob pair = BR_BLOB_EMPTY;
+    const char *text = json_is_null(field->value) ? "" : json_string_value(field->value);
+    if (text == NULL) {
+        (void)expect_type(reader, field, false, "string", "one value in double quotes");
         return NULL;
-    if (asprintf(&copy, "%s%s%s", name, name[0] == 0 ? "" : "=", json_string_value(field->value)) >= 0) {
-        if (br_values_add(reader->owned, copy))
-            return copy;
-        free(copy);
     }
-    reader->is_out_of_memory = true;
-    return NULL;
+    if (strlen(text) < json_string_length(field->value) && !is_tags(field))
+        add_error(reader, "'%s' has a zero byte: line %d: remove the \\u0000", field->name, field->line);
+    br_blob_printf(&pair, "%s%s", name, name[0] == 0 ? "" : "=");
+    br_blob_add(&pair, br_bytes(text, json_string_length(field->value)));
+    reader->is_out_of_memory |= pair.failed;
+    text = keep_value(reader, field, br_blob_bytes(&pair));
+    br_blob_release(&pair);
+    return text;
 }
 
 static void read_item(struct reader *reader, const struct field *item, const char *name,
                       struct br_values *out)
 {
-    const char *text = json_is_null(item->value) ? NULL : read_text(reader, item, name);
+    const char *text = read_text(reader, item, name);
     if (text != NULL && !br_values_add(out, text))
         reader->is_out_of_memory = true;
 }
@@ -172,12 +163,15 @@ static void read_item(struct reader *reader, const struct field *item, const cha
 static void read_list(struct reader *reader, const struct field *list, struct br_values *out)
 {
     if (!json_is_array(list->value))
-        add_error(reader, "'%s': source data must be an array or slice, got %s", list->name,
-                  go_kind(list->value));
+        add_error(reader,
+                  "'%s': source data must be an array or slice, got %s: line %d: write [\"one\", \"two\"]",
+                  list->name, go_kind(list->value), list->line);
     for (size_t i = 0; i < json_array_size(list->value); i++) {
-        struct field item = {.value = json_array_get(list->value, i)};
+        struct field item = {.value = json_array_get(list->value, i), .option = list->option};
+        item.line = br_json_file_line(&reader->file, list->value, NULL, i);
         (void)snprintf(item.name, sizeof item.name, "%.80s[%zu]", list->name, i);
-        read_item(reader, &item, "", out);
+        if (!json_is_null(item.value))
+            read_item(reader, &item, "", out);
     }
 }
 
@@ -185,39 +179,51 @@ static void read_list(struct reader *reader, const struct field *list, struct br
 static void read_map(struct reader *reader, const struct field *map, struct br_values *out)
 {
     const char *name;
-    struct field item;
+    struct field item = {.option = map->option};
     json_object_foreach(map->value, name, item.value)
     {
         (void)snprintf(item.name, sizeof item.name, "%.40s[%.60s]", map->name, name);
+        item.line = br_json_file_line(&reader->file, map->value, name, 0);
+        if (json_is_null(item.value) && !is_tags(map))
+            continue;
         if (name[0] != 0 && strchr(name, '=') == NULL)
             read_item(reader, &item, name, out);
         else if (!json_is_null(item.value))
-            add_error(reader, "'%s' is no name of a tag: it is empty, or has a '=' in it", item.name);
+            add_error(reader, "'%s' is no name of a tag: it is empty, or has a '=' in it: line %d", item.name,
+                      item.line);
     }
 }
 
 static void read_duration(struct reader *reader, const struct field *field, bruit_time *out)
 {
+    static const char advice[] = "a duration such as \"500ms\", \"30s\", \"5m\" or \"24h\"";
+    char *why = reader->duration_error;
+    if (!expect_type(reader, field, json_is_string(field->value), "string", advice))
+        return;
     const char *text = read_text(reader, field, "");
-    if (text != NULL && text[0] != 0 && reader->duration_error[0] == 0)
-        (void)br_duration_parse(out, text, reader->duration_error);
+    if (text != NULL && text[0] != 0 && why[0] == 0 && br_duration_parse_signed(out, text, why) != 0)
+        (void)br_why(why, BRUIT_EINVAL, "%s: line %d: for '%s', write %s", why, field->line, field->name,
+                     advice);
 }
 
-static void read_option(struct reader *reader, const struct br_option *option, const struct field *field)
+static void read_option(struct reader *reader, const struct field *field)
 {
+    const struct br_option *option = field->option;
     void *member = (char *)reader->target + option->flag.offset;
     double number = json_number_value(field->value);
-    bool is_int = json_is_number(field->value) && number > INT32_MIN - 1.0 && number < INT32_MAX + 1.0;
+    bool is_int = json_is_number(field->value) && number >= -0x1p63 && number < 0x1p63;
     switch (option->flag.kind) {
     case BR_FLAG_TEXT: *(const char **)member = read_text(reader, field, ""); break;
     case BR_FLAG_DURATION: read_duration(reader, field, member); break;
     case BR_FLAG_SWITCH:
-        if (expect_type(reader, field, json_is_boolean(field->value), "bool"))
+        if (expect_type(reader, field, json_is_boolean(field->value), "bool",
+                        "true or false, without quotes"))
             *(bool *)member = json_is_true(field->value);
         break;
     case BR_FLAG_INT:
-        if (expect_type(reader, field, is_int, "int"))
+        if (expect_type(reader, field, is_int, "int", "a whole number, without quotes"))
             *(int64_t *)member = (int64_t)number;
+        (void)keep_value(reader, field, br_bytes(member, sizeof(int64_t)));
         break;
     default:
         BR_ASSERT(option->flag.kind == BR_FLAG_LIST);
@@ -256,24 +262,59 @@ static const struct br_option *find_option(const struct reader *reader, const ch
     return NULL;
 }
 
-static void report_unknown(struct reader *reader, struct br_values *names, const char *group)
+/* Finds the option that an unknown key was meant for. Users often write the name of the flag, which may differ. */
+static const struct br_option *guess_option(const struct reader *reader, const char *group, const char *name)
 {
-    struct br_blob text = BR_BLOB_EMPTY;
-    char path[128];
+    const struct br_option *nearest = NULL;
+    char as_key[64] = "", as_flag[64] = "";
+    (void)snprintf(as_key, sizeof as_key, "%.20s%s%.40s", group, group[0] == 0 ? "" : ".",
+                   name + strspn(name, "-"));
+    for (size_t i = 0; as_key[i] != 0; i++) {
+        as_key[i] = (char)(as_key[i] == '-' ? '_' : tolower((unsigned char)as_key[i]));
+        as_flag[i] = (char)(as_key[i] == '_' || as_key[i] == '.' ? '-' : as_key[i]);
+    }
+    unsigned best = br_word_reach(name);
+    for (const struct br_option *option = reader->options; option < reader->options + reader->count;
+         option++) {
+        if (option->key != NULL && br_word_is_nearer(as_key, option->key, &best))
+            nearest = option;
+        if (option->flag.name != NULL && br_word_is_nearer(as_flag, option->flag.name, &best))
+            nearest = option;
+    }
+    return nearest;
+}
+
+static void advise_on_key(struct br_blob *out, const struct br_option *meant, const char *name)
+{
+    const char *dot = meant == NULL || meant->key == NULL ? NULL : strchr(meant->key, '.');
+    if (meant == NULL)
+        br_blob_printf(out, "'%.100s' is not among the keys in \"bruit agent -help\".", name);
+    else if (meant->key == NULL)
+        br_blob_printf(out, "-%s exists only as a flag.", meant->flag.name);
+    else if (strcasecmp(name, dot == NULL ? meant->key : dot + 1) == 0)
+        br_blob_printf(out, "'%s' is there twice, in upper and lower case.", meant->key);
+    else if (dot != NULL)
+        br_blob_printf(out, "did you mean \"%.*s\": {\"%s\": ...}?", (int)(dot - meant->key), meant->key,
+                       dot + 1);
+    else
+        br_blob_printf(out, "did you mean '%s'?", meant->key);
+}
+
+static void report_unknown(struct reader *reader, const json_t *object, struct br_values *names,
+                           const char *group)
+{
+    struct br_blob list = BR_BLOB_EMPTY, advice = BR_BLOB_EMPTY;
     BR_ASSERT(names->count > 0);
     qsort(names->items, names->count, sizeof names->items[0], compare_texts);
-    for (size_t i = 0; i < names->count; i++)
-        br_blob_printf(&text, "%s%.100s", i == 0 ? "" : ", ", names->items[i]);
-    add_error(reader, "'%s' has invalid keys: %s", group, br_blob_string(&text));
-    br_blob_release(&text);
-    (void)snprintf(path, sizeof path, "%.20s%s%.100s", group, group[0] == 0 ? "" : ".", names->items[0]);
-    (void)snprintf(reader->advice, sizeof reader->advice,
-                   ": most keys are called like the flags of \"bruit agent -help\", with _ for -");
-    unsigned best = br_word_reach(path);
-    for (size_t i = 0; i < reader->count; i++)
-        if (reader->options[i].key != NULL && br_word_is_nearer(path, reader->options[i].key, &best))
-            (void)snprintf(reader->advice, sizeof reader->advice, ": did you mean '%s'?",
-                           reader->options[i].key);
+    for (size_t i = 0; i < names->count && i < ERRORS_MAX; i++) {
+        const char *name = names->items[i];
+        br_blob_printf(&list, "%s%.100s", i == 0 ? "" : ", ", name);
+        br_blob_printf(&advice, " line %d: ", br_json_file_line(&reader->file, object, name, 0));
+        advise_on_key(&advice, guess_option(reader, group, name), name);
+    }
+    add_error(reader, "'%s' has invalid keys: %s:%s", group, br_blob_string(&list), br_blob_string(&advice));
+    br_blob_release(&list);
+    br_blob_release(&advice);
 }
 
 /* Reads the whole file (`group` is ""), or a group of keys such as "mdns". */
@@ -290,9 +331,11 @@ static void read_object(struct reader *reader, json_t *object, const char *group
         (void)snprintf(field.name + prefix, sizeof field.name - prefix, "%.100s", name);
         const struct br_option *option =
             strchr(name, '.') == NULL ? find_option(reader, field.name, 0) : NULL;
+        field.option = option;
+        field.line = br_json_file_line(&reader->file, object, name, 0);
         if (option != NULL && strcmp(name, spelling_of(object, option->key + prefix)) == 0) {
             if (!json_is_null(field.value))
-                read_option(reader, option, &field);
+                read_option(reader, &field);
         } else if (find_option(reader, field.name, '.') != NULL) {
             if (!json_is_null(field.value) && expect_object(reader, &field))
                 read_object(reader, field.value, name);
@@ -301,16 +344,19 @@ static void read_object(struct reader *reader, json_t *object, const char *group
         }
     }
     if (unknown.count > 0)
-        report_unknown(reader, &unknown, group);
+        report_unknown(reader, object, &unknown, group);
     free(unknown.items);
 }
 
 static int read_root(struct reader *reader, json_t *root, char *why)
 {
+    if (root == NULL)
+        return br_why(why, BRUIT_EINVAL, "EOF: the file is empty; write {} for no settings");
     if (json_is_null(root))
         return 0;
     if (!json_is_object(root))
-        return br_why(why, BRUIT_EINVAL, "'' expected a map, got '%s'", go_kind(root));
+        return br_why(why, BRUIT_EINVAL, "'' expected a map, got '%s': write {\"key\": \"value\"}",
+                      go_kind(root));
     read_object(reader, root, "");
     int error = report_errors(reader, why);
     for (size_t i = 0; i < reader->error_count; i++)
@@ -318,32 +364,52 @@ static int read_root(struct reader *reader, json_t *root, char *why)
     return error;
 }
 
-static int decode_text(struct reader *reader, struct br_blob *text, char *why)
+static void warn_about_line(const struct reader *reader, int line, const char *problem)
 {
-    json_error_t problem;
-    if (strspn(br_blob_string(text), " \t\r\n") == text->size)
-        return br_why(why, BRUIT_EINVAL, "EOF");
-    json_t *root =
-        json_loadb((char *)text->data, text->size, JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, &problem);
-    if (root == NULL)
-        return br_why(why, BRUIT_EINVAL, "%s%s (line %d, column %d)",
-                      json_error_code(&problem) == json_error_premature_end_of_input ? "unexpected EOF: "
-                                                                                     : "",
-                      problem.text, problem.line, problem.column);
-    int error = read_root(reader, root, why);
-    json_decref(root);
-    return error;
+    char sentence[BR_WHY_MAX];
+    (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
+    if (line != 0)
+        reader->files->warn(reader->files->context, sentence);
 }
 
-int br_config_read(const struct br_option *options, size_t count, void *target, struct br_values *owned,
+int br_config_read(const struct br_option *options, size_t count, void *target, struct br_config_files *files,
                    const char *path, char why[BR_WHY_MAX])
 {
-    struct reader reader = {.options = options, .count = count, .target = target, .owned = owned};
-    struct br_blob text = BR_BLOB_EMPTY;
-    int error = br_file_read(path, &text, why);
+    struct reader reader = {.options = options, .count = count, .target = target, .files = files};
+    reader.path = keep_value(&reader, &(struct field){.option = NULL}, br_bytes_string(path));
+    if (reader.path == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    int error = br_json_file_read(&reader.file, path, why);
     const char *step = error != 0 ? "reading" : "decoding";
     if (error == 0)
-        error = decode_text(&reader, &text, why);
-    br_blob_release(&text);
+        error = br_json_file_parse(&reader.file, why);
+    if (error == 0)
+        error = read_root(&reader, reader.file.root, why);
+    warn_about_line(&reader, reader.file.replaced_line, "has an invalid character: save the file as UTF-8");
+    warn_about_line(&reader, reader.file.repeated_line, "repeats a key: only the last value counts");
+    warn_about_line(&reader, reader.file.trailing_line,
+                    "has text after the closing bracket, which is ignored");
+    br_json_file_release(&reader.file);
     return error == 0 ? 0 : br_why(why, error, "Error %s '%.300s': %s", step, path, why);
+}
+
+const struct br_config_value *br_config_origin(const struct br_config_files *files, const void *target,
+                                               const void *what)
+{
+    for (const struct br_config_value *value = files->values; value != NULL; value = value->next) {
+        const struct br_option *option = value->option;
+        bool is_number = option != NULL && option->flag.kind == BR_FLAG_INT &&
+                         what == (const char *)target + option->flag.offset;
+        if (is_number ? memcmp(what, value->bytes, value->size) == 0 : what == value->bytes)
+            return value;
+    }
+    return NULL;
+}
+
+void br_config_release(struct br_config_files *files)
+{
+    for (struct br_config_value *value; (value = files->values) != NULL; free(value)) {
+        files->values = value->next;
+        explicit_bzero(value->bytes, value->size);
+    }
 }

@@ -11,27 +11,37 @@
 
 #include "text/flags.h"
 
-/* A larger file was given by mistake. */
-#define BR_CONFIG_FILE_MAX ((size_t)4 << 20)
-
 struct br_option {
     struct br_flag flag; /* without a name it is a key only; without a key it is a flag only */
     const char *key;     /* "group.key" is a key of an object of its own */
     bool is_map;         /* a list of name=value that is an object in a file */
 };
 
-/*
- * Reads one file into `target`, on top of what is there. Texts are copied and the copies added to `owned`. Returns 0,
- * or an error with the sentence in `why`.
- */
-int br_config_read(const struct br_option *options, size_t count, void *target, struct br_values *owned,
+/* A text or a number from a file, with its origin. */
+struct br_config_value {
+    struct br_config_value *next;
+    const struct br_option *option; /* NULL for the copy of a file's path */
+    const char *path;
+    int line;
+    size_t size;
+    char bytes[]; /* followed by a zero byte */
+};
+
+/* Owns the values of all files that were read. */
+struct br_config_files {
+    struct br_config_value *values; /* newest first */
+    void (*warn)(void *context, const char *sentence);
+    void *context;
+};
+
+/* Reads one file into `target`. Returns 0, or an error with a sentence in `why` that names file, line and key. */
+int br_config_read(const struct br_option *options, size_t count, void *target, struct br_config_files *files,
                    const char *path, char why[BR_WHY_MAX]);
 
-/* Reports errno in Go's words: "open x: no such file or directory". Returns BRUIT_ENOENT or BRUIT_EIO. */
-int br_file_error(const char *verb, const char *path, char why[BR_WHY_MAX]);
+/* Finds the origin of `what`: a text, or the address of a number in `target`. NULL if it is not from a file. */
+const struct br_config_value *br_config_origin(const struct br_config_files *files, const void *target,
+                                               const void *what);
 
-/* A whole file, at most BR_CONFIG_FILE_MAX; the reason in Go's words: "open x: no such file or directory". */
-struct br_blob;
-int br_file_read(const char *path, struct br_blob *out, char why[BR_WHY_MAX]);
+void br_config_release(struct br_config_files *files);
 
 #endif

@@ -50,7 +50,7 @@ static const struct br_option table[] = {
     FLAG("detector", BR_FLAG_TEXT, detector, "swim|heartbeat", "swim", "detector",
          "How failed members are detected: with SWIM, as in Serf, or with heartbeats. All members of "
          "a cluster must use the same; Serf agents know only SWIM."),
-    FLAG("disable-compression", BR_FLAG_SWITCH, disable_compression, NULL, NULL, NULL,
+    FLAG("disable-compression", BR_FLAG_SWITCH, disable_compression, NULL, NULL, "disable_compression",
          "Do not compress what is sent. What is received may be compressed."),
     FLAG("discover", BR_FLAG_TEXT, discover, "cluster", NULL, "discover",
          "Find the agents with this cluster name on the local network by multicast DNS, and join "
@@ -80,7 +80,7 @@ static const struct br_option table[] = {
     FLAG("keyring-file", BR_FLAG_TEXT, keyring_file, "path", NULL, "keyring_file",
          "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
          "them decrypt. Changes of keys are written to the file."),
-    FLAG("label", BR_FLAG_TEXT, label, "text", NULL, NULL,
+    FLAG("label", BR_FLAG_TEXT, label, "text", NULL, "label",
          "A label that all members of the cluster must share, so that two clusters on one network "
          "never mix. Serf agents cannot join a cluster with a label."),
     FLAG("leave-on-terminate", BR_FLAG_SWITCH, leave_on_terminate, NULL, NULL, "leave_on_terminate",
@@ -162,6 +162,13 @@ void br_options_help(struct br_blob *out)
                       "  Serf agents.\n\n"
                       "Options:\n\n");
     br_flags_help(flags, br_options_flags(flags, TABLE_SIZE), out);
+    struct br_blob keys = BR_BLOB_EMPTY;
+    for (size_t i = 0; i < TABLE_SIZE; i++)
+        if (table[i].key != NULL && table[i].flag.offset != offsetof(struct br_options, ignored))
+            br_blob_printf(&keys, "%s%s", keys.size == 0 ? "" : ", ", table[i].key);
+    br_blob_text(out, "\nKeys of configuration files:\n\n  ");
+    br_word_wrap(out, br_blob_string(&keys), 2, 78);
+    br_blob_release(&keys);
 }
 
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
@@ -181,9 +188,7 @@ void br_options_release(struct br_options *options)
     for (size_t i = 0; i < TABLE_SIZE; i++)
         br_flags_release(&table[i].flag, 1, options);
     br_scripts_release(&options->scripts);
-    for (size_t i = 0; i < options->owned.count; i++)
-        free((void *)(uintptr_t)options->owned.items[i]);
-    free(options->owned.items);
+    br_config_release(&options->files);
     if (options->keyring != NULL)
         explicit_bzero(options->keyring, sizeof *options->keyring);
     free(options->keyring);
@@ -236,7 +241,7 @@ static int merge_source(struct br_options *target, struct br_options *source, ch
 static int merge_file(struct br_options *options, const char *path, char *why)
 {
     struct br_options source = {.node = NULL};
-    int error = br_config_read(table, TABLE_SIZE, &source, &options->owned, path, why);
+    int error = br_config_read(table, TABLE_SIZE, &source, &options->files, path, why);
     if (error == 0)
         error = merge_source(options, &source, why);
     br_options_release(&source);
@@ -262,7 +267,7 @@ static int merge_directory(struct br_options *options, const char *path, char *w
     /* The agent sets no locale, so alphasort compares bytes, as Serf does. */
     int error = 0, count = scandir(path, &entries, has_json_suffix, alphasort);
     if (count < 0)
-        return br_why(why, br_file_error("open", path, why), "Error reading '%.300s': %s", path, why);
+        return br_why(why, br_why_errno(why, "open", path), "Error reading '%.300s': %s", path, why);
     for (int i = 0; i < count; i++) {
         struct br_blob file = BR_BLOB_EMPTY;
         br_blob_printf(&file, "%s%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/", entries[i]->d_name);
@@ -279,8 +284,8 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct br_options flags = *options;
     int error = 0;
-    BR_ASSERT(options->owned.count == 0); /* a second merge would free the texts of the first */
-    *options = (struct br_options){.stray = flags.stray};
+    BR_ASSERT(options->files.values == NULL); /* a second merge would free the texts of the first */
+    *options = (struct br_options){.stray = flags.stray, .files = flags.files};
     for (size_t i = 0; i < TABLE_SIZE; i++)
         br_flags_defaults(&table[i].flag, 1, options);
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {

@@ -9,7 +9,7 @@
 #define BR_AGENT_CONFIG_OPTIONS_H
 
 #include "agent/config/saved.h"
-#include "text/flags.h"
+#include "agent/config/file.h"
 #include "agent/config/script.h"
 #include "agent/config/tags.h"
 
@@ -19,11 +19,12 @@
 #define BR_GOSSIP_PORT 7946
 
 struct br_options {
-    /* Texts point into argv or `owned`. After br_options_merge a text is never empty: NULL means not given. */
+    /* Texts point into argv or `files`. After br_options_merge a text is never empty: NULL means not given. */
     const char *node, *bind, *advertise, *iface, *profile, *encrypt, *log_level, *role, *rpc_addr, *rpc_auth,
         *label, *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface,
         *statsite_addr, *statsd_addr, *detector, *generation_file;
-    struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat, owned;
+    struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
+    struct br_config_files files;
     int64_t protocol, retry_max, query_response_size_limit, query_size_limit, user_event_size_limit;
     bruit_time retry_interval, broadcast_timeout, reconnect_interval, reconnect_timeout, tombstone_timeout,
         handler_timeout;
@@ -69,6 +70,9 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX]);
  * with a sentence in `why`.
  */
 int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX]);
+
+/* Returns `error`. If that is one and `what` is from a file (see br_config_origin), adds its place to `why`. */
+int br_options_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
 
 /* Returns -log-level as enum bruit_trace_level, or an error with a sentence in `why`. */
 int br_options_level(const struct br_options *options, char why[BR_WHY_MAX]);

@@ -5,7 +5,7 @@
 #include "agent/config/why.h"
 #include "base/check.h"
 #include "text/blob.h"
-#include "agent/config/file.h"
+#include "agent/config/json.h"
 #include "text/json.h"
 
 #include <errno.h>
@@ -79,52 +79,47 @@ static const char *json_type_name(const json_t *value)
                                     : "null";
 }
 
-static int cannot_decode(const char *what, const json_t *value, const char *go_type, char why[BR_WHY_MAX])
+static int refuse_type(const char *what, const json_t *value, const char *go_type, char *why)
 {
     return br_why(why, BRUIT_EINVAL,
                   "Failed to decode %s file: json: cannot unmarshal %s into Go value of type %s", what,
                   json_type_name(value), go_type);
 }
 
-/* All of it must be one value. NULL with the sentence in `why`. */
-static json_t *load(const char *path, const char *what, char why[BR_WHY_MAX])
+/* Reads a file that must contain exactly one value. */
+static int load_json(struct br_json_file *file, const char *path, const char *what, char *why)
 {
-    struct br_blob text = BR_BLOB_EMPTY;
-    char reason[BR_WHY_MAX] = "";
-    json_error_t problem;
-    json_t *root = NULL;
-    if (br_file_read(path, &text, reason) != 0)
-        (void)snprintf(why, BR_WHY_MAX, "Failed to read %s file: %.900s", what, reason);
-    else if ((root = json_loadb((const char *)text.data, text.size, JSON_DECODE_ANY, &problem)) == NULL)
-        (void)snprintf(why, BR_WHY_MAX, "Failed to decode %s file: %s%.200s (line %d, column %d)", what,
-                       text.size == 0 ? "unexpected end of JSON input: " : "", problem.text, problem.line,
-                       problem.column);
-    if (text.data != NULL)
-        explicit_bzero(text.data, text.size); /* keys, perhaps */
-    br_blob_release(&text);
-    return root;
+    int error = br_json_file_read(file, path, why);
+    if (error != 0)
+        return br_why(why, error, "Failed to read %s file: %s", what, why);
+    error = br_json_file_parse(file, why);
+    if (error == 0 && file->root == NULL)
+        error = br_why(why, BRUIT_EINVAL, "unexpected end of JSON input: the file is empty");
+    if (error == 0 && file->trailing_line != 0)
+        error = br_why(why, BRUIT_EINVAL, "remove the text after the first value, in line %d",
+                       file->trailing_line);
+    return error == 0 ? 0 : br_why(why, error, "Failed to decode %s file: %s: see '%.300s'", what, why, path);
 }
 
 /* ------------------------------------------------------------------ tags */
 
-static struct bruit_bytes json_bytes(const json_t *text)
-{
-    return json_is_string(text) ? br_bytes(json_string_value(text), json_string_length(text))
-                                : br_bytes("", 0);
-}
-
-static int collect_tags(const json_t *root, struct br_tag_set *set, char why[BR_WHY_MAX])
+static int decode_tags(const struct br_json_file *file, const char *path, struct br_tag_set *set, char *why)
 {
     const char *key;
     json_t *value;
-    if (!json_is_object(root) && !json_is_null(root))
-        return cannot_decode("tags", root, "map[string]string", why);
-    json_object_foreach((json_t *)(uintptr_t)root, key, value)
+    if (!json_is_object(file->root) && !json_is_null(file->root))
+        return br_why(why, refuse_type("tags", file->root, "map[string]string", why),
+                      "%s: write {\"name\": \"value\"} in '%.300s'", why, path);
+    json_object_foreach(file->root, key, value)
     {
-        if (!json_is_string(value) && !json_is_null(value))
-            return cannot_decode("tags", value, "string", why);
-        if (br_tag_set_put(set, br_bytes_string(key), json_bytes(value)) != 0)
-            return br_why(why, BRUIT_EFULL, "Failed to decode tags file: more than %d tags", BR_TAGS_MAX);
+        const char *text = json_is_null(value) ? "" : json_string_value(value);
+        if (text == NULL)
+            return br_why(why, refuse_type("tags", value, "string", why),
+                          "%s: write one value in double quotes for '%.60s' in line %d of '%.300s'", why, key,
+                          br_json_file_line(file, file->root, key, 0), path);
+        if (br_tag_set_put(set, br_bytes_string(key), br_bytes(text, json_string_length(value))) != 0)
+            return br_why(why, BRUIT_EFULL, "Failed to decode tags file: more than %d tags in '%.300s'",
+                          BR_TAGS_MAX, path);
     }
     return 0;
 }
@@ -133,14 +128,17 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
                       size_t *count, bool *is_there, char why[BR_WHY_MAX])
 {
     struct br_tag_set set = {.count = 0};
-    struct stat status;
-    *is_there = stat(path, &status) == 0 || errno != ENOENT;
-    json_t *root = *is_there ? load(path, "tags", why) : json_object();
-    int error = root == NULL ? BRUIT_EINVAL : collect_tags(root, &set, why);
+    struct br_json_file file;
+    int error = load_json(&file, path, "tags", why);
+    *is_there = error != BRUIT_ENOENT;
+    if (!*is_there)
+        error = 0;
+    else if (error == 0)
+        error = decode_tags(&file, path, &set, why);
     if (error == 0 && br_tag_set_encode(&set, protocol, meta, meta_size) != 0)
-        error = br_why(why, BRUIT_ETOOBIG, BR_TAGS_TOO_LONG);
+        error = br_why(why, BRUIT_ETOOBIG, BR_TAGS_TOO_LONG ": shorten them in '%.300s'", path);
     *count = set.count;
-    json_decref(root);
+    br_json_file_release(&file);
     return error;
 }
 
@@ -160,56 +158,53 @@ int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[
 
 /* ------------------------------------------------------------------ keys */
 
-static int decode_key(const json_t *text, struct br_keyring_file *out, char why[BR_WHY_MAX])
+#define KEYRING_ADVICE "write a JSON list of keys, which \"bruit keygen\" makes"
+
+static int decode_key(const json_t *value, struct br_keyring_file *out, char *why)
 {
-    BR_ASSERT(out->count < BR_KEYRING_KEYS_MAX);
-    char reason[BR_WHY_MAX];
+    const char *text = json_is_null(value) ? "" : json_string_value(value);
     size_t size = BRUIT_KEY_MAX;
-    if (!json_is_string(text) && !json_is_null(text))
-        return cannot_decode("keyring", text, "string", why);
-    int error = br_base64_decode(json_is_null(text) ? "" : json_string_value(text),
-                                 out->keys[out->count].bytes, &size, reason);
-    if (error == BRUIT_ETOOBIG) {
-        size = 0; /* of no right size, which is told when all have been decoded */
-    } else if (error != 0) {
-        (void)snprintf(why, BR_WHY_MAX, "Failed to decode key from keyring: %.900s", reason);
-        return error;
-    }
+    if (text == NULL)
+        return refuse_type("keyring", value, "string", why);
+    if (out->count == BR_KEYRING_KEYS_MAX)
+        return br_why(why, BRUIT_EFULL, "Failed to restore keyring: more than %d keys", BR_KEYRING_KEYS_MAX);
+    int error = br_base64_decode(text, out->keys[out->count].bytes, &size, why);
+    if (error == BRUIT_EINVAL)
+        return br_why(why, error, "Failed to decode key from keyring: %s", why);
+    if (error != 0 || !br_is_key_size(size) || strlen(text) < json_string_length(value))
+        return br_why(why, BRUIT_EINVAL, "Failed to restore keyring: " BR_KEY_SIZES);
     out->keys[out->count++].size = size;
     return 0;
 }
 
-static int decode_keys(const json_t *root, struct br_keyring_file *out, char why[BR_WHY_MAX])
+static int decode_keys(const struct br_json_file *file, const char *path, struct br_keyring_file *out,
+                       char *why)
 {
-    if (!json_is_array(root) && !json_is_null(root))
-        return cannot_decode("keyring", root, "[]string", why);
-    for (size_t i = 0; i < json_array_size(root); i++) {
-        if (out->count == BR_KEYRING_KEYS_MAX)
-            return br_why(why, BRUIT_EFULL, "Failed to restore keyring: more than %d keys",
-                          BR_KEYRING_KEYS_MAX);
-        int error = decode_key(json_array_get(root, i), out, why);
+    BR_ASSERT(out->count == 0);
+    for (size_t i = 0; i < json_array_size(file->root); i++) {
+        int error = decode_key(json_array_get(file->root, i), out, why);
         if (error != 0)
-            return error;
+            return br_why(why, error, "%s: see key %zu in line %d of '%.300s'", why, i + 1,
+                          br_json_file_line(file, file->root, NULL, i), path);
     }
-    if (out->count == 0)
-        return br_why(why, BRUIT_EINVAL, "Keyring file contains no keys");
-    for (size_t i = 0; i < out->count; i++)
-        if (!br_is_key_size(out->keys[i].size))
-            return br_why(why, BRUIT_EINVAL, "Failed to restore keyring: " BR_KEY_SIZES);
-    return 0;
+    if (out->count > 0)
+        return 0;
+    int error = json_is_array(file->root) || json_is_null(file->root)
+                    ? br_why(why, BRUIT_EINVAL, "Keyring file contains no keys")
+                    : refuse_type("keyring", file->root, "[]string", why);
+    return br_why(why, error, "%s: " KEYRING_ADVICE ", in '%.300s'", why, path);
 }
 
 int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why[BR_WHY_MAX])
 {
-    struct stat status;
+    struct br_json_file file;
     out->count = 0;
-    if (stat(path, &status) != 0)
-        return br_why(why, BRUIT_ENOENT,
-                      "stat %.300s: %s: write a JSON list of keys, which \"bruit keygen\" makes", path,
-                      errno == ENOENT ? "no such file or directory" : strerror(errno));
-    json_t *root = load(path, "keyring", why);
-    int error = root == NULL ? BRUIT_EINVAL : decode_keys(root, out, why);
-    json_decref(root);
+    if (access(path, F_OK) != 0)
+        return br_why(why, br_why_errno(why, "stat", path), "%s: " KEYRING_ADVICE, why);
+    int error = load_json(&file, path, "keyring", why);
+    if (error == 0)
+        error = decode_keys(&file, path, out, why);
+    br_json_file_release(&file);
     return error;
 }
 
@@ -240,14 +235,18 @@ int br_options_load(struct br_options *options, struct br_options_restored *rest
     int error = 0;
     *restored = (struct br_options_restored){.tags = 0};
     if (options->tags_file != NULL && (options->tags.count > 0 || options->role != NULL))
-        return br_why(why, BRUIT_EINVAL, "Tags config not allowed while using tag files");
+        return br_why(why, BRUIT_EINVAL,
+                      "Tags config not allowed while using tag files: move the tags into '%.300s'",
+                      options->tags_file);
     if (options->tags_file != NULL)
         error = br_tags_file_read(options->tags_file, (unsigned)options->protocol, options->meta,
                                   &options->meta_size, &restored->tags, &restored->has_tags, why);
     if (error != 0 || options->keyring_file == NULL)
         return error;
     if (options->key_size > 0)
-        return br_why(why, BRUIT_EINVAL, "Encryption key not allowed while using a keyring");
+        return br_why(why, BRUIT_EINVAL,
+                      "Encryption key not allowed while using a keyring: move the key into '%.300s'",
+                      options->keyring_file);
     options->keyring = calloc(1, sizeof *options->keyring);
     if (options->keyring == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");

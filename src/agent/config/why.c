@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -16,4 +17,12 @@ int br_why(char why[BR_WHY_MAX], int error, const char *format, ...)
     va_end(arguments);
     memcpy(why, sentence, strlen(sentence) + 1);
     return error;
+}
+
+/* Go's messages are those of the C library without the capital letter. */
+int br_why_errno(char why[BR_WHY_MAX], const char *verb, const char *path)
+{
+    const char *text = strerror(errno);
+    return br_why(why, errno == ENOENT ? BRUIT_ENOENT : BRUIT_EIO, "%s %.300s: %c%s", verb, path,
+                  text[0] | 0x20, text + 1);
 }

@@ -38,6 +38,7 @@ LIBRARY = ["Error decoding '@/a.json': invalid character", "Invalid network inte
 NOISE = ["agent.ipc: Accepted client", "agent.ipc: Client sending commands before auth", "failed to start user query",
          "agent: Received event: member-leave", "agent: Received event: member-update",
          "Serf can't Join after Leave or Shutdown",
+         "==> Warning: line ",  # ours, about a part of a file that Serf ignores silently
          " is gone (incarnation ",  # a record of our own at DEBUG
          "This process was stalled for "]  # another one: eight agents start at once, and the machine may be busy
 # The file as it was changed before the hangup.

@@ -49,10 +49,12 @@ static void write_file(const char *name, const char *text)
     assert_int_equal(fclose(file), 0);
 }
 
-static void ignore_note(void *context, const char *sentence)
+static char last_note[BR_WHY_MAX];
+
+static void keep_note(void *context, const char *sentence)
 {
     (void)context;
-    (void)sentence;
+    (void)snprintf(last_note, sizeof last_note, "%s", sentence);
 }
 
 static int read_words(char **words)
@@ -61,9 +63,9 @@ static int read_words(char **words)
     while (words[count] != NULL)
         count++;
     br_options_release(&options);
-    why[0] = 0;
+    why[0] = last_note[0] = 0;
     assert_int_equal(br_options_parse(&options, count, words, why), BR_FLAGS_OK);
-    return br_options_read(&options, ignore_note, NULL, why);
+    return br_options_read(&options, keep_note, NULL, why);
 }
 
 static int setup(void **state)
@@ -89,6 +91,27 @@ static const char *refusal_of(const char *text)
     const char *reason = strstr(why, "': ");
     assert_non_null(reason);
     return reason + 3;
+}
+
+/* Writes a file in which ` stands for a double quote. Returns the result of all checks. */
+static int check_file(const char *json)
+{
+    char text[256];
+    (void)snprintf(text, sizeof text, "%s", json);
+    for (char *at = text; (at = strchr(at, '`')) != NULL;)
+        *at = '"';
+    write_file("a.json", text);
+    br_options_release(&options);
+    last_note[0] = 0;
+    assert_int_equal(br_options_parse(&options, 1, WORDS(flag_for("a.json")), why), BR_FLAGS_OK);
+    int error = br_options_check(&options, keep_note, NULL, NULL, why);
+    return error != 0 ? error : br_options_check_start(&options, why);
+}
+
+static void expect_error(const char *json, const char *part)
+{
+    if (check_file(json) == 0 || strstr(why, part) == NULL || strstr(why, "/a.json'") == NULL)
+        fail_msg("%s: expected \"%s\", got \"%s\"", json, part, why);
 }
 
 /* Each kind of setting, from a file, on top of another file, under a flag. */
@@ -156,7 +179,7 @@ static void test_keys_without_effect_are_taken(void **state)
     assert_string_equal(
         refusal_of("{\"enable_compression\": 1}"),
         "1 error(s) decoding:\n\n* 'enable_compression' expected type 'bool', got unconvertible type "
-        "'float64', value: '1'");
+        "'float64', value: '1': line 1: write true or false, without quotes");
 }
 
 /* What a file may not say, each in the words that people search for. */
@@ -164,28 +187,20 @@ static void test_keys_without_effect_are_taken(void **state)
 static void test_mistakes_of_a_file_are_told_in_gos_words(void **state)
 {
     (void)state;
-    assert_string_equal(refusal_of(""), "EOF");
-    assert_string_equal(refusal_of(" \n"), "EOF");
-    assert_string_equal(refusal_of("\"text\""), "'' expected a map, got 'string'");
-    assert_string_equal(refusal_of("{\"mdns\": {\"x\": 1}}"),
-                        "1 error(s) decoding:\n\n* 'mdns' has invalid keys: x: most keys are called like the "
-                        "flags of \"bruit agent -help\", with _ for -");
-    assert_string_equal(refusal_of("{\"nod_name\": \"a\"}"),
-                        "1 error(s) decoding:\n\n* '' has invalid keys: nod_name: did you mean 'node_name'?");
-    assert_string_equal(
-        refusal_of("{\"mdns\": {\"interfac\": 1}}"),
-        "1 error(s) decoding:\n\n* 'mdns' has invalid keys: interfac: did you mean 'mdns.interface'?");
-    assert_string_equal(refusal_of("{\"tags\": [\"a\"], \"z\": 0, \"start_join\": {}}"),
-                        "3 error(s) decoding:\n\n* '' has invalid keys: z\n"
-                        "* 'start_join': source data must be an array or slice, got map\n"
-                        "* 'tags' expected a map, got 'slice': most keys are called like the flags of "
-                        "\"bruit agent -help\", with _ for -");
-    assert_string_equal(
-        refusal_of("{\"protocol\": 1e300}"),
-        "1 error(s) decoding:\n\n* 'protocol' expected type 'int', got unconvertible type 'float64', "
-        "value: '1e+300'");
-    assert_string_equal(refusal_of("{\"tombstone_timeout\": \"1d\"}"),
-                        "time: unknown unit \"d\" in duration \"1d\"");
+    expect_error("", "': EOF: the file is empty");
+    expect_error(" \n", "': EOF");
+    expect_error("`text`", "'' expected a map, got 'string'");
+    expect_error("{`mdns`: {`x`: 1}}",
+                 "1 error(s) decoding:\n\n* 'mdns' has invalid keys: x: line 1: 'x' is not");
+    expect_error(
+        "{`tags`: [`a`],\n`z`: 0,\n`start_join`: {}}",
+        "3 error(s) decoding:\n\n"
+        "* '' has invalid keys: z: line 2: 'z' is not among the keys in \"bruit agent -help\".\n"
+        "* 'start_join': source data must be an array or slice, got map: line 3: write [\"one\", \"two\"]\n"
+        "* 'tags' expected a map, got 'slice': line 1: write {\"name\": \"value\"}");
+    expect_error("{`protocol`: 1e300}",
+                 "'protocol' expected type 'int', got unconvertible type 'float64', value: '1e+300'");
+    expect_error("{`tombstone_timeout`: `1d`}", "time: unknown unit \"d\" in duration \"1d\"");
     assert_memory_equal(refusal_of("{\"node_name\": \"x\""), "unexpected EOF", 14);
     assert_int_equal(read_words(WORDS(flag_for("none.json"))), BRUIT_ENOENT);
     assert_non_null(strstr(why, "/none.json: no such file or directory"));
@@ -266,6 +281,83 @@ static void test_handlers_are_written_in_serfs_grammar(void **state)
     br_scripts_release(&scripts);
 }
 
+/* A user writes the name of a flag as a key. For every flag, that works or the error names the right key. */
+static void test_the_name_of_a_flag_leads_to_its_key(void **state)
+{
+    static const char *const rows[][2] = {
+        {"node", "node_name"},
+        {"join", "start_join"},
+        {"encrypt", "encrypt_key"},
+        {"iface", "interface"},
+        {"snapshot", "snapshot_path"},
+        {"syslog", "enable_syslog"},
+        {"replay", "replay_on_join"},
+        {"rejoin", "rejoin_after_leave"},
+        {"retry_max", "retry_max_attempts"},
+        {"tag", "tags"},
+        {"-event-handler", "event_handlers"},
+        {"nod_name", "node_name"},
+        {"logLevel", "log_level"},
+    };
+    char json[64], advice[64];
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        (void)snprintf(json, sizeof json, "{\n`%s`: `x`}", rows[i][0]);
+        (void)snprintf(advice, sizeof advice, "line 2: did you mean '%s'?", rows[i][1]);
+        expect_error(json, advice);
+    }
+    expect_error("{`mdns`: {`interfac`: 1}}", "did you mean \"mdns\": {\"interface\": ...}?");
+    expect_error("{`mdns_iface`: 1}", "did you mean \"mdns\": {\"interface\": ...}?");
+    expect_error("{`config_dir`: `d`}", "-config-dir exists only as a flag");
+    expect_error("{`Role`: `a`, `role`: `b`}", "'role' is there twice");
+    assert_int_equal(check_file("{`label`: `prod`, `disable_compression`: true}"), 0);
+    assert_string_equal(options.label, "prod");
+    assert_true(options.disable_compression);
+}
+
+static void test_an_error_names_the_line_and_the_remedy(void **state)
+{
+    (void)state;
+    expect_error("{`role`: `a`,\n}", "(line 2, column 1): remove the comma");
+    expect_error("{\n# web\n}", "(line 2, column 1): remove the comment");
+    expect_error("{`role`: `a`\n`node_name`: `b`}", "a comma is missing");
+    expect_error("{'role': 'a'}", "plain double quotes");
+    expect_error("{`role`: `C:\\data`}", "write a backslash as \\\\");
+    expect_error("{\n`retry_interval`: 30}", "line 2: write a duration such as");
+    expect_error("{\n`retry_interval`: `30`}", "line 2: for 'retry_interval', write a duration");
+    expect_error("{`start_join`: [\n`a,]`,\n7]}", "line 3: write one value in double quotes");
+    expect_error("{`tags`: {`profile`: `x`},\n`profile`: `x`}", "see 'profile' in line 2 of");
+    expect_error("{\n\n`protocol`: 9}", "see 'protocol' in line 3 of");
+    expect_error("{`event_handlers`: [`a`,\n`no=b`,\n`c`]}", "see 'event_handlers' in line 2 of");
+    expect_error("{`node_name`: `a\\u0000b`}", "'node_name' has a zero byte");
+}
+
+static void expect_tag(const char *json, struct bruit_bytes value, const char *warning)
+{
+    struct br_tag_set set;
+    assert_int_equal(check_file(json), 0);
+    br_tag_set_read(&set, br_bytes(options.meta, options.meta_size));
+    assert_int_equal(set.count, 1);
+    assert_true(br_bytes_equal(set.tags[0].value, value));
+    assert_true(warning == NULL ? last_note[0] == 0 : strstr(last_note, warning) != NULL);
+}
+
+static void test_takes_what_serf_takes(void **state)
+{
+    (void)state;
+    expect_tag("{`tags`: {`a`: null}}", br_bytes_text(""), NULL);
+    expect_tag("{`tags`: {`a`: `x\\u0000y`}}", br_bytes("x\0y", 3), NULL);
+    expect_tag("{`tags`: {`a`: `K\xf6ln`}}", br_bytes_text("K\ufffdln"), "save the file as UTF-8");
+    expect_tag("{`tags`: {`a`: `\\ud800\\ud83d\\ude00\\\\ud800`}}", br_bytes_text("\ufffd\U0001f600\\ud800"),
+               "invalid");
+    expect_tag("{`tags`: {`a`: `1`},\n`tags`: {`b`: `2`}}", br_bytes_text("2"), "repeats a key");
+    expect_tag("{`tags`: {`a`: `1`}},\n`role`: `b`}", br_bytes_text("1"), "which is ignored");
+    expect_tag("\ufeff{`tags`: {`a`: `1`}}\r\n", br_bytes_text("1"), NULL);
+    assert_int_equal(check_file("{`retry_interval`: `-5s`, `retry_max_attempts`: 5000000000}"), 0);
+    assert_int_equal(options.retry_interval, BRUIT_SECOND);
+    assert_int_equal(options.retry_max, 5000000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -276,6 +368,9 @@ int main(void)
         cmocka_unit_test(test_hostile_files_are_bounded),
         cmocka_unit_test(test_a_pipe_is_read_as_a_file),
         cmocka_unit_test(test_handlers_are_written_in_serfs_grammar),
+        cmocka_unit_test(test_the_name_of_a_flag_leads_to_its_key),
+        cmocka_unit_test(test_an_error_names_the_line_and_the_remedy),
+        cmocka_unit_test(test_takes_what_serf_takes),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -383,6 +383,15 @@ static void test_help_lists_every_flag_once_and_is_80_wide(void **state)
     br_blob_release(&help);
 }
 
+static void test_warns_when_bind_and_advertise_differ_in_family(void **state)
+{
+    (void)state;
+    assert_int_equal(check(WORDS("-bind=127.0.0.1", "-advertise=[::1]")), 0);
+    assert_non_null(strstr(notes, "bind to 0.0.0.0"));
+    assert_int_equal(check(WORDS("-bind=0.0.0.0", "-advertise=[::1]")), 0);
+    assert_string_equal(notes, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -406,6 +415,7 @@ int main(void)
         cmocka_unit_test(test_rpc_address_needs_a_port),
         cmocka_unit_test(test_configuration_carries_profile_label_and_versions),
         cmocka_unit_test(test_help_lists_every_flag_once_and_is_80_wide),
+        cmocka_unit_test(test_warns_when_bind_and_advertise_differ_in_family),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
 }

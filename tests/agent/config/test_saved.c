@@ -70,6 +70,13 @@ static int setup_test(void **state)
     return 0;
 }
 
+/* The error begins with Serf's words and names the file. */
+static void expect_error(const char *start)
+{
+    if (strncmp(why, start, strlen(start)) != 0 || strstr(why, path) == NULL)
+        fail_msg("expected \"%s\", got \"%s\"", start, why);
+}
+
 static int read_tags(size_t *count, bool *is_there)
 {
     uint8_t meta[BRUIT_META_MAX];
@@ -142,13 +149,12 @@ static void test_bad_tags_files_are_refused_in_serfs_words(void **state)
     assert_false(is_there);
     write_text("[]");
     assert_true(read_tags(&count, &is_there) < 0);
-    assert_string_equal(
-        why,
+    expect_error(
         "Failed to decode tags file: json: cannot unmarshal array into Go value of type map[string]string");
     write_text("{\"a\": 1}");
     assert_true(read_tags(&count, &is_there) < 0);
-    assert_string_equal(
-        why, "Failed to decode tags file: json: cannot unmarshal number into Go value of type string");
+    expect_error("Failed to decode tags file: json: cannot unmarshal number into Go value of type string: "
+                 "write one value in double quotes for 'a' in line 1 of ");
     write_text("{} {}");
     assert_true(read_tags(&count, &is_there) < 0);
     write_text("");
@@ -160,7 +166,7 @@ static void test_bad_tags_files_are_refused_in_serfs_words(void **state)
     memcpy(text + sizeof text - 3, "\"}", 3);
     write_text(text);
     assert_true(read_tags(&count, &is_there) < 0);
-    assert_string_equal(why, "Encoded length of tags exceeds limit of 512 bytes");
+    expect_error("Encoded length of tags exceeds limit of 512 bytes");
 }
 
 static void expect_keyring(const char *text, const char *sentence)
@@ -168,7 +174,7 @@ static void expect_keyring(const char *text, const char *sentence)
     struct br_keyring_file keys;
     write_text(text);
     assert_true(br_keyring_file_read(path, &keys, why) < 0);
-    assert_string_equal(why, sentence);
+    expect_error(sentence);
 }
 
 /* conformance: agent 12 */
@@ -181,11 +187,13 @@ static void test_bad_keyring_files_are_refused_in_serfs_words(void **state)
     (void)snprintf(
         sentence, sizeof sentence,
         "stat %s: no such file or directory: write a JSON list of keys, which \"bruit keygen\" makes", path);
-    assert_string_equal(why, sentence);
+    expect_error(sentence);
     expect_keyring("[]", "Keyring file contains no keys");
     expect_keyring(
         "{}", "Failed to decode keyring file: json: cannot unmarshal object into Go value of type []string");
-    expect_keyring("[\"zz\"]", "Failed to decode key from keyring: illegal base64 data at input byte 0");
+    expect_keyring(
+        "[\n\"zz\"]",
+        "Failed to decode key from keyring: illegal base64 data at input byte 0: see key 1 in line 2");
     expect_keyring("[\"AAAA\"]", "Failed to restore keyring: key size must be 16, 24 or 32 bytes");
     expect_keyring("[\"AAAAAAAAAAAAAAAAAAAAAA==\", \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"]",
                    "Failed to restore keyring: key size must be 16, 24 or 32 bytes");

@@ -1,0 +1,36 @@
+/*
+ * Reads a JSON file that a person may have edited, and remembers the line of each value for error messages.
+ *
+ * As in Go, bytes that are not UTF-8 and unpaired surrogates become U+FFFD, and every number is a double. A byte order
+ * mark is skipped.
+ */
+#ifndef BR_AGENT_CONFIG_JSON_H
+#define BR_AGENT_CONFIG_JSON_H
+
+#include "agent/config/why.h"
+#include "text/blob.h"
+
+#include <jansson.h>
+
+/* A larger file was given by mistake. */
+#define BR_JSON_FILE_MAX ((size_t)4 << 20)
+
+struct br_json_file {
+    struct br_blob text;
+    json_t *root; /* the first value; NULL if the file has only blanks */
+    json_t *lines;
+    /* The lines of likely mistakes that Go accepts, or 0. */
+    int replaced_line; /* a character became U+FFFD */
+    int repeated_line; /* a key appears a second time, and overrides the first */
+    int trailing_line; /* more text follows the first value */
+};
+
+/* Both steps return 0, or an error with a sentence in `why`. Call br_json_file_release in any case. */
+int br_json_file_read(struct br_json_file *file, const char *path, char why[BR_WHY_MAX]);
+int br_json_file_parse(struct br_json_file *file, char why[BR_WHY_MAX]);
+void br_json_file_release(struct br_json_file *file);
+
+/* The line of a key of an object, or of an item of an array (`key` is NULL). `parent` is the root or its child. */
+int br_json_file_line(const struct br_json_file *file, const json_t *parent, const char *key, size_t index);
+
+#endif
