@@ -18,33 +18,39 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS include/bruit/ver
 project(bruit VERSION ${version} LANGUAGES C
     DESCRIPTION "Gossip for C: membership, failure detection, dissemination")
 
-option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ON)
-option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ON)
-option(BRUIT_SIM "Build the simulator (libbruit-sim)" ON)
-option(BRUIT_AGENT "Build the program bruit (needs libuv and jansson)" ON)
-option(BRUIT_TESTS "Build unit tests, examples, benchmarks and fuzz targets" ${PROJECT_IS_TOP_LEVEL})
-option(BRUIT_WERROR "Warnings are errors" ${PROJECT_IS_TOP_LEVEL})
+# As a part of another project, bruit builds only the core by default and changes nothing of its parent.
+set(BRUIT_STANDALONE ${PROJECT_IS_TOP_LEVEL})
+if(MESON_PS_LOADED) # Meson's cmake module configures a subproject as the top level
+    set(BRUIT_STANDALONE OFF)
+endif()
+
+option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ${BRUIT_STANDALONE})
+option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ${BRUIT_STANDALONE})
+option(BRUIT_SIM "Build the simulator (libbruit-sim)" ${BRUIT_STANDALONE})
+option(BRUIT_AGENT "Build the program bruit (needs libuv and jansson)" ${BRUIT_STANDALONE})
+option(BRUIT_TESTS "Build unit tests, examples, benchmarks and fuzz targets" ${BRUIT_STANDALONE})
+option(BRUIT_INSTALL "Install what is built" ${BRUIT_STANDALONE})
+option(BRUIT_WERROR "Warnings are errors" ${BRUIT_STANDALONE})
 option(BRUIT_LTO "Link-time optimisation" OFF)
 option(BRUIT_FUZZ "Build fuzz/fuzz_*.c as libFuzzer targets (clang)" OFF)
 set(BRUIT_SANITIZE "" CACHE STRING "Sanitizers, such as address,undefined or thread")
 
-include(GNUInstallDirs)
-include(CMakePackageConfigHelpers)
 include(CheckPIESupported)
-find_package(PkgConfig REQUIRED)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 check_pie_supported(LANGUAGES C)
-if(NOT CMAKE_BUILD_TYPE)
-    set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
+if(BRUIT_STANDALONE)
+    set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+    if(NOT CMAKE_BUILD_TYPE)
+        set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
+    endif()
+    set(CMAKE_C_FLAGS_DEBUG "-Og -g")
+    set(CMAKE_C_FLAGS_RELEASE "-O2 -g0")
 endif()
-set(CMAKE_C_FLAGS_DEBUG "-Og -g")
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g0")
 
 # ---------------------------------------------------------------------------------------------- flags for all of it
 
@@ -83,6 +89,7 @@ endif()
 
 # Looks for a library with pkg-config, and says which Debian package has it when it is missing.
 function(bruit_find prefix debian_package)
+    find_package(PkgConfig REQUIRED)
     pkg_search_module(${prefix} IMPORTED_TARGET ${ARGN})
     if(NOT ${prefix}_FOUND)
         list(GET ARGN 0 name)
@@ -100,7 +107,7 @@ set(BRUIT_BELOW_detect member codec base)
 set(BRUIT_BELOW_spread member codec base)
 set(BRUIT_BELOW_module member codec base)
 set(BRUIT_BELOW_engine detect spread module member codec base)
-set(BRUIT_BELOW_abi engine)
+set(BRUIT_BELOW_abi base)
 
 # A static library br-NAME of the FOLDERS of src/, with their subfolders. A program's main.c is no part of it.
 function(bruit_layer name)
@@ -109,6 +116,9 @@ function(bruit_layer name)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${arg_FOLDERS})
     list(FILTER sources EXCLUDE REGEX "/main\\.c$")
     add_library(br-${name} STATIC ${sources})
+    if(NOT BRUIT_STANDALONE)
+        set_target_properties(br-${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    endif()
     target_link_libraries(br-${name} PRIVATE bruit-flags PUBLIC ${arg_LINK})
     target_include_directories(br-${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
 endfunction()
@@ -117,7 +127,7 @@ foreach(layer IN LISTS BRUIT_CORE_LAYERS)
     list(TRANSFORM BRUIT_BELOW_${layer} PREPEND br- OUTPUT_VARIABLE below)
     bruit_layer(${layer} FOLDERS ${layer} LINK ${below})
 endforeach()
-if(BRUIT_OPENSSL)
+if(BRUIT_OPENSSL OR BRUIT_SIM OR BRUIT_AGENT)
     # Neither building nor linking needs OpenSSL: the library is loaded at run time.
     bruit_layer(cipher FOLDERS cipher LINK br-base ${CMAKE_DL_LIBS})
 endif()
@@ -140,11 +150,29 @@ endif()
 
 set(BRUIT_INSTALLED)
 
+# Puts the layers into a library. A subproject compiles their sources there, only when the library is linked or
+# installed: Meson cannot take the objects of another library.
+function(bruit_fill library)
+    foreach(layer IN LISTS ARGN)
+        if(BRUIT_STANDALONE)
+            target_sources(${library} PRIVATE $<TARGET_OBJECTS:br-${layer}>)
+            continue()
+        endif()
+        get_target_property(sources br-${layer} SOURCES)
+        target_sources(${library} PRIVATE ${sources})
+        foreach(property COMPILE_DEFINITIONS COMPILE_OPTIONS INCLUDE_DIRECTORIES)
+            set_property(TARGET ${library} APPEND PROPERTY ${property} $<TARGET_PROPERTY:br-${layer},${property}>)
+        endforeach()
+    endforeach()
+    if(NOT BRUIT_STANDALONE AND NOT BRUIT_INSTALL)
+        set_target_properties(${library} PROPERTIES EXCLUDE_FROM_ALL ON)
+    endif()
+endfunction()
+
 # NAME as a static and a shared library out of the objects of layers. The shared one exports what BRUIT_API marks
 # and nothing else; `tools/symbols` compares that with the committed list.
 function(bruit_library name)
     cmake_parse_arguments(arg "" "" "EXPORTS;LAYERS;LINK;SHARED_ONLY_LINK" ${ARGN})
-    list(TRANSFORM arg_LAYERS REPLACE ".+" "$<TARGET_OBJECTS:br-\\0>" OUTPUT_VARIABLE objects)
     set(map ${CMAKE_CURRENT_BINARY_DIR}/${name}.map)
     list(JOIN arg_EXPORTS "; " exports)
     set(nodes "BRUIT_0 { global: ${exports}; local: *; };\n")
@@ -152,12 +180,14 @@ function(bruit_library name)
         string(APPEND nodes "BRUIT_PRIVATE_${PROJECT_VERSION} { global: br_native_*; };\n")
     endif()
     file(CONFIGURE OUTPUT ${map} CONTENT "${nodes}")
-    add_library(${name}-static STATIC ${objects})
-    add_library(${name}-shared SHARED ${objects})
+    add_library(${name}-static STATIC)
+    add_library(${name}-shared SHARED)
+    add_library(bruit::${name} ALIAS ${name}-shared) # the same names as from find_package()
     foreach(kind static shared)
+        add_library(bruit::${name}-${kind} ALIAS ${name}-${kind})
+        bruit_fill(${name}-${kind} ${arg_LAYERS})
         set_target_properties(${name}-${kind} PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME ${name})
-        target_include_directories(${name}-${kind} PUBLIC
-            $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+        target_include_directories(${name}-${kind} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
     endforeach()
     set_target_properties(${name}-shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION 0 LINK_DEPENDS ${map})
     target_link_options(${name}-shared PRIVATE -Wl,--version-script=${map})
@@ -189,6 +219,7 @@ endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_library(bruit-uv EXPORTS "bruit_uv_*" LAYERS uv LINK bruit PkgConfig::LIBUV
         SHARED_ONLY_LINK br-abi br-codec br-base)
+    target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()
 
 if(BRUIT_SIM)
@@ -231,56 +262,8 @@ if(BRUIT_AGENT)
     endforeach()
 endif()
 
-# The manual page and the completions are printed by the program itself, from its tables. Not where it may not run:
-# another machine's program, and a sanitizer's that does not know this kernel.
-if(TARGET bruit AND NOT CMAKE_CROSSCOMPILING AND NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ)
-    set(outputs)
-    set(documents "man:bruit.1:${CMAKE_INSTALL_MANDIR}/man1"
-        "completion bash:bruit:${CMAKE_INSTALL_DATADIR}/bash-completion/completions"
-        "completion zsh:_bruit:${CMAKE_INSTALL_DATADIR}/zsh/site-functions"
-        "completion fish:bruit.fish:${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d")
-    foreach(document IN LISTS documents)
-        string(REPLACE ":" ";" document ${document})
-        list(GET document 0 words)
-        list(GET document 1 name)
-        list(GET document 2 folder)
-        separate_arguments(words)
-        set(output ${CMAKE_CURRENT_BINARY_DIR}/documents/${name})
-        add_custom_command(OUTPUT ${output} COMMAND bruit ${words} > ${output} DEPENDS bruit VERBATIM)
-        list(APPEND outputs ${output})
-        install(FILES ${output} DESTINATION ${folder})
-    endforeach()
-    file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/documents)
-    add_custom_target(bruit-documents ALL DEPENDS ${outputs})
-endif()
-
-# ---------------------------------------------------------------------------------------------------------- install
-
-# Found by the .pc file from where it lies, so that `cmake --install --prefix` may put it anywhere.
-set(BRUIT_PC_PREFIX ${CMAKE_INSTALL_PREFIX})
-if(NOT IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}")
-    file(RELATIVE_PATH up "/p/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/p")
-    string(REGEX REPLACE "/$" "" BRUIT_PC_PREFIX "\${pcfiledir}/${up}")
-endif()
-foreach(name IN LISTS BRUIT_INSTALLED)
-    install(TARGETS ${name}-static ${name}-shared EXPORT bruit-targets
-        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
-    set(BRUIT_PC_INCLUDE "\${prefix}/${CMAKE_INSTALL_INCLUDEDIR}")
-    configure_file(cmake/${name}.pc.in ${CMAKE_CURRENT_BINARY_DIR}/${name}.pc @ONLY)
-    install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
-endforeach()
-install(DIRECTORY include/bruit DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} FILES_MATCHING PATTERN "*.h")
-if(TARGET bruit)
-    install(TARGETS bruit RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-endif()
-if(BRUIT_INSTALLED)
-    configure_package_config_file(cmake/bruit-config.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/bruit-config.cmake
-        INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
-    write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/bruit-config-version.cmake
-        COMPATIBILITY SameMajorVersion)
-    install(EXPORT bruit-targets NAMESPACE bruit:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
-    install(FILES ${CMAKE_CURRENT_BINARY_DIR}/bruit-config.cmake
-        ${CMAKE_CURRENT_BINARY_DIR}/bruit-config-version.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
+if(BRUIT_INSTALL)
+    include(cmake/install.cmake)
 endif()
 
 # ------------------------------------------------------------------------- tests, fuzz targets, examples, benchmarks
