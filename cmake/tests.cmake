@@ -63,7 +63,12 @@ foreach(source IN LISTS tests)
     add_dependencies(${group} ${target})
 
     # A test that defines __wrap_NAME receives the calls to NAME, for example to inject a bug.
-    file(STRINGS ${source} lines REGEX "__wrap_")
+    file(STRINGS ${source} lines REGEX "__wrap_|agent/rpc/lab.h")
+    if(lines MATCHES "agent/rpc/lab.h") # its stand-in for the driver
+        file(STRINGS tests/agent/rpc/lab_driver.h shared_lines REGEX "__wrap_")
+        list(APPEND lines ${shared_lines})
+        set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/agent/rpc/lab_driver.h)
+    endif()
     string(REGEX MATCHALL "__wrap_[a-z0-9_]+" wrapped "${lines}")
     if(wrapped)
         list(TRANSFORM wrapped REPLACE "__wrap_" "-Wl,--wrap=")

@@ -7,7 +7,8 @@
 #include "fuzz.h"
 
 #include "base/pattern.h"
-#include "agent/rpc/request.h"
+#include "agent/features/list.h"
+#include "agent/rpc/client.h"
 
 #include <stdlib.h>
 
@@ -37,53 +38,47 @@ static void try_pattern(struct bruit_bytes text)
     br_pattern_free(pattern);
 }
 
-static void look_at(struct br_rpc_request *request, struct result *result, bool is_first)
+/* Adds a request to the sum, by encoding its fields again. Walks its lists, and tries its texts as patterns. */
+static void look_at(struct br_request *request, struct result *result, bool is_first)
 {
-    struct bruit_bytes key, value;
+    uint8_t encoded[8192];
+    struct br_writer w;
     result->count++;
-    result->sum += request->seq + request->command + request->stop + (uint64_t)request->version +
-                   request->id + (uint64_t)request->timeout + request->relay_factor;
-    result->sum += (uint64_t)request->prune << 1 ^ (uint64_t)request->replay << 2 ^
-                   (uint64_t)request->coalesce << 3 ^ (uint64_t)request->ack << 4;
-    add(result, request->auth_key);
-    add(result, request->node);
-    add(result, request->name);
-    add(result, request->status);
-    add(result, request->type);
-    add(result, request->log_level);
-    add(result, request->payload);
-    add(result, request->key);
-    add(result, request->body);
-    while (br_rpc_next_text(&request->nodes, &key))
-        add(result, key);
-    while (br_rpc_next_text(&request->existing, &key))
-        add(result, key);
-    while (br_rpc_next_text(&request->delete_tags, &key))
-        add(result, key);
-    while (br_rpc_next_pair(&request->tags, &key, &value)) {
-        add(result, key);
-        add(result, value);
-        if (is_first)
+    result->sum += request->seq + (uintptr_t)request->command;
+    if (request->command == NULL || request->command->fields == NULL)
+        return;
+    br_writer_init(&w, encoded, sizeof encoded);
+    br_mp_write_struct(&w, request->command->fields, request->command->field_count, request->args);
+    add(result, br_writer_bytes(&w));
+    for (size_t i = 0; i < request->command->field_count && is_first; i++) {
+        const struct br_mp_field *field = &request->command->fields[i];
+        void *place = (char *)request->args + field->offset;
+        struct bruit_bytes key, value;
+        if (field->kind == BR_MP_TEXT)
+            try_pattern(*(struct bruit_bytes *)place);
+        while (field->kind == BR_MP_LIST && br_rpc_next_text(place, &key))
+            continue;
+        while (field->kind == BR_MP_PAIRS && br_rpc_next_pair(place, &key, &value))
             try_pattern(value);
-    }
-    if (is_first) {
-        try_pattern(request->name);
-        try_pattern(request->status);
     }
 }
 
-/* As agent/rpc/server.c does it: what came is kept until it was consumed, `piece` bytes more come each time. */
+/* As agent/rpc/client.c does it: what came is kept until it was consumed, `piece` bytes more come each time. */
 static struct result decode(const uint8_t *data, size_t size, size_t piece, bool is_first)
 {
     struct br_rpc_decoder decoder;
     struct result result = {.step = BR_MP_MORE};
     size_t start = 0, end = 0;
-    br_rpc_decoder_init(&decoder);
-    decoder.is_open = true;
+    struct br_rpc_table table = {.groups[0].commands = br_rpc_session_commands, .count = 1};
+    for (const struct br_feature *const *each = br_features; *each != NULL; each++)
+        if ((*each)->commands != NULL)
+            table.groups[table.count++].commands = (*each)->commands;
+    br_rpc_decoder_init(&decoder, &table);
+    decoder.has_handshake = true;
     while (end < size && result.step >= 0) {
         end = size - end < piece ? size : end + piece;
         do {
-            struct br_rpc_request request;
+            struct br_request request;
             size_t consumed = 0, unread = end - start;
             /* A copy of its own, so that a sanitizer sees a read beyond what has come. */
             uint8_t *copy = malloc(unread + (unread == 0));

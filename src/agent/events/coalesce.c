@@ -1,186 +1,159 @@
-/* Combining member events; see coalesce.h. */
+/*
+ * Coalescing member events; see coalesce.h.
+ *
+ * Only the latest event of each member counts. Except for updates, it is omitted if it repeats the last delivered one.
+ */
 #include "agent/events/coalesce.h"
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/siphash.h"
 #include "base/time.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-/* An event that waits to be told. Most of the time nothing does, so it is a piece of memory of its own. */
-struct waiting {
-    uint8_t change;                    /* enum bruit_status_change */
-    struct bruit_status_member member; /* its name is the entry's, its metadata the bytes below */
-    uint8_t meta[];
-};
-
-/* What was last told of a member, and what waits. */
 struct br_coalesce_entry {
-    struct waiting *waiting; /* or NULL */
-    uint32_t index;
-    uint8_t told; /* enum bruit_status_change, 0: nothing yet */
+    struct bruit_status_member *pending; /* the member's latest state, followed by its metadata; or NULL */
+    uint8_t changes;                     /* to deliver at the flush: enum bruit_status_change */
+    uint8_t delivered;                   /* the last delivered change; 0: none yet */
     uint8_t name_size;
     uint8_t name[];
 };
 
-struct wanted {
-    const struct br_coalescer *c;
+struct lookup {
+    const struct br_coalescer *coalescer;
     struct bruit_bytes name;
 };
 
-static struct br_coalesce_entry *find_or_add(struct br_coalescer *c, struct bruit_bytes name);
-static void forget(struct br_coalescer *c, struct br_coalesce_entry *entry);
-static void tell_kind(struct br_coalescer *c, enum bruit_status_change change,
-                      struct bruit_status_member *members);
-
-void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_coalesce_fn tell, void *context)
+void br_coalesce_window_extend(struct br_coalesce_window *window, bruit_time now)
 {
-    memset(c, 0, sizeof *c);
-    c->tell = tell;
-    c->context = context;
+    if (window->deadline == BRUIT_NEVER)
+        window->opened = now;
+    window->deadline = br_time_min(window->opened + BR_COALESCE_PERIOD, now + BR_COALESCE_QUIET);
+}
+
+void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_deliver_fn deliver, void *context)
+{
+    *c = (struct br_coalescer){.deliver = deliver, .context = context, .window.deadline = BRUIT_NEVER};
     br_alloc_init(&c->alloc, NULL, 0);
     br_table_init(&c->table, &c->alloc);
     br_store_u64(c->hash_key, seed);
-    br_store_u64(c->hash_key + 8, seed ^ UINT64_MAX);
+    br_store_u64(c->hash_key + 8, ~seed);
 }
 
 void br_coalescer_fini(struct br_coalescer *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
-        free(c->entries[i]->waiting);
+        free(c->entries[i]->pending);
         free(c->entries[i]);
     }
     free(c->entries);
     br_table_fini(&c->table);
-    c->entries = NULL;
-    c->count = 0;
+}
+
+static struct bruit_bytes entry_name(const struct br_coalescer *c, uint32_t index)
+{
+    BR_ASSERT(index < c->count);
+    return br_bytes(c->entries[index]->name, c->entries[index]->name_size);
+}
+
+/* The hash table's comparison: whether an entry has the name that is looked up. */
+static bool entry_has_name(const void *context, uint32_t index)
+{
+    const struct lookup *lookup = context;
+    return br_bytes_equal(lookup->name, entry_name(lookup->coalescer, index));
+}
+
+/* Returns the entry of a member, or NULL without memory. */
+static struct br_coalesce_entry *find_or_add_entry(struct br_coalescer *c, struct bruit_bytes name)
+{
+    uint64_t hash = br_siphash13(c->hash_key, name);
+    uint32_t index = br_table_find(&c->table, hash, entry_has_name, &(struct lookup){c, name});
+    if (index != BR_TABLE_NONE)
+        return c->entries[index];
+    if (c->count == c->capacity) {
+        void *entries = realloc(c->entries, (2 * c->capacity + 8) * sizeof(struct br_coalesce_entry *));
+        if (entries == NULL)
+            return NULL;
+        c->entries = entries;
+        c->capacity = 2 * c->capacity + 8;
+    }
+    bool has_room = name.size <= BRUIT_NAME_MAX && br_table_reserve(&c->table, 1) == 0;
+    struct br_coalesce_entry *entry = has_room ? calloc(1, sizeof *entry + name.size) : NULL;
+    if (entry == NULL)
+        return NULL;
+    entry->name_size = (uint8_t)name.size;
+    memcpy(entry->name, name.data, name.size);
+    br_table_insert(&c->table, hash, c->count);
+    return c->entries[c->count++] = entry;
+}
+
+/* Frees the entry of a reaped member. The last entry takes its index. */
+static void remove_entry(struct br_coalescer *c, uint32_t index)
+{
+    uint32_t last = c->count - 1;
+    (void)br_table_remove(&c->table, br_siphash13(c->hash_key, entry_name(c, index)), index);
+    if (index != last)
+        (void)br_table_replace(&c->table, br_siphash13(c->hash_key, entry_name(c, last)), last, index);
+    free(c->entries[index]);
+    c->entries[index] = c->entries[--c->count];
 }
 
 int br_coalescer_add(struct br_coalescer *c, enum bruit_status_change change,
                      const struct bruit_status_member *member, bruit_time now)
 {
-    struct br_coalesce_entry *entry = find_or_add(c, member->name);
-    struct waiting *waiting = entry == NULL ? NULL : malloc(sizeof *waiting + member->meta.size);
-    if (waiting == NULL)
+    struct br_coalesce_entry *entry = find_or_add_entry(c, member->name);
+    struct bruit_status_member *copy = entry == NULL ? NULL : malloc(sizeof *copy + member->meta.size);
+    if (copy == NULL)
         return BRUIT_ENOMEM;
-    waiting->change = (uint8_t)change;
-    waiting->member = *member;
-    waiting->member.meta = br_bytes(waiting->meta, member->meta.size);
-    waiting->member.name = br_bytes(entry->name, entry->name_size);
+    *copy = *member;
+    copy->name.data = entry->name;
+    copy->meta.data = (uint8_t *)(copy + 1);
     if (member->meta.size > 0)
-        memcpy(waiting->meta, member->meta.data, member->meta.size);
-    if (c->pending == 0)
-        c->deadline_period = br_time_add(now, BR_COALESCE_PERIOD);
-    c->deadline_quiet = br_time_add(now, BR_COALESCE_QUIET);
-    c->pending += entry->waiting == NULL;
-    free(entry->waiting);
-    entry->waiting = waiting;
+        memcpy(copy + 1, member->meta.data, member->meta.size);
+    entry->changes = change != entry->delivered || change == BRUIT_MEMBER_UPDATE ? (uint8_t)change : 0;
+    c->pending_count += entry->pending == NULL;
+    free(entry->pending);
+    entry->pending = copy;
+    br_coalesce_window_extend(&c->window, now);
     return 0;
 }
 
-bruit_time br_coalescer_deadline(const struct br_coalescer *c)
-{
-    return c->pending == 0 ? BRUIT_NEVER : br_time_min(c->deadline_quiet, c->deadline_period);
-}
-
-void br_coalescer_flush(struct br_coalescer *c)
-{
-    if (c->pending == 0)
-        return;
-    struct bruit_status_member *members = malloc(c->pending * sizeof *members);
-    if (members == NULL)
-        return; /* the events wait; the next one sets a new deadline */
-    c->pending = 0;
-    tell_kind(c, BRUIT_MEMBER_JOIN, members);
-    tell_kind(c, BRUIT_MEMBER_LEAVE, members);
-    tell_kind(c, BRUIT_MEMBER_FAILED, members);
-    tell_kind(c, BRUIT_MEMBER_UPDATE, members);
-    tell_kind(c, BRUIT_MEMBER_REAP, members);
-    free(members);
-    for (uint32_t i = c->count; i-- > 0;) {
-        struct br_coalesce_entry *entry = c->entries[i];
-        free(entry->waiting);
-        entry->waiting = NULL;
-        if (entry->told == BRUIT_MEMBER_REAP)
-            forget(c, entry);
-    }
-}
-
-static void tell_kind(struct br_coalescer *c, enum bruit_status_change change,
-                      struct bruit_status_member *members)
+/* Delivers one event with all members that have `change` pending. `members` is room for them. */
+static void deliver_change(struct br_coalescer *c, uint8_t change, const char *type,
+                           struct bruit_status_member *members)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         struct br_coalesce_entry *entry = c->entries[i];
-        if (entry->waiting == NULL || entry->waiting->change != (uint8_t)change)
+        if (entry->pending == NULL || (entry->changes & change) == 0)
             continue;
-        if (entry->told != (uint8_t)change || change == BRUIT_MEMBER_UPDATE)
-            members[count++] = entry->waiting->member;
-        entry->told = (uint8_t)change;
+        BR_ASSERT(count < c->pending_count);
+        members[count++] = *entry->pending;
+        entry->delivered = change;
     }
     if (count > 0)
-        c->tell(c->context, change, members, count);
+        c->deliver(c->context, BR_MEMBER_EVENT(type, members, count));
 }
 
-/* ------------------------------------------------------------------ entries */
-
-static bool is_wanted(const void *context, uint32_t index)
+void br_coalescer_flush(struct br_coalescer *c)
 {
-    const struct wanted *wanted = context;
-    const struct br_coalesce_entry *entry = wanted->c->entries[index];
-    return br_bytes_equal(wanted->name, br_bytes(entry->name, entry->name_size));
-}
-
-static bool reserve_place(struct br_coalescer *c)
-{
-    if (c->count == c->capacity) {
-        uint32_t capacity = c->capacity == 0 ? 8 : c->capacity * 2;
-        struct br_coalesce_entry **entries = realloc(c->entries, capacity * sizeof *entries);
-        if (entries == NULL)
-            return false;
-        c->entries = entries;
-        c->capacity = capacity;
+    struct bruit_status_member *members =
+        c->pending_count == 0 ? NULL : malloc(c->pending_count * sizeof *members);
+    c->window.deadline = BRUIT_NEVER;
+    if (members == NULL)
+        return; /* without memory, the events stay pending until the next flush */
+    deliver_change(c, BRUIT_MEMBER_JOIN, "member-join", members);
+    deliver_change(c, BRUIT_MEMBER_LEAVE, "member-leave", members);
+    deliver_change(c, BRUIT_MEMBER_FAILED, "member-failed", members);
+    deliver_change(c, BRUIT_MEMBER_UPDATE, "member-update", members);
+    deliver_change(c, BRUIT_MEMBER_REAP, "member-reap", members);
+    free(members);
+    c->pending_count = 0;
+    for (uint32_t i = c->count; i-- > 0;) {
+        free(c->entries[i]->pending);
+        c->entries[i]->pending = NULL;
+        if (c->entries[i]->delivered == BRUIT_MEMBER_REAP)
+            remove_entry(c, i);
     }
-    return br_table_reserve(&c->table, 1) == 0;
-}
-
-static struct br_coalesce_entry *find_or_add(struct br_coalescer *c, struct bruit_bytes name)
-{
-    uint64_t hash = br_siphash13(c->hash_key, name);
-    struct wanted wanted = {.c = c, .name = name};
-    uint32_t index = br_table_find(&c->table, hash, is_wanted, &wanted);
-    if (index != BR_TABLE_NONE)
-        return c->entries[index];
-    if (name.size > BRUIT_NAME_MAX || !reserve_place(c))
-        return NULL;
-    struct br_coalesce_entry *entry = calloc(1, sizeof *entry + name.size);
-    if (entry == NULL)
-        return NULL;
-    entry->index = c->count;
-    entry->name_size = (uint8_t)name.size;
-    memcpy(entry->name, name.data, name.size);
-    c->entries[c->count++] = entry;
-    br_table_insert(&c->table, hash, entry->index);
-    return entry;
-}
-
-static uint64_t hash_of(const struct br_coalescer *c, const struct br_coalesce_entry *entry)
-{
-    return br_siphash13(c->hash_key, br_bytes(entry->name, entry->name_size));
-}
-
-/* The last entry takes its place. */
-static void forget(struct br_coalescer *c, struct br_coalesce_entry *entry)
-{
-    struct br_coalesce_entry *last = c->entries[c->count - 1];
-    (void)br_table_remove(&c->table, hash_of(c, entry), entry->index);
-    if (last != entry) {
-        (void)br_table_replace(&c->table, hash_of(c, last), last->index, entry->index);
-        last->index = entry->index;
-        c->entries[last->index] = last;
-    }
-    c->count--;
-    free(entry->waiting);
-    free(entry);
 }

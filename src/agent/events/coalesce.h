@@ -1,58 +1,71 @@
 /*
- * Combines member events before they are reported.
+ * Coalesces events before streams and handlers receive them (docs/wire/serf.md section 11).
  *
- * Handlers and streams receive a hundred joins as one event with a hundred members (docs/wire/serf.md section 11).
- * Events are collected until 3 s after the first or 1 s after the latest. Only the latest event of each member
- * counts. It is omitted if the last reported event of this member was of the same kind, except for updates.
- *
- * Serf does not clear its table after a report, so a member whose latest event is an update is reported again each
- * time. This bug is not repeated here: see docs/protocol.md.
- *
- * There is no clock and no timer: the caller passes the time and calls again at the deadline.
+ * Events are collected until 3 s after the first or 1 s after the latest. There is no clock and no timer here: the
+ * caller passes the time, and flushes at the deadline. Member events and user events have a coalescer each.
  */
 #ifndef BR_AGENT_EVENTS_COALESCE_H
 #define BR_AGENT_EVENTS_COALESCE_H
 
+#include "agent/events/event.h"
 #include "base/table.h"
-
-#include <bruit/status.h>
 
 /* Serf's agent has these two built in. */
 #define BR_COALESCE_PERIOD (3 * BRUIT_SECOND)
 #define BR_COALESCE_QUIET (1 * BRUIT_SECOND)
 
-/* One event about several members; `change` is one of enum bruit_status_change. */
-typedef void (*br_coalesce_fn)(void *context, enum bruit_status_change change,
-                               const struct bruit_status_member *members, size_t count);
+/* Maximum number of pending user events. One more flushes them early. */
+#define BR_COALESCE_USER_MAX 256
 
-struct br_coalesce_entry;
-
-struct br_coalescer {
-    br_coalesce_fn tell;
-    void *context;
-    struct br_alloc alloc;
-    struct br_table table; /* names to indices of `entries` */
-    uint8_t hash_key[16];
-    struct br_coalesce_entry **entries; /* one for each member told of and not reaped since */
-    uint32_t count;
-    uint32_t capacity;
-    uint32_t pending;
-    bruit_time deadline_quiet;
-    bruit_time deadline_period;
+/* The time in which a coalescer collects events. */
+struct br_coalesce_window {
+    bruit_time opened;
+    bruit_time deadline; /* when the flush is due; BRUIT_NEVER while no event is pending */
 };
 
-void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_coalesce_fn tell, void *context);
-/* Drops what was not told. */
+/* Opens the window, or moves its deadline, for an event that arrives now. */
+void br_coalesce_window_extend(struct br_coalesce_window *window, bruit_time now);
+
+/* Delivers a hundred joins as one event with a hundred members. coalesce.c has the rules. */
+struct br_coalescer {
+    br_deliver_fn deliver;
+    void *context;
+    struct br_coalesce_window window;
+    struct br_alloc alloc;
+    struct br_table table; /* from names to indices of `entries` */
+    uint8_t hash_key[16];
+    struct br_coalesce_entry **entries; /* one for each member that has not been reaped */
+    uint32_t count, capacity, pending_count;
+};
+
+/* `seed` keys the hash table, because peers choose the names. */
+void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_deliver_fn deliver, void *context);
+
+/* Frees the coalescer and drops its pending events. */
 void br_coalescer_fini(struct br_coalescer *c);
 
-/* `member` is copied. Returns 0 or BRUIT_ENOMEM. */
+/* Adds an event, with a copy of `member`. Returns 0 or BRUIT_ENOMEM. */
 int br_coalescer_add(struct br_coalescer *c, enum bruit_status_change change,
                      const struct bruit_status_member *member, bruit_time now);
 
-/* When br_coalescer_flush is due; BRUIT_NEVER when nothing waits. */
-bruit_time br_coalescer_deadline(const struct br_coalescer *c);
-
-/* Tells everything that waits, one event for each kind. */
+/* Delivers the pending changes, one event for each type. */
 void br_coalescer_flush(struct br_coalescer *c);
+
+/* For each name, delivers only the user events with the highest Lamport time, in the order of their arrival. */
+struct br_user_coalescer {
+    br_deliver_fn deliver;
+    void *context;
+    struct br_coalesce_window window;
+    struct bruit_user_event *pending[BR_COALESCE_USER_MAX];
+    uint32_t count;
+};
+
+void br_user_coalescer_init(struct br_user_coalescer *c, br_deliver_fn deliver, void *context);
+
+/* Adds a copy of `event`. Returns 0, or BRUIT_ENOMEM: the caller should then deliver the event itself. */
+int br_user_coalescer_add(struct br_user_coalescer *c, const struct bruit_user_event *event, bruit_time now);
+
+/* Delivers and frees the pending events. `deliver` must not add one. */
+void br_user_coalescer_flush(struct br_user_coalescer *c);
 
 #endif

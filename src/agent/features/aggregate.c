@@ -16,161 +16,65 @@
  *
  * Ages are in nanoseconds. Keys are in alphabetical order, as in Go's maps.
  */
-#include "agent/agent.h"
-#include "agent/rpc/feature.h"
-
-#include <bruit/aggregate.h>
+#include "agent/features/list.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #define TOP_MAX 1000
-#define VALUES_MAX 100000 /* some 10 MB as a rule; what is beyond can be asked for by name */
+#define VALUES_MAX 100000 /* about 10 MB; clients can ask for further values by name */
+#define SURVEY_CALLS_MAX 1024
 
-/* A client that waits for the survey which is under way. */
-struct wait {
-    struct br_list link;
-    struct br_client *client;
-    uint64_t seq;
+/*
+ * Each change of the load costs every member about 170 bytes. So the load is published only when it differs by a
+ * tenth, at most once a minute, and less often among more than 1,000 members: below 3 kB/s when all machines are busy.
+ * It is always exact, because an estimate costs more than that even when nothing changes.
+ */
+#define LOAD_STEP 0.1
+#define LOAD_INTERVAL_PER_MEMBER (60 * BRUIT_MILLISECOND)
+#define LOAD_NAME br_bytes_text(BRUIT_AGGREGATE_LOAD)
+
+struct aggregates {
+    struct br_calls survey_calls;
+    uv_timer_t load_timer;
+    double published_load; /* negative: none yet */
 };
 
-/* One agent a process; it serves one thread. */
-static struct br_list waits = {&waits, &waits};
-static size_t wait_count;
-#define WAITS_MAX 1024
-
-/* ------------------------------------------------------------------ load */
-
-/*
- * What the agent publishes by itself: runnable tasks for each processor, on average over the last minute. Whoever
- * publishes or withdraws a load of his own at this agent has the last word.
- *
- * Each change costs every member some 170 bytes. So a load is published when it differs by a tenth, once a minute at
- * most, and more rarely among more than 1,000 members: below 3 kB/s when all machines are busy, and nothing when they
- * are idle. It is always exact, as estimates cost more than that even when nothing changes.
- */
-#define LOAD_EVERY_MS 60000
-#define LOAD_MEMBER_MS 60
-#define LOAD_STEP 0.1
-
-static bool is_load_theirs;
-
-static void look_at_load(uv_timer_t *timer)
-{
-    struct br_agent *agent = timer->data;
-    static double told = -1;
-    double average;
-    uint64_t later = LOAD_MEMBER_MS * bruit_member_alive_count(bruit_uv_engine(agent->uv));
-    (void)uv_timer_start(timer, look_at_load, later > LOAD_EVERY_MS ? later : LOAD_EVERY_MS, 0);
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
-    if (is_load_theirs || getloadavg(&average, 1) != 1)
-        return;
-    double load = average / (double)(processors > 0 ? processors : 1);
-    load = (double)(uint64_t)(100 * load + 0.5) / 100; /* more digits would be noise */
-    if (told >= 0 && load > told - LOAD_STEP && load < told + LOAD_STEP)
-        return;
-    if (bruit_aggregate_publish_number(bruit_uv_engine(agent->uv), br_bytes_string(BRUIT_AGGREGATE_LOAD),
-                                       load, bruit_uv_now(agent->uv)) == 0)
-        told = load;
-    bruit_uv_kick(agent->uv);
-}
-
-/* ------------------------------------------------------------------ the feature's life */
-
-/*
- * The time of day tells two lives of this agent apart without a file, and where it goes back nothing is lost: see
- * bruit_aggregate_options.
- */
-static int open_aggregate(struct br_agent *agent, char why[BR_WHY_MAX])
-{
-    struct bruit_aggregate_options options;
-    struct timespec now = {0};
-    (void)why;
-    bruit_aggregate_options_default(&options);
-    (void)clock_gettime(CLOCK_REALTIME, &now); /* cannot fail */
-    options.life = (uint32_t)now.tv_sec;
-    struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    int error = bruit_aggregate_configure(engine, &options);
-    if (error == 0)
-        error = bruit_aggregate_set_mode(engine, br_bytes_string(BRUIT_AGGREGATE_LOAD), BRUIT_AGGREGATE_EXACT,
-                                         bruit_uv_now(agent->uv));
-    if (error == 0)
-        (void)uv_timer_start(&agent->load_timer, look_at_load, 0, 0);
-    return error;
-}
-
-/* ------------------------------------------------------------------ writing */
-
-static void write_key(struct br_blob *out, const char *key)
-{
-    br_rpc_write_text(out, br_bytes_string(key));
-}
-
-static void write_text(struct br_blob *out, const char *key, struct bruit_bytes text)
-{
-    write_key(out, key);
-    br_rpc_write_text(out, text);
-}
-
-static void write_number(struct br_blob *out, const char *key, uint64_t number)
-{
-    write_key(out, key);
-    br_rpc_write_number(out, number);
-}
-
-static void write_real(struct br_blob *out, const char *key, double number)
-{
-    write_key(out, key);
-    struct br_writer w = br_blob_writer(out, 16);
-    br_mp_write_float(&w, number);
-    br_blob_written(out, &w);
-}
-
-static void write_bool(struct br_blob *out, const char *key, bool value)
-{
-    write_key(out, key);
-    struct br_writer w = br_blob_writer(out, 16);
-    br_mp_write_bool(&w, value);
-    br_blob_written(out, &w);
-}
-
-static void write_view(struct br_blob *out, const char *key, bool is_known, uint64_t checksum)
-{
-    char text[17] = "";
-    if (is_known)
-        (void)snprintf(text, sizeof text, "%016llx", (unsigned long long)checksum);
-    write_text(out, key, br_bytes_string(text));
-}
-
-/* ------------------------------------------------------------------ reading */
-
-struct request {
+struct aggregate_args {
     struct bruit_bytes name, text, what;
-    struct bruit_bytes number; /* as it came: none is not 0 */
+    struct bruit_bytes number; /* still encoded, because a missing number is not 0 */
     double argument;
     uint32_t count;
 };
 
 static const struct br_mp_field fields[] = {
-    BR_MP_FIELD(struct request, argument, "Argument", BR_MP_F64, 0, 0),
-    BR_MP_FIELD(struct request, count, "Count", BR_MP_U32, 1, 0),
-    BR_MP_FIELD(struct request, name, "Name", BR_MP_TEXT, 2, 0),
-    BR_MP_FIELD(struct request, number, "Number", BR_MP_RAW, 3, 0),
-    BR_MP_FIELD(struct request, text, "Text", BR_MP_TEXT, 4, 0),
-    BR_MP_FIELD(struct request, what, "What", BR_MP_TEXT, 5, 0),
+    BR_RPC_FIELD(aggregate_args, argument, "Argument", F64, 0),
+    BR_RPC_FIELD(aggregate_args, count, "Count", U32, 1),
+    BR_RPC_FIELD(aggregate_args, name, "Name", TEXT, 2),
+    BR_RPC_FIELD(aggregate_args, number, "Number", RAW, 3),
+    BR_RPC_FIELD(aggregate_args, text, "Text", TEXT, 4),
+    BR_RPC_FIELD(aggregate_args, what, "What", TEXT, 5),
 };
 
-static bool read_request(struct bruit_bytes body, struct request *out)
-{
-    return br_mp_decode(body, fields, sizeof fields / sizeof fields[0], out) == 0;
-}
+static const char *const questions[] = {
+    [BRUIT_AGGREGATE_COUNT] = "count",
+    [BRUIT_AGGREGATE_SUM] = "sum",
+    [BRUIT_AGGREGATE_MEAN] = "mean",
+    [BRUIT_AGGREGATE_MIN] = "min",
+    [BRUIT_AGGREGATE_MAX] = "max",
+    [BRUIT_AGGREGATE_VARIANCE] = "variance",
+    [BRUIT_AGGREGATE_QUANTILE] = "quantile",
+    [BRUIT_AGGREGATE_DISTINCT] = "distinct",
+    NULL,
+};
 
-static const char *sentence_of(int error)
+/* The user's message for a result of the module; NULL for success. */
+static const char *aggregate_error(int error)
 {
     switch (error) {
+    case 0: return NULL;
     case BRUIT_EINVAL:
         return "Names and texts must not be empty, numbers must be finite and at most 1e150, and quantiles from 0 to 1";
     case BRUIT_ETOOBIG: return "Names and texts have at most 64 bytes";
@@ -181,158 +85,124 @@ static const char *sentence_of(int error)
     }
 }
 
-/* ------------------------------------------------------------------ publishing */
+/* Publishes the machine's load average of the last minute, per processor, if it has changed enough. */
+static void on_load_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    struct aggregates *state = br_feature_state(agent, &br_feature_aggregate);
+    uint64_t members = bruit_member_alive_count(agent->engine);
+    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    double load;
+    br_agent_start_timer(agent, timer, on_load_timer,
+                         LOAD_INTERVAL_PER_MEMBER * (members > 1000 ? members : 1000));
+    if (getloadavg(&load, 1) != 1)
+        return;
+    load /= (double)(processors > 0 ? processors : 1);
+    load = (double)(uint64_t)(100 * load + 0.5) / 100; /* more digits would be noise */
+    if (fabs(load - state->published_load) >= LOAD_STEP &&
+        bruit_aggregate_publish_number(agent->engine, LOAD_NAME, load, br_agent_now(agent)) == 0)
+        state->published_load = load;
+    br_agent_kick(agent);
+}
 
-/* What nobody may publish where there is no number. */
-static double number_of(struct bruit_bytes raw)
+/* Stops the automatic load once a client has published or withdrawn that name itself. */
+static void yield_load_to_client(struct aggregates *state, struct bruit_bytes name)
+{
+    if (br_bytes_equal(name, LOAD_NAME))
+        (void)uv_timer_stop(&state->load_timer);
+}
+
+/* Decodes a request's number. A missing or invalid one becomes NaN, which the module refuses. */
+static double decode_number(struct bruit_bytes encoded)
 {
     struct br_reader r;
-    br_reader_init(&r, raw);
-    double number = raw.size == 0 || br_mp_peek(&r) == BR_MP_NIL ? NAN : br_mp_read_float(&r);
+    br_reader_init(&r, encoded);
+    double number = br_mp_peek(&r) == BR_MP_NIL ? NAN : br_mp_read_float(&r);
     return r.failed ? NAN : number;
 }
 
-static void note_load(const struct request *request, int error)
+/* `agg-publish`: publishes this agent's number or text under a name. */
+static const char *execute_agg_publish(struct br_request *request)
 {
-    if (error == 0 && br_bytes_equal(request->name, br_bytes_string(BRUIT_AGGREGATE_LOAD)))
-        is_load_theirs = true;
+    const struct aggregate_args *args = request->args;
+    struct bruit_engine *engine = request->agent->engine;
+    bruit_time now = br_agent_now(request->agent);
+    int error = args->text.size > 0
+                    ? bruit_aggregate_publish_text(engine, args->name, args->text, now)
+                    : bruit_aggregate_publish_number(engine, args->name, decode_number(args->number), now);
+    if (error == 0)
+        yield_load_to_client(request->state, args->name);
+    return aggregate_error(error);
 }
 
-static int publish(struct br_client *client, uint64_t seq, struct bruit_bytes body)
+/* `agg-withdraw`: removes this agent's value of a name. */
+static const char *execute_agg_withdraw(struct br_request *request)
 {
-    struct bruit_engine *engine = br_client_engine(client);
-    struct request request;
-    if (!read_request(body, &request))
-        return BRUIT_EFORMAT;
-    int error = request.text.size > 0
-                    ? bruit_aggregate_publish_text(engine, request.name, request.text, br_client_now(client))
-                    : bruit_aggregate_publish_number(engine, request.name, number_of(request.number),
-                                                     br_client_now(client));
-    note_load(&request, error);
-    br_client_kick(client);
-    br_client_answer(client, seq, error == 0 ? "" : sentence_of(error));
-    return 0;
+    const struct aggregate_args *args = request->args;
+    if (bruit_aggregate_withdraw(request->agent->engine, args->name, br_agent_now(request->agent)) != 0)
+        return "This agent does not publish this name";
+    yield_load_to_client(request->state, args->name);
+    return NULL;
 }
 
-static int withdraw(struct br_client *client, uint64_t seq, struct bruit_bytes body)
+/* Writes an aggregate with its age and error, and with a top list unless `items` is NULL. */
+static void write_aggregate(struct br_blob *out, const struct bruit_aggregate_answer *answer,
+                            const struct bruit_aggregate_item *items, size_t count)
 {
-    struct request request;
-    if (!read_request(body, &request))
-        return BRUIT_EFORMAT;
-    int error = bruit_aggregate_withdraw(br_client_engine(client), request.name, br_client_now(client));
-    note_load(&request, error);
-    br_client_kick(client);
-    br_client_answer(client, seq, error == 0 ? "" : "This agent does not publish this name");
-    return 0;
+    BR_ASSERT(count <= TOP_MAX);
+    br_pack_map(out, NULL, items != NULL ? 7 : 6);
+    br_pack_uint(out, "Age", answer->age);
+    br_pack_float(out, "Error", answer->error);
+    br_pack_bool(out, "Exact", answer->is_exact);
+    if (items != NULL)
+        br_pack_array(out, "Items", count);
+    for (size_t i = 0; i < count; i++) {
+        br_pack_map(out, NULL, 5);
+        br_pack_float(out, "Count", items[i].count);
+        br_pack_float(out, "Error", items[i].error);
+        br_pack_text(out, "Node", items[i].node);
+        br_pack_float(out, "Number", items[i].number);
+        br_pack_text(out, "Text", items[i].text);
+    }
+    br_pack_uint(out, "Members", answer->members);
+    br_pack_uint(out, "Nodes", answer->nodes);
+    br_pack_float(out, "Value", answer->value);
 }
 
-/* ------------------------------------------------------------------ asking */
-
-static const char *const questions[] = {
-    [BRUIT_AGGREGATE_COUNT] = "count",       [BRUIT_AGGREGATE_SUM] = "sum",
-    [BRUIT_AGGREGATE_MEAN] = "mean",         [BRUIT_AGGREGATE_MIN] = "min",
-    [BRUIT_AGGREGATE_MAX] = "max",           [BRUIT_AGGREGATE_VARIANCE] = "variance",
-    [BRUIT_AGGREGATE_QUANTILE] = "quantile", [BRUIT_AGGREGATE_DISTINCT] = "distinct",
-};
-#define QUESTIONS (sizeof questions / sizeof questions[0])
-
-static bool find_question(struct bruit_bytes name, enum bruit_aggregate_what *what)
+/* `agg-ask`: answers with the sum, mean or another aggregate of the cluster's values of a name. */
+static const char *execute_agg_ask(struct br_request *request)
 {
-    for (size_t i = 0; i < QUESTIONS; i++)
-        if (br_bytes_equal(name, br_bytes_string(questions[i]))) {
-            *what = (enum bruit_aggregate_what)i;
-            return true;
-        }
-    return false;
-}
-
-static void begin_answer(struct br_blob *out, uint64_t seq, size_t pairs,
-                         const struct bruit_aggregate_answer *answer)
-{
-    br_rpc_write_header(out, seq, "");
-    br_rpc_write_map(out, pairs);
-    write_number(out, "Age", answer->age);
-    write_real(out, "Error", answer->error);
-    write_bool(out, "Exact", answer->is_exact);
-}
-
-static void end_answer(struct br_blob *out, const struct bruit_aggregate_answer *answer)
-{
-    write_number(out, "Members", answer->members);
-    write_number(out, "Nodes", answer->nodes);
-    write_real(out, "Value", answer->value);
-}
-
-static int ask(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
+    const struct aggregate_args *args = request->args;
     struct bruit_aggregate_answer answer;
-    struct br_blob out = BR_BLOB_EMPTY;
-    enum bruit_aggregate_what what;
-    struct request request;
-    if (!read_request(body, &request))
-        return BRUIT_EFORMAT;
-    if (!find_question(request.what, &what)) {
-        br_client_answer(
-            client, seq,
-            "This is not a question. Use count, sum, mean, min, max, variance, quantile, distinct");
-        return 0;
-    }
-    int error = bruit_aggregate_ask(br_client_engine(client), request.name, what, request.argument, &answer,
-                                    br_client_now(client));
-    if (error != 0) {
-        br_client_answer(client, seq, sentence_of(error));
-        return 0;
-    }
-    begin_answer(&out, seq, 6, &answer);
-    end_answer(&out, &answer);
-    br_client_send(client, &out, NULL);
-    return 0;
+    int what = br_rpc_find_word(questions, args->what);
+    if (what < 0)
+        return "This is not a question. Use count, sum, mean, min, max, variance, quantile, distinct";
+    int error = bruit_aggregate_ask(request->agent->engine, args->name, (enum bruit_aggregate_what)what,
+                                    args->argument, &answer, br_agent_now(request->agent));
+    if (error == 0)
+        write_aggregate(request->out, &answer, NULL, 0);
+    return aggregate_error(error);
 }
 
-static void write_item(struct br_blob *out, const struct bruit_aggregate_item *item)
+/* `agg-top`: lists the largest numbers, or the most frequent texts, of a name. */
+static const char *execute_agg_top(struct br_request *request)
 {
-    br_rpc_write_map(out, 5);
-    write_real(out, "Count", item->count);
-    write_real(out, "Error", item->error);
-    write_text(out, "Node", item->node);
-    write_real(out, "Number", item->number);
-    write_text(out, "Text", item->text);
-}
-
-static int top(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    static struct bruit_aggregate_item items[TOP_MAX];
+    const struct aggregate_args *args = request->args;
+    struct bruit_aggregate_item items[TOP_MAX];
     struct bruit_aggregate_answer answer;
-    struct br_blob out = BR_BLOB_EMPTY;
-    struct request request;
-    if (!read_request(body, &request))
-        return BRUIT_EFORMAT;
-    size_t count = request.count;
-    if (count == 0 || count > TOP_MAX) {
-        br_client_answer(client, seq, "A top list has 1 to 1000 lines");
-        return 0;
-    }
-    int error = bruit_aggregate_top(br_client_engine(client), request.name, items, &count, &answer,
-                                    br_client_now(client));
-    if (error != 0) {
-        br_client_answer(client, seq, sentence_of(error));
-        return 0;
-    }
-    begin_answer(&out, seq, 7, &answer);
-    write_key(&out, "Items");
-    br_rpc_write_array(&out, count);
-    for (size_t i = 0; i < count; i++)
-        write_item(&out, &items[i]);
-    end_answer(&out, &answer);
-    br_client_send(client, &out, NULL);
-    return 0;
+    size_t count = args->count;
+    if (count == 0 || count > TOP_MAX)
+        return "A top list has 1 to 1000 lines";
+    int error = bruit_aggregate_top(request->agent->engine, args->name, items, &count, &answer,
+                                    br_agent_now(request->agent));
+    if (error == 0)
+        write_aggregate(request->out, &answer, items, count);
+    return aggregate_error(error);
 }
 
-/* ------------------------------------------------------------------ list and size */
-
-/* The next value of `name`, or of any. */
-static bool next_value(const struct bruit_engine *engine, struct bruit_bytes name, uint64_t *cursor,
-                       struct bruit_aggregate_value *out)
+/* Moves `cursor` to the next value of `name`, or of any name if that is empty. Returns false at the end. */
+static bool next_value_of(const struct bruit_engine *engine, struct bruit_bytes name, uint64_t *cursor,
+                          struct bruit_aggregate_value *out)
 {
     while (bruit_aggregate_next(engine, cursor, out))
         if (name.size == 0 || br_bytes_equal(out->name, name))
@@ -340,182 +210,129 @@ static bool next_value(const struct bruit_engine *engine, struct bruit_bytes nam
     return false;
 }
 
-static void write_value(struct br_blob *out, const struct bruit_engine *engine,
-                        const struct bruit_aggregate_value *value)
+/* `agg-list`: lists the single values that this agent knows. */
+static const char *execute_agg_list(struct br_request *request)
 {
-    br_rpc_write_map(out, 5);
-    write_bool(out, "Exact", value->is_exact);
-    write_text(out, "Name", value->name);
-    write_text(out, "Node", bruit_member_name(engine, value->node));
-    write_real(out, "Number", value->number);
-    write_text(out, "Text", value->text);
-}
-
-static int list(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    const struct bruit_engine *engine = br_client_engine(client);
-    struct br_blob out = BR_BLOB_EMPTY;
+    const struct aggregate_args *args = request->args;
+    const struct bruit_engine *engine = request->agent->engine;
+    struct br_blob *out = request->out;
     struct bruit_aggregate_value value;
-    struct request request;
     size_t count = 0;
-    if (!read_request(body, &request))
-        return BRUIT_EFORMAT;
-    for (uint64_t cursor = 0; count <= VALUES_MAX && next_value(engine, request.name, &cursor, &value);)
+    for (uint64_t cursor = 0; count <= VALUES_MAX && next_value_of(engine, args->name, &cursor, &value);)
         count++;
-    bool is_more = count > VALUES_MAX;
-    count = is_more ? VALUES_MAX : count;
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, 2);
-    write_bool(&out, "More", is_more);
-    write_key(&out, "Values");
-    br_rpc_write_array(&out, count);
-    uint64_t cursor = 0;
-    for (size_t i = 0; i < count && next_value(engine, request.name, &cursor, &value); i++)
-        write_value(&out, engine, &value);
-    br_client_send(client, &out, NULL);
-    return 0;
-}
-
-static int size(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    uint32_t members = 0, peers = 0;
-    (void)body; /* there is none */
-    int error = bruit_aggregate_size(br_client_engine(client), &members, &peers);
-    if (error != 0) {
-        br_client_answer(client, seq, sentence_of(error));
-        return 0;
+    br_pack_map(out, NULL, 2);
+    br_pack_bool(out, "More", count > VALUES_MAX);
+    br_pack_array(out, "Values", count > VALUES_MAX ? VALUES_MAX : count);
+    for (uint64_t i = 0, cursor = 0; i < VALUES_MAX && next_value_of(engine, args->name, &cursor, &value);
+         i++) {
+        br_pack_map(out, NULL, 5);
+        br_pack_bool(out, "Exact", value.is_exact);
+        br_pack_text(out, "Name", value.name);
+        br_pack_text(out, "Node", bruit_member_name(engine, value.node));
+        br_pack_float(out, "Number", value.number);
+        br_pack_text(out, "Text", value.text);
     }
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, 2);
-    write_number(&out, "Members", members);
-    write_number(&out, "Peers", peers);
-    br_client_send(client, &out, NULL);
-    return 0;
+    return NULL;
 }
 
-/* ------------------------------------------------------------------ checksum */
-
-static bool is_other(const struct bruit_aggregate_views *views, const struct bruit_aggregate_view *view)
+/* `agg-size`: answers with the number of members, and of those that take part in aggregates. */
+static const char *execute_agg_size(struct br_request *request)
 {
-    return !view->has_answered || view->checksum != views->checksum;
+    uint32_t members = 0, peers = 0;
+    int error = bruit_aggregate_size(request->agent->engine, &members, &peers);
+    br_pack_map(request->out, NULL, 2);
+    br_pack_uint(request->out, "Members", members);
+    br_pack_uint(request->out, "Peers", peers);
+    return aggregate_error(error);
 }
 
-static void write_others(struct br_blob *out, const struct bruit_engine *engine,
+/* `agg-checksum`: asks all peers for the checksum of their view. A request during a survey shares its result. */
+static const char *execute_agg_checksum(struct br_request *request)
+{
+    struct aggregates *state = request->state;
+    if (state->survey_calls.count == SURVEY_CALLS_MAX)
+        return bruit_strerror(BRUIT_EBUSY);
+    int error = bruit_aggregate_survey(request->agent->engine, br_agent_now(request->agent));
+    if (error != 0 && error != BRUIT_EBUSY)
+        return aggregate_error(error);
+    br_call_open(request, &state->survey_calls, BR_CALL_CONCURRENT, 0);
+    return NULL;
+}
+
+/* Writes the result of a survey: the most common view, and the members that differ or did not answer. */
+static void write_survey(struct br_blob *out, const struct bruit_engine *engine,
                          const struct bruit_aggregate_views *views)
 {
     struct bruit_aggregate_view view;
-    br_rpc_write_array(out, views->asked - views->agreeing);
+    uint32_t alive = 0;
+    for (uint64_t cursor = 0; alive == 0 && bruit_aggregate_next_view(engine, &cursor, &view);)
+        alive = view.has_answered && view.checksum == views->checksum ? view.alive : 0;
+    br_pack_map(out, NULL, 7);
+    br_pack_uint(out, "Agreeing", views->agreeing);
+    br_pack_uint(out, "Alive", alive);
+    br_pack_uint(out, "Answered", views->answered);
+    br_pack_uint(out, "Asked", views->asked);
+    br_pack_uint(out, "Different", views->different);
+    size_t others = br_rpc_begin(out, "Others");
     for (uint64_t cursor = 0; bruit_aggregate_next_view(engine, &cursor, &view);) {
-        if (!is_other(views, &view))
+        if (view.has_answered && view.checksum == views->checksum)
             continue;
-        br_rpc_write_map(out, 3);
-        write_number(out, "Alive", view.alive);
-        write_text(out, "Node", bruit_member_name(engine, view.node));
-        write_view(out, "View", view.has_answered, view.checksum);
+        br_pack_map(out, NULL, 3);
+        br_pack_uint(out, "Alive", view.alive);
+        br_pack_text(out, "Node", bruit_member_name(engine, view.node));
+        if (view.has_answered)
+            br_rpc_write_hex(out, "View", view.checksum);
+        else
+            br_pack_string(out, "View", "");
     }
+    br_rpc_end_array(out, others);
+    br_rpc_write_hex(out, "View", views->checksum);
 }
 
-/* How many members those who agree see alive. */
-static uint32_t alive_of(const struct bruit_engine *engine, const struct bruit_aggregate_views *views)
+/* Answers all `agg-checksum` requests when the survey has ended. */
+static void on_survey_event(struct br_agent *agent, const struct bruit_event *event)
 {
-    struct bruit_aggregate_view view;
-    for (uint64_t cursor = 0; bruit_aggregate_next_view(engine, &cursor, &view);)
-        if (!is_other(views, &view))
-            return view.alive;
-    return 0;
-}
-
-static void tell_views(struct br_client *client, uint64_t seq, const struct bruit_aggregate_views *views)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, 7);
-    write_number(&out, "Agreeing", views->agreeing);
-    write_number(&out, "Alive", alive_of(br_client_engine(client), views));
-    write_number(&out, "Answered", views->answered);
-    write_number(&out, "Asked", views->asked);
-    write_number(&out, "Different", views->different);
-    write_key(&out, "Others");
-    write_others(&out, br_client_engine(client), views);
-    write_view(&out, "View", true, views->checksum);
-    br_client_send(client, &out, NULL);
-}
-
-/* Who asks while a survey runs waits for that one. */
-static int checksum(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    (void)body; /* there is none */
-    if (wait_count == WAITS_MAX) {
-        br_client_answer(client, seq, sentence_of(BRUIT_EBUSY));
-        return 0;
-    }
-    struct wait *wait = calloc(1, sizeof *wait);
-    int error =
-        wait == NULL ? BRUIT_ENOMEM : bruit_aggregate_survey(br_client_engine(client), br_client_now(client));
-    if (error != 0 && error != BRUIT_EBUSY) {
-        free(wait);
-        br_client_answer(client, seq, sentence_of(error));
-        return 0;
-    }
-    wait->client = client;
-    wait->seq = seq;
-    br_list_push_back(&waits, &wait->link);
-    wait_count++;
-    br_client_kick(client);
-    return 0;
-}
-
-static void end_wait(struct wait *wait)
-{
-    br_list_remove(&wait->link);
-    wait_count--;
-    free(wait);
-}
-
-static void on_event(struct br_agent *agent, const struct bruit_event *event)
-{
-    struct bruit_aggregate_views views = {0};
-    if (event->type != BRUIT_EVENT_AGGREGATE_VIEWS ||
-        bruit_aggregate_views(bruit_uv_engine(agent->uv), &views) != 0)
+    struct aggregates *state = br_feature_state(agent, &br_feature_aggregate);
+    struct bruit_aggregate_views views;
+    if (event->type != BRUIT_EVENT_AGGREGATE_VIEWS || bruit_aggregate_views(agent->engine, &views) != 0)
         return;
-    for (struct br_list *link; (link = br_list_front(&waits)) != NULL;) {
-        struct wait wait = *BR_LIST_OF(link, struct wait, link);
-        end_wait(BR_LIST_OF(link, struct wait, link));
-        tell_views(wait.client, wait.seq, &views);
+    while (state->survey_calls.first != NULL) {
+        struct br_blob body = BR_BLOB_EMPTY;
+        write_survey(&body, agent->engine, &views);
+        br_call_finish(state->survey_calls.first, NULL, &body);
     }
 }
 
-static void forget(struct br_client *client)
+/* Configures the module and starts to publish the load. The wall clock tells this start from earlier ones. */
+static int open_aggregates(struct br_agent *agent)
 {
-    struct br_list *next;
-    for (struct br_list *link = waits.next; link != &waits; link = next) {
-        next = link->next;
-        if (BR_LIST_OF(link, struct wait, link)->client == client)
-            end_wait(BR_LIST_OF(link, struct wait, link));
-    }
+    struct aggregates *state = br_feature_state(agent, &br_feature_aggregate);
+    struct bruit_aggregate_options options;
+    bruit_aggregate_options_default(&options);
+    options.life = (uint32_t)time(NULL);
+    state->published_load = -1;
+    br_agent_start_timer(agent, &state->load_timer, on_load_timer, 0);
+    int error = bruit_aggregate_configure(agent->engine, &options);
+    return error != 0 ? error
+                      : bruit_aggregate_set_mode(agent->engine, LOAD_NAME, BRUIT_AGGREGATE_EXACT,
+                                                 br_agent_now(agent));
 }
 
-static void close_aggregate(struct br_agent *agent)
-{
-    (void)uv_timer_stop(&agent->load_timer);
-    while (br_list_front(&waits) != NULL)
-        end_wait(BR_LIST_OF(br_list_front(&waits), struct wait, link));
-}
-
-static const struct br_feature_command feature_commands[] = {
-    {"agg-ask", true, ask},           {"agg-checksum", false, checksum}, {"agg-list", true, list},
-    {"agg-publish", true, publish},   {"agg-size", false, size},         {"agg-top", true, top},
-    {"agg-withdraw", true, withdraw},
+static const struct br_rpc_command commands[] = {
+    {"agg-ask", execute_agg_ask, BR_RPC_BODY(fields)},
+    {"agg-checksum", execute_agg_checksum, BR_RPC_NO_BODY},
+    {"agg-list", execute_agg_list, BR_RPC_BODY(fields)},
+    {"agg-publish", execute_agg_publish, BR_RPC_BODY(fields)},
+    {"agg-size", execute_agg_size, BR_RPC_NO_BODY},
+    {"agg-top", execute_agg_top, BR_RPC_BODY(fields)},
+    {"agg-withdraw", execute_agg_withdraw, BR_RPC_BODY(fields)},
+    {0},
 };
 
 const struct br_feature br_feature_aggregate = {
-    .name = "aggregate",
+    .state_size = sizeof(struct aggregates),
     .module = &bruit_aggregate_module,
-    .commands = feature_commands,
-    .command_count = sizeof feature_commands / sizeof feature_commands[0],
-    .open = open_aggregate,
-    .close = close_aggregate,
-    .event = on_event,
-    .forget = forget,
+    .commands = commands,
+    .open = open_aggregates,
+    .engine_event = on_survey_event,
 };

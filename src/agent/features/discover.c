@@ -1,59 +1,68 @@
-/* The option -discover: joins the agents that multicast DNS finds; see agent.h. It exists only if requested. */
-#include "agent/agent.h"
+/* The option -discover: announces this agent by multicast DNS, and joins the agents that it finds there. */
+#include "agent/features/list.h"
 
 #include "agent/mdns/socket.h"
+#include "codec/addr.h"
 
 #include <net/if.h>
 #include <unistd.h>
 
-static bool is_given(const char *text)
+static void log_discovery_join(struct br_agent *agent, const struct br_join_result *result)
 {
-    return text != NULL && text[0] != 0;
+    if (result->error == NULL)
+        br_log(&agent->log, BRUIT_TRACE_INFO, "agent.mdns", "Joined %u hosts", result->contacted);
+    else
+        br_log(&agent->log, BRUIT_TRACE_ERROR, "agent.mdns", "Failed to join: %s", result->error);
 }
 
-static void on_found(void *context, const struct bruit_addr *addrs, size_t count)
+/* Joins the discovered addresses, in as many joins as their number needs. */
+static void join_discovered(void *context, const struct bruit_addr *addrs, size_t count)
 {
-    br_agent_join_found(context, addrs, count);
+    struct br_agent *agent = context;
+    char texts[BR_JOIN_NAMES_MAX][BRUIT_ADDR_TEXT_MAX];
+    const char *names[BR_JOIN_NAMES_MAX];
+    for (size_t i = 0; i < count && agent->state < BR_AGENT_LEAVING;) {
+        struct br_join join = {.names = names, .replay = agent->options.replay, .done = log_discovery_join};
+        for (; i < count && join.count < BR_JOIN_NAMES_MAX; join.count++) {
+            br_addr_format(&addrs[i++], texts[join.count]);
+            names[join.count] = texts[join.count];
+        }
+        br_join_start(agent, &join);
+    }
 }
 
-/* The interface of -mdns-iface, or of -iface as older Serf does; 0 is the system's choice. */
-static unsigned interface_of(const struct br_options *options)
-{
-    const char *name = is_given(options->mdns_iface) ? options->mdns_iface : options->iface;
-    return is_given(name) ? if_nametoindex(name) : 0;
-}
-
-int br_agent_discover(struct br_agent *agent)
+/* Opens the multicast sockets on -mdns-iface or, as older Serf does, on -iface. */
+static int open_discovery(struct br_agent *agent)
 {
     const struct br_options *options = &agent->options;
-    struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct bruit_member self;
-    char why[BR_WHY_MAX] = "", host[BRUIT_NAME_MAX + 1] = "";
+    const char *interface = options->mdns_iface != NULL ? options->mdns_iface : options->iface;
+    char host[BRUIT_NAME_MAX + 1] = "";
+    if (options->discover == NULL)
+        return 0;
+    struct bruit_member self = br_agent_self(agent);
     struct br_mdns_options mdns = {
         .loop = &agent->loop,
         .log = &agent->log,
-        .interface = interface_of(options),
+        .interface = interface != NULL ? if_nametoindex(interface) : 0,
         .no_ipv4 = options->mdns_disable_ipv4,
         .no_ipv6 = options->mdns_disable_ipv6,
-        .found = on_found,
+        .found = join_discovered,
         .context = agent,
     };
-    if (!is_given(options->discover))
-        return 0;
-    int error = bruit_member_get(engine, bruit_member_self(engine), &self);
-    (void)gethostname(host, sizeof host - 1); /* without one, the node's name stands for it */
-    if (error == 0)
-        error = br_mdns_service_init(&mdns.service, options->discover, options->name, host, &self.addr, why);
-    if (error == 0)
-        error = br_mdns_new(&agent->mdns, &mdns, why);
-    if (error != 0)
-        br_log_note(&agent->log, "Error starting mDNS listener: %s",
-                    why[0] != 0 ? why : bruit_strerror(error));
-    return error;
+    (void)gethostname(host, sizeof host - 1); /* without a host name, the node's name is used */
+    int error =
+        br_mdns_service_init(&mdns.service, options->discover, options->name, host, &self.addr, agent->why);
+    return error != 0 ? error : br_mdns_new(br_feature_state(agent, &br_feature_discover), &mdns, agent->why);
 }
 
-void br_agent_stop_discovery(struct br_agent *agent)
+static void stop_discovery(struct br_agent *agent)
 {
-    br_mdns_close(agent->mdns);
-    agent->mdns = NULL;
+    br_mdns_close(*(struct br_mdns **)br_feature_state(agent, &br_feature_discover));
 }
+
+const struct br_feature br_feature_discover = {
+    .state_size = sizeof(struct br_mdns *),
+    .open = open_discovery,
+    .error_prefix = "Error starting mDNS listener: ",
+    .stop = stop_discovery,
+};

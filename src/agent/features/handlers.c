@@ -1,89 +1,59 @@
-/*
- * The event handlers of the agent: passes events to the scripts and returns their answers to queries; see agent.h.
- *
- * agent/events/handler.c runs the scripts. It is initialized at the first event for a script, so agents without
- * handlers need nothing.
- */
-#include "agent/agent.h"
+/* The option -event-handler: connects the scripts of agent/events/handler.h with events, queries and metrics. */
+#include "agent/features/list.h"
 
 #include "agent/events/handler.h"
 
-#include <bruit/member.h>
-#include <bruit/query.h>
-
-/* The output of a script is the response; the first counts, and what is wrong with it goes to the log. */
-static void respond(void *context, uint64_t query, struct bruit_bytes name, struct bruit_bytes output)
+/* Sends a script's output as the response to its query. Only the first response to a query succeeds. */
+static void respond_with_output(void *context, uint64_t query, struct bruit_bytes name,
+                                struct bruit_bytes output)
 {
     struct br_agent *agent = context;
-    char why[BR_WHY_MAX], shown[BR_LOG_SHOWN_MAX];
-    if (agent->uv == NULL || agent->phase == BR_AGENT_STOPPED)
-        return;
-    if (br_agent_respond(agent, query, output, why) != 0)
-        br_log(&agent->log, BRUIT_TRACE_WARN, "agent", "Failed to respond to query 'query: %s': %s",
-               br_log_shown(name, shown), why);
-    bruit_uv_kick(agent->uv);
+    char why[BR_WHY_MAX];
+    if (agent->state != BR_AGENT_STOPPED && br_respond_to_query(agent, query, output, why) != NULL)
+        BR_LOG(agent, WARN, "Failed to respond to query 'query: %s': %s", BR_ESCAPED(name), why);
+    br_agent_kick(agent);
 }
 
-static void ran(void *context, struct bruit_bytes command, uint64_t ns)
+/* Records how long a script ran, under Serf's metric. */
+static void measure_script(void *agent, struct bruit_bytes command, uint64_t ns)
 {
-    br_agent_measure_time(context, "agent.invoke", command, ns);
+    br_measure_duration(agent, "agent.invoke", command, ns);
 }
 
-int br_agent_set_handlers(struct br_agent *agent, const struct br_scripts *scripts)
+/* Creates a queue for each configured handler. */
+static int open_handlers(struct br_agent *agent)
 {
-    const struct br_handlers_options options = {
-        .loop = &agent->loop,
-        .log = &agent->log,
-        .timeout = agent->options.handler_timeout,
-        .respond = respond,
-        .ran = ran,
-        .context = agent,
-    };
-    if (agent->handlers == NULL && scripts->count == 0)
-        return 0;
-    if (agent->handlers == NULL)
-        agent->handlers = br_handlers_new(&options);
-    return agent->handlers == NULL ? BRUIT_ENOMEM : br_handlers_set(agent->handlers, scripts);
+    struct br_handlers *handlers = br_feature_state(agent, &br_feature_handlers);
+    *handlers = (struct br_handlers){.loop = &agent->loop, .log = &agent->log, .context = agent};
+    handlers->timeout = agent->options.handler_timeout;
+    handlers->respond = respond_with_output;
+    handlers->measure = measure_script;
+    return br_handlers_set(handlers, &agent->options.scripts);
 }
 
-void br_agent_close_handlers(struct br_agent *agent)
+/* Replaces the handlers with those of the reloaded configuration. */
+static void reload_handlers(struct br_agent *agent, struct br_options *fresh)
 {
-    br_handlers_close(agent->handlers);
-    agent->handlers = NULL;
+    if (br_handlers_set(br_feature_state(agent, &br_feature_handlers), &fresh->scripts) != 0)
+        BR_LOG(agent, ERROR, "the event handlers stay as they were: out of memory");
 }
 
-/* As we are now: tags may have changed since the start. */
-static struct br_handler_self self_of(const struct br_agent *agent)
+/* Queues an event for the scripts, with our current tags for their environment. */
+static void deliver_to_handlers(struct br_agent *agent, const struct br_event *event)
 {
-    const struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct br_handler_self self = {.name = br_bytes_string(agent->options.name), .meta = br_bytes("", 0)};
-    struct bruit_member member;
-    if (bruit_member_get(engine, bruit_member_self(engine), &member) == 0)
-        self.meta = member.meta;
-    return self;
+    struct bruit_member self = br_agent_self(agent);
+    br_handlers_deliver(br_feature_state(agent, &br_feature_handlers), &self, event);
 }
 
-void br_agent_react_to_members(struct br_agent *agent, enum bruit_status_change change,
-                               const struct bruit_status_member *members, size_t count)
+static void stop_handlers(struct br_agent *agent)
 {
-    if (agent->handlers == NULL || agent->uv == NULL)
-        return;
-    struct br_handler_self self = self_of(agent);
-    br_handlers_member(agent->handlers, &self, change, members, count);
+    br_handlers_close(br_feature_state(agent, &br_feature_handlers));
 }
 
-void br_agent_react_to_user_event(struct br_agent *agent, const struct bruit_user_event *event)
-{
-    if (agent->handlers == NULL || agent->uv == NULL)
-        return;
-    struct br_handler_self self = self_of(agent);
-    br_handlers_user(agent->handlers, &self, event);
-}
-
-void br_agent_react_to_query(struct br_agent *agent, const struct bruit_query *query)
-{
-    if (agent->handlers == NULL || agent->uv == NULL)
-        return;
-    struct br_handler_self self = self_of(agent);
-    br_handlers_query(agent->handlers, &self, query);
-}
+const struct br_feature br_feature_handlers = {
+    .state_size = sizeof(struct br_handlers),
+    .open = open_handlers,
+    .deliver = deliver_to_handlers,
+    .reload = reload_handlers,
+    .stop = stop_handlers,
+};

@@ -1,236 +1,235 @@
 /*
- * The encryption keys of the cluster: the RPC commands for them, with answers collected as they arrive
- * (docs/wire/serf.md section 8.2), and our own keyring, which is saved after each change. Only one command can run at
- * a time; others get an error.
+ * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
+ * (docs/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
  */
-#include "agent/agent.h"
-
-#include "agent/config/saved.h"
-
-#include <bruit/keys.h>
+#include "agent/features/list.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Different keys that one listing tells of. A ring has 64; more come only from members that disagree. */
+/* Maximum number of different keys in a listing. A keyring has 64; more come only from members that disagree. */
 #define LISTED_MAX 256
-#define TEXT_MAX 64
 
-/* The longest key that the command takes, in base64: longer ones are refused by every member anyway. */
+/* The longest key in a command, in base64. Every member would refuse a longer one. */
 #define KEY_TEXT_MAX 680
 
-struct listed {
-    size_t size;
-    uint8_t text[TEXT_MAX];
-    uint64_t members;
+/* The answers to the running command. */
+struct tally {
+    uint32_t responses, errors;
+    struct br_blob messages; /* encoded pairs of member and message */
+    struct listed_key {
+        uint8_t text[64];
+        size_t size;
+        uint32_t members;
+    } * keys; /* LISTED_MAX places for `list-keys`, else NULL */
+    size_t key_count;
 };
 
-struct br_agent_keys {
-    struct br_rpc_call *call;
-    uint32_t request;
-    bool is_list;
-    uint64_t responses, errors;
-    struct br_blob messages; /* encoded pairs */
-    size_t message_count;
-    struct listed *listed;
-    size_t listed_count;
+struct keyring {
+    struct bruit_cipher cipher;
+    bool has_cipher;
+    struct br_calls calls; /* at most one */
+    struct tally tally;
 };
 
-static int save(void *context, char *why, size_t size)
+struct key_args {
+    struct bruit_bytes key;
+};
+
+static const struct br_mp_field key_fields[] = {BR_RPC_FIELD(key_args, key, "Key", TEXT, 0)};
+
+/* Frees the collected answers, and wipes the keys in them. */
+static void clear_tally(struct tally *tally)
+{
+    if (tally->keys != NULL)
+        explicit_bzero(tally->keys, LISTED_MAX * sizeof *tally->keys);
+    free(tally->keys);
+    br_blob_release(&tally->messages);
+    *tally = (struct tally){.keys = NULL};
+}
+
+/* Counts one more member that has `key` installed. */
+static void count_listed_key(struct tally *tally, struct bruit_bytes key)
+{
+    size_t i = 0;
+    BR_ASSERT(tally->key_count <= LISTED_MAX);
+    while (i < tally->key_count && !br_bytes_equal(key, br_bytes(tally->keys[i].text, tally->keys[i].size)))
+        i++;
+    if (i == LISTED_MAX || key.size > sizeof tally->keys[i].text)
+        return;
+    tally->key_count += i == tally->key_count;
+    tally->keys[i].members++;
+    tally->keys[i].size = key.size;
+    if (key.size > 0)
+        memcpy(tally->keys[i].text, key.data, key.size);
+}
+
+/* Adds one member's answer to the tally. */
+static void count_key_answer(struct tally *tally, struct bruit_keys_answer *answer)
+{
+    tally->responses++;
+    tally->errors += !answer->is_good;
+    if (!answer->is_good || answer->message.size > 0) {
+        br_pack_text(&tally->messages, NULL, answer->from);
+        br_pack_text(&tally->messages, NULL, answer->message);
+    }
+    for (struct bruit_bytes key; tally->keys != NULL && bruit_keys_next(answer, &key);)
+        count_listed_key(tally, key);
+}
+
+/* Writes the answer's body for a key command that was sent to `nodes` members. */
+static void write_tally(struct br_blob *out, const struct tally *tally, uint32_t nodes)
+{
+    br_pack_map(out, NULL, 5);
+    if (tally->keys == NULL)
+        br_pack_nil(out, "Keys");
+    else
+        br_pack_map(out, "Keys", tally->key_count);
+    for (size_t i = 0; tally->keys != NULL && i < tally->key_count; i++) {
+        br_pack_text(out, NULL, br_bytes(tally->keys[i].text, tally->keys[i].size));
+        br_pack_uint(out, NULL, tally->keys[i].members);
+    }
+    size_t messages = br_rpc_begin(out, "Messages");
+    br_blob_add(out, br_blob_bytes(&tally->messages));
+    out->failed |= tally->messages.failed;
+    br_rpc_end_map(out, messages);
+    br_pack_uint(out, "NumErr", tally->errors);
+    br_pack_uint(out, "NumNodes", nodes);
+    br_pack_uint(out, "NumResp", tally->responses);
+}
+
+/* The body for a key command that was not sent. Serf's clients wait for it even after an error. */
+static void write_empty_tally(struct br_blob *out)
+{
+    write_tally(out, &(struct tally){.keys = NULL}, 0);
+}
+
+/* Answers the running command. It has failed unless all `nodes` members reported success. */
+static void finish_key_command(struct keyring *keyring, uint32_t nodes)
+{
+    struct tally *tally = &keyring->tally;
+    struct br_blob body = BR_BLOB_EMPTY;
+    char error[64] = "";
+    BR_ASSERT(keyring->calls.count == 1);
+    if (tally->errors > 0)
+        (void)snprintf(error, sizeof error, "%u/%u nodes reported failure", tally->errors, nodes);
+    else if (tally->responses != nodes)
+        (void)snprintf(error, sizeof error, "%u/%u nodes reported success", tally->responses, nodes);
+    write_tally(&body, tally, nodes);
+    br_call_finish(keyring->calls.first, error, &body);
+    clear_tally(tally);
+}
+
+/* Handles the members' answers to the running key command, and its end. */
+static void on_keys_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    struct bruit_keys_answer answer;
+    if (br_calls_find(&keyring->calls, NULL, event->request) == NULL)
+        return;
+    if (event->type == BRUIT_EVENT_KEYS_DONE)
+        finish_key_command(keyring, event->changes);
+    else if (bruit_keys_answer_read(event, &answer) == 0)
+        count_key_answer(&keyring->tally, &answer);
+}
+
+/* Sends a key command to the cluster, and leaves the request open. Returns NULL or an error message. */
+static const char *send_key_command(struct br_request *request, enum bruit_keys_command command,
+                                    struct bruit_bytes key)
+{
+    struct keyring *keyring = request->state;
+    struct tally *tally = &keyring->tally;
+    uint32_t id = 0;
+    int error = BRUIT_EBUSY;
+    if (keyring->calls.count == 0)
+        error = bruit_keys_ask(request->agent->engine, command, key, &id, br_agent_now(request->agent));
+    if (error != 0)
+        return error == BRUIT_EBUSY ? "another change of keys is under way" : bruit_strerror(error);
+    clear_tally(tally);
+    if (command == BRUIT_KEYS_LIST && (tally->keys = calloc(LISTED_MAX, sizeof *tally->keys)) == NULL)
+        return bruit_strerror(BRUIT_ENOMEM);
+    br_call_open(request, &keyring->calls, BR_CALL_BLOCKING, id);
+    return NULL;
+}
+
+/* `install-key`, `use-key`, `remove-key` and `list-keys`: decodes the key, sends the command, and wipes the copies. */
+static const char *execute_key_command(struct br_request *request)
+{
+    /* Both are in the order of `commands`. */
+    static const enum bruit_keys_command kinds[] = {BRUIT_KEYS_INSTALL, BRUIT_KEYS_USE, BRUIT_KEYS_REMOVE,
+                                                    BRUIT_KEYS_LIST};
+    static const char *const labels[] = {"key installation", "primary key change", "key removal",
+                                         "key listing"};
+    const struct key_args *args = request->args;
+    size_t row = (size_t)(request->command - br_feature_keyring.commands), size = KEY_TEXT_MAX;
+    char text[KEY_TEXT_MAX + 1] = "";
+    uint8_t key[KEY_TEXT_MAX];
+    const char *error = request->why;
+    BR_ASSERT(row < sizeof kinds / sizeof kinds[0]);
+    BR_LOG(request->agent, INFO, "Initiating %s", labels[row]);
+    if (args->key.size > KEY_TEXT_MAX)
+        return "query exceeds limit of 1024 bytes";
+    if (args->key.size > 0)
+        memcpy(text, args->key.data, args->key.size);
+    if (br_base64_decode(text, key, &size, request->why) == 0)
+        error = send_key_command(request, kinds[row], br_bytes(key, size));
+    explicit_bzero(text, sizeof text);
+    explicit_bzero(key, sizeof key);
+    return error;
+}
+
+/* Loads OpenSSL if the agent has a key. Other agents do without its memory. */
+static int prepare_cipher(struct br_agent *agent, struct br_engine_setup *setup)
+{
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    if (agent->options.key_size == 0)
+        return 0;
+    keyring->has_cipher = bruit_cipher_openssl(&keyring->cipher) == 0;
+    setup->env.cipher = &keyring->cipher;
+    if (!keyring->has_cipher)
+        (void)snprintf(agent->why, BR_WHY_MAX, "%s", bruit_cipher_openssl_hint());
+    return keyring->has_cipher ? 0 : BRUIT_ENOSYS;
+}
+
+/* Writes the keyring file after a change. The module reports an error to the member that asked for the change. */
+static int save_keyring(void *context, char *why, size_t size)
 {
     const struct br_agent *agent = context;
     char text[BR_WHY_MAX] = "";
-    int error = br_keyring_file_write(agent->options.keyring_file, bruit_uv_engine(agent->uv), text);
+    int error = br_keyring_file_write(agent->options.keyring_file, agent->engine, text);
     if (error != 0)
         (void)snprintf(why, size, "%s", text);
     return error;
 }
 
-void br_agent_keyring_init(struct br_agent *agent)
+/* Has the module save each change, if there is a keyring file. */
+static int open_keyring(struct br_agent *agent)
 {
-    if (agent->options.keyring_file != NULL)
-        (void)bruit_keys_configure(bruit_uv_engine(agent->uv), save, agent);
+    return agent->options.keyring_file == NULL ? 0 : bruit_keys_configure(agent->engine, save_keyring, agent);
 }
 
-/* ------------------------------------------------------------------ answers */
-
-static void add_message(struct br_agent_keys *keys, const struct bruit_keys_answer *answer)
+static void fini_keyring(struct br_agent *agent)
 {
-    br_rpc_write_text(&keys->messages, answer->from);
-    br_rpc_write_text(&keys->messages, answer->message);
-    keys->message_count++;
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    clear_tally(&keyring->tally);
+    if (keyring->has_cipher)
+        bruit_cipher_openssl_close(&keyring->cipher);
 }
 
-static void count_key(struct br_agent_keys *keys, struct bruit_bytes key)
-{
-    if (key.size > TEXT_MAX)
-        return;
-    for (size_t i = 0; i < keys->listed_count; i++) {
-        if (br_bytes_equal(key, br_bytes(keys->listed[i].text, keys->listed[i].size))) {
-            keys->listed[i].members++;
-            return;
-        }
-    }
-    if (keys->listed == NULL)
-        keys->listed = calloc(LISTED_MAX, sizeof *keys->listed);
-    if (keys->listed == NULL || keys->listed_count == LISTED_MAX)
-        return;
-    struct listed *listed = &keys->listed[keys->listed_count++];
-    listed->size = key.size;
-    listed->members = 1;
-    if (key.size > 0)
-        memcpy(listed->text, key.data, key.size);
-}
-
-static void take_answer(struct br_agent_keys *keys, const struct bruit_event *event)
-{
-    struct bruit_keys_answer answer;
-    struct bruit_bytes key;
-    if (bruit_keys_answer_read(event, &answer) != 0)
-        return;
-    keys->responses++;
-    keys->errors += !answer.is_good;
-    if (!answer.is_good || answer.message.size > 0)
-        add_message(keys, &answer);
-    while (keys->is_list && bruit_keys_next(&answer, &key))
-        count_key(keys, key);
-}
-
-static void write_listed(const struct br_agent_keys *keys, struct br_blob *out)
-{
-    br_rpc_write_map(out, keys->listed_count);
-    for (size_t i = 0; i < keys->listed_count; i++) {
-        br_rpc_write_text(out, br_bytes(keys->listed[i].text, keys->listed[i].size));
-        br_rpc_write_number(out, keys->listed[i].members);
-    }
-}
-
-static void forget(struct br_agent *agent)
-{
-    struct br_agent_keys *keys = agent->keys;
-    agent->keys = NULL;
-    if (keys == NULL)
-        return;
-    if (keys->messages.data != NULL)
-        br_blob_release(&keys->messages);
-    if (keys->listed != NULL)
-        explicit_bzero(keys->listed, LISTED_MAX * sizeof *keys->listed);
-    free(keys->listed);
-    free(keys);
-}
-
-static void done(struct br_agent *agent, uint64_t nodes)
-{
-    struct br_agent_keys *keys = agent->keys;
-    struct br_blob listed = BR_BLOB_EMPTY, messages = BR_BLOB_EMPTY;
-    char error[96] = "";
-    if (keys->errors > 0)
-        (void)snprintf(error, sizeof error, "%llu/%llu nodes reported failure",
-                       (unsigned long long)keys->errors, (unsigned long long)nodes);
-    else if (keys->responses != nodes)
-        (void)snprintf(error, sizeof error, "%llu/%llu nodes reported success",
-                       (unsigned long long)keys->responses, (unsigned long long)nodes);
-    if (keys->is_list)
-        write_listed(keys, &listed);
-    br_rpc_write_map(&messages, keys->message_count);
-    br_blob_add(&messages, br_blob_bytes(&keys->messages));
-    struct br_rpc_keys answer = {
-        .keys = br_blob_bytes(&listed),
-        .messages = br_blob_bytes(&messages),
-        .errors = keys->errors,
-        .nodes = nodes,
-        .responses = keys->responses,
-    };
-    struct br_rpc_call *call = keys->call;
-    forget(agent);
-    br_rpc_answer_keys(call, error, &answer);
-    br_blob_release(&listed);
-    br_blob_release(&messages);
-}
-
-void br_agent_keyring_event(struct br_agent *agent, const struct bruit_event *event)
-{
-    if (agent->keys == NULL || agent->keys->request != event->request)
-        return;
-    if (event->type == BRUIT_EVENT_KEYS_ANSWER)
-        take_answer(agent->keys, event);
-    else
-        done(agent, event->changes);
-}
-
-void br_agent_keyring_give_up(struct br_agent *agent)
-{
-    struct br_rpc_call *call = agent->keys == NULL ? NULL : agent->keys->call;
-    forget(agent);
-    if (call != NULL)
-        br_rpc_answer(call, "agent is shutting down", 0);
-}
-
-/* ------------------------------------------------------------------ commands */
-
-static enum bruit_keys_command command_of(enum br_rpc_command command)
-{
-    return command == BR_RPC_INSTALL_KEY  ? BRUIT_KEYS_INSTALL
-           : command == BR_RPC_USE_KEY    ? BRUIT_KEYS_USE
-           : command == BR_RPC_REMOVE_KEY ? BRUIT_KEYS_REMOVE
-                                          : BRUIT_KEYS_LIST;
-}
-
-static const char *const labels[] = {
-    [BRUIT_KEYS_INSTALL] = "key installation",
-    [BRUIT_KEYS_USE] = "primary key change",
-    [BRUIT_KEYS_REMOVE] = "key removal",
-    [BRUIT_KEYS_LIST] = "key listing",
+static const struct br_rpc_command commands[] = {
+    {"install-key", execute_key_command, BR_RPC_BODY(key_fields), .write_error_body = write_empty_tally},
+    {"use-key", execute_key_command, BR_RPC_BODY(key_fields), .write_error_body = write_empty_tally},
+    {"remove-key", execute_key_command, BR_RPC_BODY(key_fields), .write_error_body = write_empty_tally},
+    {"list-keys", execute_key_command, BR_RPC_NO_BODY, .write_error_body = write_empty_tally},
+    {0},
 };
 
-static int decode_key(struct bruit_bytes text, uint8_t *out, size_t *size, char why[BR_WHY_MAX])
-{
-    char copy[KEY_TEXT_MAX + 1] = "";
-    if (text.size > KEY_TEXT_MAX) {
-        (void)snprintf(why, BR_WHY_MAX, "query exceeds limit of 1024 bytes");
-        return BRUIT_ETOOBIG;
-    }
-    if (text.size > 0)
-        memcpy(copy, text.data, text.size);
-    int error = br_base64_decode(copy, out, size, why);
-    explicit_bzero(copy, sizeof copy);
-    return error;
-}
-
-static int ask(struct br_agent *agent, struct br_rpc_call *call, enum bruit_keys_command command,
-               struct bruit_bytes key, char why[BR_WHY_MAX])
-{
-    struct br_agent_keys *keys = calloc(1, sizeof *keys);
-    int error = keys == NULL ? BRUIT_ENOMEM : agent->keys != NULL ? BRUIT_EBUSY : 0;
-    if (error == 0)
-        error =
-            bruit_keys_ask(bruit_uv_engine(agent->uv), command, key, &keys->request, bruit_uv_now(agent->uv));
-    if (error != 0) {
-        (void)snprintf(why, BR_WHY_MAX, "%s",
-                       error == BRUIT_EBUSY ? "another change of keys is under way" : bruit_strerror(error));
-        free(keys);
-        return error;
-    }
-    keys->call = call;
-    keys->is_list = command == BRUIT_KEYS_LIST;
-    agent->keys = keys;
-    bruit_uv_kick(agent->uv);
-    return 0;
-}
-
-void br_agent_rpc_keys(void *context, struct br_rpc_call *call, enum br_rpc_command number,
-                       struct bruit_bytes text)
-{
-    struct br_agent *agent = context;
-    enum bruit_keys_command command = command_of(number);
-    uint8_t key[KEY_TEXT_MAX];
-    size_t size = sizeof key;
-    char why[BR_WHY_MAX] = "";
-    br_log(&agent->log, BRUIT_TRACE_INFO, "agent", "Initiating %s", labels[command]);
-    int error = command == BRUIT_KEYS_LIST ? 0 : decode_key(text, key, &size, why);
-    if (error == 0)
-        error = ask(agent, call, command, br_bytes(key, command == BRUIT_KEYS_LIST ? 0 : size), why);
-    explicit_bzero(key, sizeof key);
-    if (error != 0)
-        br_rpc_answer(call, why, 0);
-}
+const struct br_feature br_feature_keyring = {
+    .state_size = sizeof(struct keyring),
+    .module = &bruit_keys_module,
+    .commands = commands,
+    .prepare = prepare_cipher,
+    .open = open_keyring,
+    .engine_event = on_keys_event,
+    .fini = fini_keyring,
+};

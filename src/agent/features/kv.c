@@ -22,671 +22,363 @@
  * A client may have several open writes; each gets its own answer. A watch sends only as fast as its client reads,
  * and stores only its cursor. If a client falls too far behind, it gets a gap.
  */
-#include "agent/agent.h"
-#include "agent/rpc/feature.h"
+#include "agent/features/list.h"
 
-#include <bruit/kv.h>
-
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/random.h>
 
-/* A page of a list: so many entries, or bytes. Some milliseconds, and far below what a client may make us hold. */
+/* Limits of one page of a list. It takes a few milliseconds. */
 #define PAGE_ENTRIES 4096
 #define PAGE_BYTES (1u << 20)
 
-/* The names and numbers of an entry; its bytes come on top. */
-#define ENTRY_FIXED 320
-
-/* The wall clock is told again when something happens and so long after the last time: clocks drift and are set. */
+/* Wall clocks drift and are set, so the module gets the time again at the first event after this interval. */
 #define WALL_INTERVAL (60 * BRUIT_SECOND)
 
-/* A write that is under way. */
-struct wait {
-    struct br_list link;
-    struct br_client *client;
-    uint64_t seq;
-    uint32_t request; /* the module's number for it */
-    uint64_t version; /* of the key, right after it */
+struct kv {
+    struct br_calls
+        writes; /* `id` is the module's request, `value` the key's version right after the write */
+    struct br_calls watches; /* `filter` is the prefix, `value` the cursor */
+    bruit_time wall_time_set_at;
 };
 
-struct watch {
-    struct br_list link;
-    struct br_client *client;
-    uint64_t seq;
+struct read_args {
+    struct bruit_bytes key, after, prefix;
     uint64_t cursor;
-    struct br_blob prefix;
+    uint32_t limit;
+    bool all, values;
 };
 
-static void feed(struct watch *watch);
+static const struct br_mp_field get_fields[] = {
+    BR_RPC_FIELD(read_args, all, "All", FLAG, 0),
+    BR_RPC_FIELD(read_args, key, "Key", BYTES, 1),
+};
+static const struct br_mp_field list_fields[] = {
+    BR_RPC_FIELD(read_args, after, "After", BYTES, 0),
+    BR_RPC_FIELD(read_args, limit, "Limit", U32, 1),
+    BR_RPC_FIELD(read_args, prefix, "Prefix", BYTES, 2),
+    BR_RPC_FIELD(read_args, values, "Values", FLAG, 3),
+};
+static const struct br_mp_field watch_fields[] = {
+    BR_RPC_FIELD(read_args, cursor, "Cursor", U64, 0),
+    BR_RPC_FIELD(read_args, prefix, "Prefix", BYTES, 1),
+};
 
-/* ------------------------------------------------------------------ the module in the agent */
+struct write_args {
+    struct bruit_bytes key, lifetime, mode, value;
+    struct bruit_kv_write how;
+};
 
-static void tell_wall_time(struct bruit_engine *engine, bruit_time now)
+static const struct br_mp_field write_fields[] = {
+    BR_RPC_FIELD(write_args, how.ack, "Ack", U32, 0),
+    BR_RPC_FIELD(write_args, key, "Key", BYTES, 1),
+    BR_RPC_FIELD(write_args, lifetime, "Lifetime", BYTES, 2),
+    BR_RPC_FIELD(write_args, mode, "Mode", BYTES, 3),
+    BR_RPC_FIELD(write_args, how.owner, "Owner", BYTES, 4),
+    BR_RPC_FIELD(write_args, how.seen, "Seen", BYTES, 5),
+    BR_RPC_FIELD(write_args, how.ttl, "TTL", U64, 6),
+    BR_RPC_FIELD(write_args, how.ack_timeout, "Timeout", U64, 7),
+    BR_RPC_FIELD(write_args, value, "Value", BYTES, 8),
+    BR_RPC_FIELD(write_args, how.version, "Version", U64, 9),
+};
+
+/* In the order of enum bruit_kv_mode and of enum bruit_kv_lifetime. */
+static const char *const modes[] = {"", "compare", "seen", NULL};
+static const char *const lifetimes[] = {"", "expires", "owned", NULL};
+
+/* Gives the module the wall time, with which it stamps writes. */
+static void set_wall_time(struct br_agent *agent, struct kv *kv, bruit_time now)
 {
     struct timespec wall;
+    kv->wall_time_set_at = now;
     if (clock_gettime(CLOCK_REALTIME, &wall) == 0 && wall.tv_sec > 0)
-        bruit_kv_wall_time(engine, (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec, now);
-}
-
-static int open_kv(struct br_agent *agent, char why[BR_WHY_MAX])
-{
-    struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct bruit_kv_options options;
-    bruit_kv_options_default(&options);
-    if (getrandom(&options.entropy, sizeof options.entropy, 0) != sizeof options.entropy)
-        options.entropy = uv_hrtime();
-    int error = bruit_kv_configure(engine, &options);
-    if (error != 0)
-        (void)snprintf(why, BR_WHY_MAX, "replicated state: %s", bruit_strerror(error));
-    agent->wall_told_at = bruit_uv_now(agent->uv);
-    tell_wall_time(engine, agent->wall_told_at);
-    return error;
+        bruit_kv_wall_time(agent->engine, (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec, now);
 }
 
 /* ------------------------------------------------------------------ reading */
 
-static void write_bytes(struct br_writer *w, const char *key, struct bruit_bytes bytes)
+/* Writes an ENTRY. Without `with_value`, its Value is empty and only its Size remains. */
+static void write_entry(struct br_blob *out, const struct bruit_kv_entry *entry, bool with_value)
 {
-    br_mp_write_key(w, key);
-    br_mp_write_bin(w, br_bytes(bytes.data == NULL ? (const uint8_t *)"" : bytes.data, bytes.size));
+    BR_ASSERT(entry->lifetime <= BRUIT_KV_OWNED);
+    br_pack_map(out, NULL, 13);
+    br_pack_uint(out, "Actor", entry->actor);
+    br_pack_uint(out, "Count", entry->sibling_count);
+    br_pack_uint(out, "Counter", entry->counter);
+    br_pack_bool(out, "Durable", entry->is_durable);
+    br_rpc_write_bytes(out, "Key", entry->key);
+    br_pack_string(out, "Lifetime", lifetimes[entry->lifetime]);
+    br_rpc_write_bytes(out, "Owner", entry->owner);
+    br_rpc_write_bytes(out, "Seen", entry->seen);
+    br_pack_uint(out, "Size", entry->value.size);
+    br_pack_uint(out, "Stamp", entry->stamp);
+    br_pack_uint(out, "TTL", entry->ttl);
+    br_rpc_write_bytes(out, "Value", with_value ? entry->value : br_bytes_text(""));
+    br_pack_uint(out, "Version", entry->version);
 }
 
-static void write_number(struct br_writer *w, const char *key, uint64_t number)
+/* Writes "Entries" with at most `max` values of a key, the winner first. Returns their number. */
+static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine *engine,
+                                  struct bruit_bytes key, uint32_t max)
 {
-    br_mp_write_key(w, key);
-    br_mp_write_uint(w, number);
-}
-
-static void write_flag(struct br_writer *w, const char *key, bool flag)
-{
-    br_mp_write_key(w, key);
-    br_mp_write_bool(w, flag);
-}
-
-static const char *lifetime_name(enum bruit_kv_lifetime lifetime)
-{
-    return lifetime == BRUIT_KV_EXPIRES ? "expires" : lifetime == BRUIT_KV_OWNED ? "owned" : "";
-}
-
-static void write_entry(struct br_blob *out, const struct bruit_kv_entry *entry, bool has_value)
-{
-    struct bruit_bytes value = has_value ? entry->value : br_bytes(NULL, 0);
-    struct br_writer w = br_blob_writer(out, ENTRY_FIXED + entry->key.size + value.size + entry->owner.size +
-                                                 entry->seen.size);
-    br_mp_write_map(&w, 13);
-    write_number(&w, "Actor", entry->actor);
-    write_number(&w, "Count", entry->sibling_count);
-    write_number(&w, "Counter", entry->counter);
-    write_flag(&w, "Durable", entry->is_durable);
-    write_bytes(&w, "Key", entry->key);
-    br_mp_write_key(&w, "Lifetime");
-    br_mp_write_key(&w, lifetime_name(entry->lifetime));
-    write_bytes(&w, "Owner", entry->owner);
-    write_bytes(&w, "Seen", entry->seen);
-    write_number(&w, "Size", entry->value.size);
-    write_number(&w, "Stamp", entry->stamp);
-    write_number(&w, "TTL", entry->ttl);
-    write_bytes(&w, "Value", value);
-    write_number(&w, "Version", entry->version);
-    br_blob_written(out, &w);
-}
-
-struct get_request {
-    struct bruit_bytes key;
-    bool all;
-};
-
-static const struct br_mp_field get_fields[] = {
-    BR_MP_FIELD(struct get_request, all, "All", BR_MP_FLAG, 0, 0),
-    BR_MP_FIELD(struct get_request, key, "Key", BR_MP_BYTES, 1, 0),
-};
-
-#define READ_BODY(body, fields, out) (br_mp_decode(body, fields, sizeof fields / sizeof fields[0], out) == 0)
-
-static int get(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    const struct bruit_engine *engine = br_client_engine(client);
-    struct br_blob out = BR_BLOB_EMPTY;
     struct bruit_kv_entry entry;
-    struct get_request request;
-    if (!READ_BODY(body, get_fields, &request))
-        return BRUIT_EFORMAT;
-    if (bruit_kv_get(engine, request.key, 0, &entry) != 0) {
-        br_client_answer(client, seq, "there is no such key");
-        return 0;
-    }
-    uint32_t count = request.all ? entry.sibling_count : 1;
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, 1);
-    br_rpc_write_text(&out, br_bytes_text("Entries"));
-    br_rpc_write_array(&out, count);
-    for (uint32_t i = 0; i < count; i++)
-        if (bruit_kv_get(engine, request.key, i, &entry) == 0)
-            write_entry(&out, &entry, true);
-    br_client_send(client, &out, NULL);
-    return 0;
+    uint32_t count = 0;
+    size_t list = br_rpc_begin(out, "Entries");
+    for (; count < max && bruit_kv_get(engine, key, count, &entry) == 0; count++)
+        write_entry(out, &entry, true);
+    br_rpc_end_array(out, list);
+    return count;
 }
 
-struct list_request {
-    struct bruit_bytes after, prefix;
-    uint32_t limit;
-    bool values;
-};
-
-static const struct br_mp_field list_fields[] = {
-    BR_MP_FIELD(struct list_request, after, "After", BR_MP_BYTES, 0, 0),
-    BR_MP_FIELD(struct list_request, limit, "Limit", BR_MP_U32, 1, 0),
-    BR_MP_FIELD(struct list_request, prefix, "Prefix", BR_MP_BYTES, 2, 0),
-    BR_MP_FIELD(struct list_request, values, "Values", BR_MP_FLAG, 3, 0),
-};
-
-static int list(struct br_client *client, uint64_t seq, struct bruit_bytes body)
+/* `kv-get`: answers with the winning value of a key, or with all its concurrent values. */
+static const char *execute_kv_get(struct br_request *request)
 {
-    const struct bruit_engine *engine = br_client_engine(client);
-    struct br_blob out = BR_BLOB_EMPTY, entries = BR_BLOB_EMPTY;
-    struct bruit_kv_entry entry;
-    struct list_request request;
-    size_t count = 0;
+    const struct read_args *args = request->args;
+    br_pack_map(request->out, NULL, 1);
+    if (write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) == 0)
+        return "there is no such key";
+    return NULL;
+}
+
+/* `kv-list`: answers with one page of the keys that have a prefix. */
+static const char *execute_kv_list(struct br_request *request)
+{
+    const struct read_args *args = request->args;
+    struct bruit_kv_entry entry = {.key = args->after};
+    struct br_blob *out = request->out;
+    size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false;
-    if (!READ_BODY(body, list_fields, &request))
-        return BRUIT_EFORMAT;
-    size_t limit = request.limit == 0 || request.limit > PAGE_ENTRIES ? PAGE_ENTRIES : request.limit;
-    while (count < limit && entries.size < PAGE_BYTES) {
-        is_last = !bruit_kv_list(engine, request.prefix, request.after, &entry);
-        if (is_last)
-            break;
-        write_entry(&entries, &entry, request.values);
-        request.after = entry.key;
-        count++;
+    br_pack_map(out, NULL, 2);
+    size_t list = br_rpc_begin(out, "Entries");
+    for (size_t i = 0; i < limit && out->size - list < PAGE_BYTES && !is_last; i++) {
+        is_last = !bruit_kv_list(request->agent->engine, args->prefix, entry.key, &entry);
+        if (!is_last)
+            write_entry(out, &entry, args->values);
     }
-    br_rpc_write_header(&out, seq, "");
-    struct br_writer w = br_blob_writer(&out, ENTRY_FIXED);
-    br_mp_write_map(&w, 2);
-    write_flag(&w, "Last", is_last);
-    br_mp_write_key(&w, "Entries");
-    br_mp_write_array(&w, (uint32_t)count);
-    br_blob_written(&out, &w);
-    br_blob_add(&out, br_blob_bytes(&entries));
-    out.failed |= entries.failed;
-    br_blob_release(&entries);
-    br_client_send(client, &out, NULL);
-    return 0;
+    br_rpc_end_array(out, list);
+    br_pack_bool(out, "Last", is_last);
+    return NULL;
 }
 
 /* ------------------------------------------------------------------ writing */
 
-struct write_request {
-    struct bruit_bytes key, lifetime, mode, owner, seen, value;
-    uint64_t ttl, timeout, version;
-    uint32_t ack;
-};
-
-static const struct br_mp_field write_fields[] = {
-    BR_MP_FIELD(struct write_request, ack, "Ack", BR_MP_U32, 0, 0),
-    BR_MP_FIELD(struct write_request, key, "Key", BR_MP_BYTES, 1, 0),
-    BR_MP_FIELD(struct write_request, lifetime, "Lifetime", BR_MP_BYTES, 2, 0),
-    BR_MP_FIELD(struct write_request, mode, "Mode", BR_MP_BYTES, 3, 0),
-    BR_MP_FIELD(struct write_request, owner, "Owner", BR_MP_BYTES, 4, 0),
-    BR_MP_FIELD(struct write_request, seen, "Seen", BR_MP_BYTES, 5, 0),
-    BR_MP_FIELD(struct write_request, ttl, "TTL", BR_MP_U64, 6, 0),
-    BR_MP_FIELD(struct write_request, timeout, "Timeout", BR_MP_U64, 7, 0),
-    BR_MP_FIELD(struct write_request, value, "Value", BR_MP_BYTES, 8, 0),
-    BR_MP_FIELD(struct write_request, version, "Version", BR_MP_U64, 9, 0),
-};
-
-/* The place of a word in a list that ends with NULL, or -1. */
-static int find_word(const char *const *words, struct bruit_bytes word)
-{
-    for (int i = 0; words[i] != NULL; i++)
-        if (br_bytes_equal(word, br_bytes_string(words[i])))
-            return i;
-    return -1;
-}
-
-/* NULL, or what is wrong with the words. */
-static const char *read_how(const struct write_request *request, struct bruit_kv_write *out)
-{
-    static const char *const modes[] = {"", "compare", "seen", NULL};
-    static const char *const lifetimes[] = {"", "expires", "owned", NULL};
-    int mode = find_word(modes, request->mode), lifetime = find_word(lifetimes, request->lifetime);
-    if (mode < 0)
-        return "there is no such mode: it is empty, \"compare\" or \"seen\"";
-    if (lifetime < 0)
-        return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
-    *out = (struct bruit_kv_write){
-        .struct_size = sizeof *out,
-        .mode = (enum bruit_kv_mode)mode,
-        .version = request->version,
-        .seen = request->seen,
-        .lifetime = (enum bruit_kv_lifetime)lifetime,
-        .ttl = request->ttl,
-        .owner = request->owner,
-        .ack = request->ack,
-        .ack_timeout = request->timeout,
-    };
-    return NULL;
-}
-
-static uint64_t version_of(const struct bruit_engine *engine, struct bruit_bytes key)
+/* The current version of a key, or 0 if it has no value. */
+static uint64_t key_version(const struct bruit_engine *engine, struct bruit_bytes key)
 {
     struct bruit_kv_entry entry;
     return bruit_kv_get(engine, key, 0, &entry) == 0 ? entry.version : 0;
 }
 
-/* Why the write was not taken, and what to do. */
-static void say_refusal(const struct bruit_engine *engine, const struct write_request *request,
-                        bool is_delete, int error, char why[BR_WHY_MAX])
+/* The user's message for a refused write: the cause, and what to do. */
+static const char *explain_refused_write(struct br_request *request, bool is_delete, int error)
 {
-    uint64_t version = version_of(engine, request->key);
+    const struct write_args *args = request->args;
+    uint64_t version = key_version(request->agent->engine, args->key);
+    BR_ASSERT(error != 0);
     if (error == BRUIT_ECHANGED && version == 0)
-        (void)snprintf(why, BR_WHY_MAX, "the key has no value: compare with version 0, or read it again");
-    else if (error == BRUIT_ECHANGED)
-        (void)snprintf(why, BR_WHY_MAX, "the key has version %016llx by now: read it again",
-                       (unsigned long long)version);
-    else if (error == BRUIT_ENOENT)
-        (void)snprintf(why, BR_WHY_MAX, "%s",
-                       is_delete
-                           ? "there is no such key"
-                           : "the owner is not a member that this agent knows: \"bruit members\" lists them");
-    else if (error == BRUIT_ECLOSED)
-        (void)snprintf(why, BR_WHY_MAX, "this agent is leaving the cluster and takes no more writes");
-    else if (bruit_kv_check(engine, request->key, request->value, why, BR_WHY_MAX) != 0)
+        return "the key has no value: compare with version 0, or read it again";
+    if (error == BRUIT_ECHANGED)
+        return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
+    if (error == BRUIT_ENOENT)
+        return is_delete ? "there is no such key"
+                         : "the owner is not a member that this agent knows: \"bruit members\" lists them";
+    if (error == BRUIT_ECLOSED)
+        return "this agent is leaving the cluster and takes no more writes";
+    if (bruit_kv_check(request->agent->engine, args->key, args->value, request->why, BR_WHY_MAX) != 0)
+        return request->why;
+    if (error == BRUIT_EINVAL && args->how.ack > BRUIT_KV_ACK_MAX)
+        return br_request_error(request, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
+    if (error == BRUIT_EINVAL)
+        return "a value lives from 1ms to 10 years, or for ever";
+    if (error == BRUIT_EFULL)
+        return "too many writes are under way, or the disk or the network is behind: try again later";
+    return bruit_strerror(error);
+}
+
+/* `kv-put` and `kv-delete`: start a write. finish_write() answers when it is durable and acknowledged. */
+static const char *execute_kv_write(struct br_request *request)
+{
+    struct bruit_engine *engine = request->agent->engine;
+    struct write_args *args = request->args;
+    struct kv *kv = request->state;
+    bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
+    int mode = br_rpc_find_word(modes, args->mode), lifetime = br_rpc_find_word(lifetimes, args->lifetime);
+    bruit_time now = br_agent_now(request->agent);
+    uint32_t id = 0;
+    if (mode < 0)
+        return "there is no such mode: it is empty, \"compare\" or \"seen\"";
+    if (lifetime < 0)
+        return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
+    if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX))
+        return explain_refused_write(request, is_delete, BRUIT_EFULL);
+    args->how.struct_size = sizeof args->how;
+    args->how.mode = (enum bruit_kv_mode)mode;
+    args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
+    set_wall_time(request->agent, kv, now);
+    int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, &id, now)
+                          : bruit_kv_put(engine, args->key, args->value, &args->how, &id, now);
+    if (error != 0)
+        return explain_refused_write(request, is_delete, error);
+    struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, id);
+    if (call != NULL)
+        call->value = key_version(engine, args->key);
+    return NULL;
+}
+
+/* Frees the module's place for a write whose client has gone. The write itself stays. */
+static void cancel_write(struct br_agent *agent, struct br_call *call)
+{
+    bruit_kv_forget(agent->engine, (uint32_t)call->id);
+}
+
+/* Answers a finished write. A shortfall is reported in the body, because the write has happened nevertheless. */
+static void finish_write(struct kv *kv, const struct bruit_kv_done *done)
+{
+    struct br_call *call = br_calls_find(&kv->writes, NULL, done->request);
+    struct br_blob body = BR_BLOB_EMPTY;
+    char why[256] = "";
+    if (call == NULL)
         return;
-    else if (error == BRUIT_EINVAL && request->ack > BRUIT_KV_ACK_MAX)
-        (void)snprintf(why, BR_WHY_MAX, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
-    else if (error == BRUIT_EINVAL)
-        (void)snprintf(why, BR_WHY_MAX, "a value lives from 1ms to 10 years, or for ever");
-    else if (error == BRUIT_EFULL)
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "too many writes are under way, or the disk or the network is behind: try again later");
-    else
-        (void)snprintf(why, BR_WHY_MAX, "%s", bruit_strerror(error));
-}
-
-/* The module limits the unfinished writes of all clients together. */
-static bool has_place(const struct br_client *client)
-{
-    size_t own = 1, all = 1;
-    BR_LIST_EACH(link, &client->rpc->kv_waits)
-    {
-        own += BR_LIST_OF(link, struct wait, link)->client == client;
-        all++;
-    }
-    return br_rpc_is_fair(own, all, BRUIT_KV_REQUESTS_MAX);
-}
-
-static int write_key(struct br_client *client, uint64_t seq, struct bruit_bytes body, bool is_delete)
-{
-    struct bruit_engine *engine = br_client_engine(client);
-    struct write_request request;
-    struct bruit_kv_write how;
-    if (!READ_BODY(body, write_fields, &request))
-        return BRUIT_EFORMAT;
-    const char *wrong = read_how(&request, &how);
-    struct wait *wait = wrong != NULL ? NULL : calloc(1, sizeof *wait);
-    if (wait == NULL) {
-        br_client_answer(client, seq, wrong != NULL ? wrong : "out of memory");
-        return 0;
-    }
-    bruit_time now = br_client_now(client);
-    tell_wall_time(engine, now);
-    int error = BRUIT_EFULL;
-    if (has_place(client))
-        error = is_delete ? bruit_kv_delete(engine, request.key, &how, &wait->request, now)
-                          : bruit_kv_put(engine, request.key, request.value, &how, &wait->request, now);
-    if (error != 0) {
-        char why[BR_WHY_MAX] = "";
-        free(wait);
-        say_refusal(engine, &request, is_delete, error, why);
-        br_client_answer(client, seq, why);
-        return 0;
-    }
-    wait->client = client;
-    wait->seq = seq;
-    wait->version = version_of(engine, request.key);
-    br_list_push_back(&client->rpc->kv_waits, &wait->link);
-    br_client_kick(client);
-    return 0;
-}
-
-static int put(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    return write_key(client, seq, body, false);
-}
-
-static int delete (struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    return write_key(client, seq, body, true);
-}
-
-/* What became of it, in words; empty when all is well. */
-static void say_done(const struct bruit_kv_done *done, char why[BR_WHY_MAX])
-{
-    why[0] = 0;
     if (done->error == BRUIT_ETIMEOUT)
         (void)snprintf(
-            why, BR_WHY_MAX,
+            why, sizeof why,
             "only %u of %u members confirmed it in time: it is written here, and goes on spreading",
             done->held, done->wanted);
     else if (done->error != 0)
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "it is not on this agent's disk (%s): it spreads from memory, as does all that is written "
-            "here until the disk works again",
-            done->error == BRUIT_EFULL ? "which is full" : "which failed");
-}
-
-static void answer_write(struct wait *wait, const struct bruit_kv_done *done)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    char why[BR_WHY_MAX];
-    say_done(done, why);
-    br_rpc_write_header(&out, wait->seq, "");
-    struct br_writer w = br_blob_writer(&out, ENTRY_FIXED + strlen(why));
-    br_mp_write_map(&w, 4);
-    br_mp_write_key(&w, "Error");
-    br_mp_write_str8(&w, br_bytes_string(why));
-    write_number(&w, "Held", done->held);
-    write_number(&w, "Version", wait->version);
-    write_number(&w, "Wanted", done->wanted);
-    br_blob_written(&out, &w);
-    br_client_send(wait->client, &out, NULL);
-}
-
-static void end_wait(struct wait *wait)
-{
-    br_list_remove(&wait->link);
-    free(wait);
-}
-
-static void write_done(struct br_rpc *rpc, const struct bruit_kv_done *done)
-{
-    BR_LIST_EACH(link, &rpc->kv_waits)
-    {
-        struct wait *wait = BR_LIST_OF(link, struct wait, link);
-        if (wait->request == done->request) {
-            br_list_remove(&wait->link);
-            answer_write(wait, done);
-            free(wait);
-            return;
-        }
-    }
+        (void)snprintf(why, sizeof why,
+                       "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
+                       "written here until the disk works again",
+                       done->error == BRUIT_EFULL ? "which is full" : "which failed");
+    br_pack_map(&body, NULL, 4);
+    br_pack_string(&body, "Error", why);
+    br_pack_uint(&body, "Held", done->held);
+    br_pack_uint(&body, "Version", call->value);
+    br_pack_uint(&body, "Wanted", done->wanted);
+    br_call_finish(call, NULL, &body);
 }
 
 /* ------------------------------------------------------------------ watching */
 
-struct watch_request {
-    struct bruit_bytes prefix;
-    uint64_t cursor;
-};
-
-static const struct br_mp_field watch_fields[] = {
-    BR_MP_FIELD(struct watch_request, cursor, "Cursor", BR_MP_U64, 0, 0),
-    BR_MP_FIELD(struct watch_request, prefix, "Prefix", BR_MP_BYTES, 1, 0),
-};
-
-static void free_watch(struct watch *watch)
+/* Sends the changes after a watch's cursor, as long as its client keeps up. The server resumes it later. */
+static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
 {
-    br_list_remove(&watch->link);
-    br_blob_release(&watch->prefix);
-    free(watch);
-}
-
-static size_t count_watches(const struct br_client *client)
-{
-    size_t count = 0;
-    BR_LIST_EACH(link, &client->rpc->kv_watches)
-    count += BR_LIST_OF(link, struct watch, link)->client == client;
-    return count;
-}
-
-static int start_watch(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    struct watch_request request;
-    if (!READ_BODY(body, watch_fields, &request))
-        return BRUIT_EFORMAT;
-    if (request.prefix.size > BRUIT_KV_KEY_MAX || count_watches(client) >= BR_RPC_STREAMS_MAX) {
-        br_client_answer(client, seq, "a prefix has 512 bytes at most, and a connection 64 watches");
-        return 0;
-    }
-    struct watch *watch = calloc(1, sizeof *watch);
-    if (watch == NULL) {
-        br_client_answer(client, seq, "out of memory");
-        return 0;
-    }
-    *watch = (struct watch){.client = client, .seq = seq, .cursor = request.cursor, .prefix = BR_BLOB_EMPTY};
-    br_blob_add(&watch->prefix, request.prefix);
-    br_list_push_back(&client->rpc->kv_watches, &watch->link);
-    br_client_answer(client, seq, "");
-    if (!client->is_closing)
-        feed(watch);
-    return 0;
-}
-
-static void send_change(const struct watch *watch, const struct bruit_kv_change *change)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    struct bruit_kv_entry entry;
-    bool has_value =
-        !change->is_gap && bruit_kv_get(br_client_engine(watch->client), change->key, 0, &entry) == 0;
-    br_rpc_write_header(&out, watch->seq, "");
-    struct br_writer w = br_blob_writer(&out, ENTRY_FIXED + change->key.size);
-    br_mp_write_map(&w, 4);
-    write_number(&w, "Cursor", change->cursor);
-    write_flag(&w, "Gap", change->is_gap);
-    write_bytes(&w, "Key", change->key);
-    br_mp_write_key(&w, "Entries");
-    br_mp_write_array(&w, has_value);
-    br_blob_written(&out, &w);
-    if (has_value)
-        write_entry(&out, &entry, true);
-    br_client_send(watch->client, &out, NULL);
-}
-
-/*
- * As much as the client will read; the rest when it has (`drained`). Sending may end the client, and with it the
- * watch.
- */
-static void feed(struct watch *watch)
-{
-    struct br_client *client = watch->client;
-    struct bruit_engine *engine = br_client_engine(client);
     struct bruit_kv_change change;
-    while (!br_client_is_behind(client)) {
-        bool is_there = bruit_kv_next_change(engine, watch->cursor, br_blob_bytes(&watch->prefix), &change);
-        watch->cursor = change.cursor;
-        if (!is_there)
+    while (br_call_is_writable(watch)) {
+        struct br_blob record = BR_BLOB_EMPTY;
+        bool has_change =
+            bruit_kv_next_change(agent->engine, watch->value, br_blob_bytes(&watch->filter), &change);
+        watch->value = change.cursor;
+        if (!has_change)
             return;
-        send_change(watch, &change);
-        if (client->is_closing)
-            return;
+        br_pack_map(&record, NULL, 4);
+        br_pack_uint(&record, "Cursor", change.cursor);
+        br_pack_bool(&record, "Gap", change.is_gap);
+        br_rpc_write_bytes(&record, "Key", change.key);
+        (void)write_key_entries(&record, agent->engine, change.key, change.is_gap ? 0 : 1);
+        br_call_send(watch, &record);
+        br_blob_release(&record);
     }
 }
 
-/*
- * Those of one client, or, NULL, all. Any of them may go while one is fed, so the list is not walked but turned:
- * each is put behind the others first.
- */
-static void feed_all(struct br_rpc *rpc, const struct br_client *only)
+/* `kv-watch`: subscribes to the changes of the keys that have a prefix, from a cursor on. */
+static const char *execute_kv_watch(struct br_request *request)
 {
-    size_t count = 0;
-    BR_LIST_EACH(link, &rpc->kv_watches)
-    count++;
-    for (struct br_list *link; count > 0 && (link = br_list_pop_front(&rpc->kv_watches)) != NULL; count--) {
-        struct watch *watch = BR_LIST_OF(link, struct watch, link);
-        br_list_push_back(&rpc->kv_watches, link);
-        if (only == NULL || watch->client == only)
-            feed(watch);
+    const struct read_args *args = request->args;
+    struct kv *kv = request->state;
+    if (args->prefix.size > BRUIT_KV_KEY_MAX ||
+        br_calls_count(&kv->watches, request->client) >= BR_RPC_STREAMS_MAX)
+        return "a prefix has 512 bytes at most, and a connection 64 watches";
+    struct br_call *watch = br_call_open_filtered(request, &kv->watches, args->prefix);
+    if (watch != NULL) {
+        watch->value = args->cursor;
+        send_watched_changes(request->agent, watch);
     }
-}
-
-/* ------------------------------------------------------------------ what it is like */
-
-struct stat_writer {
-    struct br_blob pairs;
-    size_t count;
-};
-
-static void add_number(struct stat_writer *to, const char *name, uint64_t number)
-{
-    br_rpc_write_text(&to->pairs, br_bytes_string(name));
-    br_rpc_write_number(&to->pairs, number);
-    to->count++;
-}
-
-static void add_text(struct stat_writer *to, const char *name, const char *text)
-{
-    br_rpc_write_text(&to->pairs, br_bytes_string(name));
-    br_rpc_write_text(&to->pairs, br_bytes_string(text));
-    to->count++;
-}
-
-/* Numbers of 64 random bits, as everywhere else: 16 digits. */
-static void add_hex(struct stat_writer *to, const char *name, uint64_t number)
-{
-    char text[17];
-    (void)snprintf(text, sizeof text, "%016llx", (unsigned long long)number);
-    add_text(to, name, text);
-}
-
-/* A cursor may be larger than numbers are in most readers of JSON: text, too. */
-static void add_cursor(struct stat_writer *to, const char *name, uint64_t number)
-{
-    char text[24];
-    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)number);
-    add_text(to, name, text);
-}
-
-static void add_state(struct stat_writer *to, const struct bruit_kv_stat *stat, bool has_disk, bruit_time now)
-{
-    static const char *const syncs[] = {
-        [BRUIT_KV_ALONE] = "alone", [BRUIT_KV_EQUAL] = "equal", [BRUIT_KV_BEHIND] = "behind"};
-    add_text(to, "store", !has_disk ? "memory" : stat->is_failed ? "failed" : "disk");
-    add_number(to, "peers", stat->peers);
-    add_text(to, "sync", syncs[stat->sync]);
-    if (stat->synced_at != 0 && stat->synced_at <= now)
-        add_number(to, "synced_seconds_ago", (now - stat->synced_at) / BRUIT_SECOND);
-    add_text(to, "complete", stat->is_incomplete ? "no" : "yes");
-    add_hex(to, "root", stat->root);
-}
-
-static void add_counts(struct stat_writer *to, const struct bruit_kv_stat *stat)
-{
-    add_number(to, "keys", stat->keys);
-    add_number(to, "values", stat->values);
-    add_number(to, "tombstones", stat->tombstones);
-    add_number(to, "bytes", stat->bytes);
-    add_number(to, "actors", stat->actors);
-    add_hex(to, "actor", stat->actor);
-    add_number(to, "counter", stat->counter);
-    add_cursor(to, "change", stat->change);
-    add_number(to, "requests", stat->requests);
-    add_number(to, "writes", stat->writes);
-    add_number(to, "merged", stat->merged);
-    add_number(to, "syncs", stat->syncs);
-    add_number(to, "resets", stat->resets);
-    add_number(to, "clock_ahead", stat->clock_ahead);
-    add_number(to, "bytes_out", stat->bytes_out);
-    add_number(to, "bytes_in", stat->bytes_in);
-}
-
-static int tell_stat(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    const struct br_rpc_backend *backend = &client->rpc->options.backend;
-    struct stat_writer to = {.pairs = BR_BLOB_EMPTY};
-    struct br_blob out = BR_BLOB_EMPTY;
-    struct bruit_kv_stat stat;
-    (void)body; /* there is none */
-    int error = bruit_kv_stat(br_client_engine(client), &stat);
-    if (error != 0) {
-        br_client_answer(client, seq, bruit_strerror(error));
-        return 0;
-    }
-    add_state(&to, &stat, backend->has_disk, br_client_now(client));
-    add_counts(&to, &stat);
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, to.count);
-    br_blob_add(&out, br_blob_bytes(&to.pairs));
-    br_blob_release(&to.pairs);
-    br_client_send(client, &out, NULL);
-    return 0;
+    return NULL;
 }
 
 /* ------------------------------------------------------------------ the feature */
 
-static void tell_wall_time_again(struct br_agent *agent)
+/* `kv-stat`: answers with the state and counters of the store. Numbers too large for most JSON readers are texts. */
+static const char *execute_kv_stat(struct br_request *request)
 {
-    bruit_time now = bruit_uv_now(agent->uv);
-    if (now - agent->wall_told_at <= WALL_INTERVAL)
-        return;
-    agent->wall_told_at = now;
-    tell_wall_time(bruit_uv_engine(agent->uv), now);
+    static const char *const syncs[] = {
+        [BRUIT_KV_ALONE] = "alone", [BRUIT_KV_EQUAL] = "equal", [BRUIT_KV_BEHIND] = "behind"};
+    struct br_blob *out = request->out;
+    struct bruit_kv_stat stat;
+    bruit_time now = br_agent_now(request->agent);
+    bool has_disk = br_options_has_data(&request->agent->options);
+    int error = bruit_kv_stat(request->agent->engine, &stat);
+    if (error != 0)
+        return bruit_strerror(error);
+    br_pack_string(out, "store", !has_disk ? "memory" : stat.is_failed ? "failed" : "disk");
+    br_pack_uint(out, "peers", stat.peers);
+    br_pack_string(out, "sync", syncs[stat.sync]);
+    if (stat.synced_at != 0 && stat.synced_at <= now)
+        br_pack_uint(out, "synced_seconds_ago", (now - stat.synced_at) / BRUIT_SECOND);
+    br_pack_string(out, "complete", stat.is_incomplete ? "no" : "yes");
+    br_rpc_write_hex(out, "root", stat.root);
+    br_pack_uint(out, "keys", stat.keys);
+    br_pack_uint(out, "values", stat.values);
+    br_pack_uint(out, "tombstones", stat.tombstones);
+    br_pack_uint(out, "bytes", stat.bytes);
+    br_pack_uint(out, "actors", stat.actors);
+    br_rpc_write_hex(out, "actor", stat.actor);
+    br_pack_uint(out, "counter", stat.counter);
+    br_rpc_write_decimal(out, "change", stat.change);
+    br_pack_uint(out, "requests", stat.requests);
+    br_pack_uint(out, "writes", stat.writes);
+    br_pack_uint(out, "merged", stat.merged);
+    br_pack_uint(out, "syncs", stat.syncs);
+    br_pack_uint(out, "resets", stat.resets);
+    br_pack_uint(out, "clock_ahead", stat.clock_ahead);
+    br_pack_uint(out, "bytes_out", stat.bytes_out);
+    br_pack_uint(out, "bytes_in", stat.bytes_in);
+    br_rpc_end_map(out, 0);
+    return NULL;
 }
 
-static void on_event(struct br_agent *agent, const struct bruit_event *event)
+/* Answers finished writes, feeds the watches after a change, and keeps the module's wall time fresh. */
+static void on_kv_event(struct br_agent *agent, const struct bruit_event *event)
 {
+    struct kv *kv = br_feature_state(agent, &br_feature_kv);
     struct bruit_kv_done done;
-    if (agent->uv != NULL)
-        tell_wall_time_again(agent);
-    if (agent->rpc == NULL)
-        return;
+    bruit_time now = br_agent_now(agent);
+    if (now - kv->wall_time_set_at > WALL_INTERVAL)
+        set_wall_time(agent, kv, now);
+    if (bruit_kv_done_read(event, &done) == 0)
+        finish_write(kv, &done);
     if (event->type == BRUIT_EVENT_KV_CHANGED)
-        feed_all(agent->rpc, NULL);
-    else if (event->type == BRUIT_EVENT_KV_DONE && bruit_kv_done_read(event, &done) == 0)
-        write_done(agent->rpc, &done);
+        for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next)
+            send_watched_changes(agent, watch);
 }
 
-static void drained(struct br_client *client)
+/* Gives the module entropy for its actor ID, and the wall time. */
+static int open_kv(struct br_agent *agent)
 {
-    if (!br_list_is_empty(&client->rpc->kv_watches))
-        feed_all(client->rpc, client);
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    if (bruit_entropy_os(NULL, (uint8_t *)&options.entropy, sizeof options.entropy) != 0)
+        options.entropy = uv_hrtime();
+    int error = bruit_kv_configure(agent->engine, &options);
+    if (error != 0)
+        (void)snprintf(agent->why, BR_WHY_MAX, "replicated state: %s", bruit_strerror(error));
+    set_wall_time(agent, br_feature_state(agent, &br_feature_kv), br_agent_now(agent));
+    return error;
 }
 
-static void forget(struct br_client *client)
-{
-    BR_LIST_EACH_SAFE(link, &client->rpc->kv_waits)
-    {
-        struct wait *wait = BR_LIST_OF(link, struct wait, link);
-        if (wait->client != client)
-            continue;
-        bruit_kv_forget(br_client_engine(client), wait->request);
-        end_wait(wait);
-    }
-    BR_LIST_EACH_SAFE(link, &client->rpc->kv_watches)
-    {
-        struct watch *watch = BR_LIST_OF(link, struct watch, link);
-        if (watch->client == client)
-            free_watch(watch);
-    }
-}
-
-/* Whoever still waits is told; closing the connections forgets the rest. */
-static void close_kv(struct br_agent *agent)
-{
-    while (agent->rpc != NULL && !br_list_is_empty(&agent->rpc->kv_waits)) {
-        struct wait *wait = BR_LIST_OF(br_list_front(&agent->rpc->kv_waits), struct wait, link);
-        struct br_client *client = wait->client;
-        uint64_t seq = wait->seq;
-        end_wait(wait);
-        br_client_answer(client, seq, "agent is shutting down");
-    }
-}
-
-static const struct br_feature_command feature_commands[] = {
-    {"kv-delete", true, delete}, {"kv-get", true, get},         {"kv-list", true, list},
-    {"kv-put", true, put},       {"kv-stat", false, tell_stat}, {"kv-watch", true, start_watch},
+static const struct br_rpc_command commands[] = {
+    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .cancel = cancel_write},
+    {"kv-get", execute_kv_get, BR_RPC_BODY(get_fields)},
+    {"kv-list", execute_kv_list, BR_RPC_BODY(list_fields)},
+    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .cancel = cancel_write},
+    {"kv-stat", execute_kv_stat, BR_RPC_NO_BODY},
+    {"kv-watch", execute_kv_watch, BR_RPC_BODY(watch_fields), .resume = send_watched_changes},
+    {0},
 };
 
 const struct br_feature br_feature_kv = {
-    .name = "kv",
+    .state_size = sizeof(struct kv),
     .module = &bruit_kv_module,
-    .commands = feature_commands,
-    .command_count = sizeof feature_commands / sizeof feature_commands[0],
+    .commands = commands,
     .open = open_kv,
-    .close = close_kv,
-    .event = on_event,
-    .forget = forget,
-    .drained = drained,
+    .engine_event = on_kv_event,
 };

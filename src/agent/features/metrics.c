@@ -1,326 +1,237 @@
 /*
- * The sources of metrics: events of the engine, and the increase of its counters; see agent.h and
- * agent/metrics/registry.h.
+ * Collects metrics from the engine's events and counters, for statsd, statsite and SIGUSR1 (agent/metrics/).
  *
- * Counters are read when the loop wakes for other reasons in a new interval of ten seconds, so an idle agent is not
- * woken. The increase belongs to the interval before. Serf samples its queues every 30 s; this agent does the same if
- * it is awake.
+ * Counters are read when the loop wakes for another reason in a new interval of ten seconds, so metrics never wake an
+ * idle agent. Their increase belongs to the previous interval.
  */
-#include "agent/agent.h"
+#include "agent/features/list.h"
 
-#include "text/blob.h"
-#include "agent/events/handler.h"
 #include "agent/metrics/registry.h"
 #include "agent/metrics/sink.h"
-
-#include <bruit/coord.h>
-#include <bruit/event.h>
-#include <bruit/query.h>
-#include <bruit/stats.h>
-#include <bruit/status.h>
+#include "base/siphash.h"
 
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
-/* Serf's numbers: who comes back this soon flaps, and when queues are sampled. */
-#define FLAP_NS (60 * BRUIT_SECOND)
-#define QUEUES_EVERY_S 30
+/* Serf's numbers: a member that returns this soon after its failure flaps; queues are sampled this often. */
+#define FLAP_TIME (60 * BRUIT_SECOND)
+#define QUEUE_INTERVAL_S 30
 
-/* Members that failed lately, of which one may come back. */
-#define FAILED_MAX 64
+/* Number of recent failures that are kept to detect flaps. */
+#define FAILURES_MAX 64
 
-struct failed {
-    uint64_t name; /* its hash: a wrong hit is one flap too many */
-    bruit_time when;
+#define NO_NAME br_bytes(NULL, 0)
+
+struct counters {
+    struct bruit_stats engine;
+    struct bruit_coord_stats coord;
+    struct br_rpc_stats rpc;
 };
 
-struct counted {
-    uint64_t udp_sent, udp_received, tcp_sent, tcp_accepted, tcp_connected, rejected, zero_rtt, clients,
-        commands;
-    uint64_t drops[BRUIT_DROP_COUNT];
+struct metrics {
+    struct br_metrics registry;
+    uv_signal_t dump_signal;
+    uv_check_t wakeup;
+    uint64_t interval;               /* its number, by the loop's clock */
+    int64_t read_at, queues_read_at; /* seconds since 1970 */
+    struct counters previous;
+    struct failure {
+        uint64_t name_hash;
+        bruit_time flap_until;
+    } failures[FAILURES_MAX]; /* a ring */
+    size_t failure_count;
 };
 
-struct br_agent_measure {
-    struct br_metrics metrics;
-    uv_signal_t dump;
-    uv_check_t wake;
-    unsigned handles;
-    uint64_t window; /* ten seconds of the loop's clock */
-    int64_t window_end;
-    int64_t queues_sampled;
-    struct counted counted;
-    struct failed failed[FAILED_MAX];
-    size_t failed_next;
-};
-
-static void on_dump(uv_signal_t *handle, int number);
-static void on_wake(uv_check_t *handle);
-
-static int64_t wall_seconds(void)
+static void increment_counter(struct metrics *metrics, const char *key, struct bruit_bytes name)
 {
-    return (int64_t)time(NULL);
+    br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_COUNTER, key, name, 1, 1);
 }
 
-/* ------------------------------------------------------------------ from start to end */
-
-static int open_sink(struct br_agent *agent, enum br_sink_kind kind, const char *addr)
+/* Counts a member event. A join soon after the same member's failure also counts as a flap. */
+static void count_member_event(struct metrics *metrics, uint32_t change, struct bruit_bytes name,
+                               bruit_time now)
 {
-    static const char *const names[] = {"statsd", "statsite"};
-    struct br_metrics *metrics = &agent->measure->metrics;
+    uint64_t hash = br_siphash13((const uint8_t[16]){0}, name);
+    bool is_flap = false;
+    if (change == BRUIT_MEMBER_JOIN) {
+        increment_counter(metrics, "serf.member.join", NO_NAME);
+        for (size_t i = 0; i < FAILURES_MAX; i++)
+            is_flap |= metrics->failures[i].name_hash == hash && now < metrics->failures[i].flap_until;
+        if (is_flap)
+            increment_counter(metrics, "serf.member.flap", NO_NAME);
+    } else if (change == BRUIT_MEMBER_FAILED) {
+        increment_counter(metrics, "serf.member.failed", NO_NAME);
+        metrics->failures[metrics->failure_count++ % FAILURES_MAX] = (struct failure){hash, now + FLAP_TIME};
+    } else if (change != BRUIT_MEMBER_REAP) {
+        increment_counter(metrics, change == BRUIT_MEMBER_LEAVE ? "serf.member.left" : "serf.member.update",
+                          NO_NAME);
+    }
+}
+
+/* Counts an event of the engine under Serf's keys. User events and queries also count by name. */
+static void count_engine_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    struct bruit_status_member member;
+    struct bruit_user_event user;
+    struct bruit_query query;
+    if (bruit_status_event(event, &member) == 0) {
+        count_member_event(metrics, event->changes, member.name, br_agent_now(agent));
+    } else if (bruit_event_read(event, &user) == 0) {
+        increment_counter(metrics, "serf.events", NO_NAME);
+        increment_counter(metrics, "serf.events", user.name);
+    } else if (bruit_query_read(event, &query) == 0) {
+        increment_counter(metrics, "serf.queries", NO_NAME);
+        increment_counter(metrics, "serf.queries", query.name);
+    } else if (event->type == BRUIT_EVENT_QUERY_ACK) {
+        increment_counter(metrics, "serf.query_acks", NO_NAME);
+    } else if (event->type == BRUIT_EVENT_QUERY_RESPONSE) {
+        increment_counter(metrics, "serf.query_responses", NO_NAME);
+    }
+}
+
+void br_measure_duration(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns)
+{
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_SAMPLE, key, name, (double)ns / 1e6, 1);
+}
+
+/* Records one value for the previous interval. A counter that has not grown is left out. */
+static void record_value(struct metrics *metrics, enum br_metric_kind kind, const char *key, uint64_t value)
+{
+    if (value > 0 || kind != BR_METRIC_COUNTER)
+        br_metrics_add(&metrics->registry, metrics->read_at, kind, key, NO_NAME, (double)value, 1);
+}
+
+/* Records `count` increments of a counter for the previous interval. */
+static void record_increments(struct metrics *metrics, const char *key, const char *name, uint64_t count)
+{
+    br_metrics_add(&metrics->registry, metrics->read_at, BR_METRIC_COUNTER, key, br_bytes_string(name), 1,
+                   count);
+}
+
+#define INCREASE(field) (now.field - metrics->previous.field)
+
+/* Records how much the counters of the engine and of the RPC server have grown, and samples the queues. */
+static void read_counters(struct br_agent *agent, struct metrics *metrics)
+{
+    struct counters now = metrics->previous;
+    BR_ASSERT(agent->rpc != NULL);
+    bruit_stats_get(agent->engine, &now.engine);
+    (void)bruit_coord_stats(agent->engine, &now.coord);
+    br_rpc_stats_get(agent->rpc, &now.rpc);
+    record_value(metrics, BR_METRIC_COUNTER, "memberlist.udp.sent", INCREASE(engine.bytes_out));
+    record_value(metrics, BR_METRIC_COUNTER, "memberlist.udp.received", INCREASE(engine.bytes_in));
+    record_value(metrics, BR_METRIC_COUNTER, "memberlist.tcp.sent", INCREASE(engine.stream_bytes_out));
+    record_increments(metrics, "memberlist.tcp.accept", "", INCREASE(engine.streams_in));
+    record_increments(metrics, "memberlist.tcp.connect", "", INCREASE(engine.streams_out));
+    for (enum bruit_drop drop = 0; drop < BRUIT_DROP_COUNT; drop++)
+        record_increments(metrics, "bruit.dropped", bruit_drop_name(drop), INCREASE(engine.drops[drop]));
+    record_value(metrics, BR_METRIC_GAUGE, "memberlist.health.score", now.engine.health);
+    record_increments(metrics, "serf.coordinate.rejected", "", INCREASE(coord.rejected));
+    record_increments(metrics, "serf.coordinate.zero-rtt", "", INCREASE(coord.zero_rtt));
+    record_increments(metrics, "agent.ipc.accept", "", INCREASE(rpc.accepted));
+    record_increments(metrics, "agent.ipc.command", "", INCREASE(rpc.commands));
+    metrics->previous = now;
+    if (metrics->read_at - metrics->queues_read_at < QUEUE_INTERVAL_S)
+        return;
+    metrics->queues_read_at = metrics->read_at;
+    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Intent", bruit_status_queued(agent->engine));
+    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Event", bruit_event_queued(agent->engine));
+    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Query", bruit_query_queued(agent->engine));
+}
+
+/* Runs in each turn of the loop, and reads the counters in the first turn of a new interval. */
+static void on_loop_wakeup(uv_check_t *handle)
+{
+    struct metrics *metrics = br_feature_state(handle->data, &br_feature_metrics);
+    uint64_t interval = uv_now(handle->loop) / 1000 / BR_METRICS_INTERVAL;
+    if (interval == metrics->interval)
+        return;
+    metrics->interval = interval;
+    read_counters(handle->data, metrics);
+    metrics->read_at = time(NULL);
+}
+
+/* SIGUSR1: prints the recent metrics to stderr. The agent must not block, so a full pipe loses the rest. */
+static void on_dump_signal(uv_signal_t *handle, int number)
+{
+    struct br_agent *agent = handle->data;
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
+    struct br_blob text = BR_BLOB_EMPTY;
+    ssize_t written;
+    BR_ASSERT(number == SIGUSR1);
+    on_loop_wakeup(&metrics->wakeup);
+    br_metrics_dump(&metrics->registry, time(NULL), &text);
+    while (text.size > 0 && poll(&out, 1, 0) == 1 &&
+           (written = write(out.fd, text.data, text.size < PIPE_BUF ? text.size : PIPE_BUF)) > 0)
+        br_blob_consume(&text, (size_t)written);
+    if (text.size > 0)
+        BR_LOG(agent, WARN, "%zu bytes of metrics were lost: nobody reads stderr", text.size);
+    br_blob_release(&text);
+}
+
+/* Connects to statsd or statsite, if the options give its address. */
+static int open_sink(struct br_agent *agent, struct br_metrics *registry, enum br_sink_kind kind,
+                     const char *addr)
+{
     char why[BR_WHY_MAX] = "";
-    if (addr == NULL || addr[0] == 0)
+    if (addr == NULL)
         return 0;
-    int error = br_sink_new(&metrics->sinks[kind], kind, addr, &agent->loop, &agent->log, why);
+    (void)gethostname(registry->host, sizeof registry->host - 1); /* keys may do without it */
+    int error = br_sink_new(&registry->sinks[kind], kind, addr, &agent->loop, &agent->log, why);
     if (error != 0)
-        br_log_note(&agent->log, "Failed to start %s sink. Got: %s", names[kind], why);
-    else
-        (void)gethostname(metrics->host,
-                          sizeof metrics->host - 1); /* without one, names have one part less */
+        (void)snprintf(agent->why, BR_WHY_MAX, "%s sink. Got: %.900s",
+                       kind == BR_SINK_STATSD ? "statsd" : "statsite", why);
     return error;
 }
 
-int br_agent_measure_open(struct br_agent *agent)
+/* Sets up the registry, SIGUSR1 and the sinks. */
+static int prepare_metrics(struct br_agent *agent, struct br_engine_setup *setup)
 {
-    struct br_agent_measure *measure = agent->measure = calloc(1, sizeof *measure);
-    if (measure == NULL || uv_signal_init(&agent->loop, &measure->dump) != 0) {
-        free(measure);
-        agent->measure = NULL;
-        br_log_note(&agent->log, "Failed to start the Bruit agent: out of memory or signals");
-        return BRUIT_ENOMEM;
-    }
-    (void)uv_check_init(&agent->loop, &measure->wake);
-    measure->handles = 2;
-    measure->dump.data = measure->wake.data = agent;
-    br_metrics_init(&measure->metrics);
-    measure->window = uv_now(&agent->loop) / (1000 * BR_METRICS_INTERVAL);
-    measure->window_end = wall_seconds();
-    (void)uv_check_start(&measure->wake, on_wake);
-    uv_unref((uv_handle_t *)&measure->wake);
-    (void)uv_signal_start(&measure->dump, on_dump, SIGUSR1);
-    int error = open_sink(agent, BR_SINK_STATSITE, agent->options.statsite_addr);
-    return error != 0 ? error : open_sink(agent, BR_SINK_STATSD, agent->options.statsd_addr);
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    (void)setup;
+    br_metrics_init(&metrics->registry);
+    metrics->interval = uv_now(&agent->loop) / 1000 / BR_METRICS_INTERVAL;
+    metrics->read_at = time(NULL);
+    (void)uv_check_init(&agent->loop, &metrics->wakeup);
+    metrics->wakeup.data = agent;
+    (void)uv_check_start(&metrics->wakeup, on_loop_wakeup);
+    int error = br_agent_watch_signal(agent, &metrics->dump_signal, on_dump_signal, SIGUSR1);
+    if (error == 0)
+        error = open_sink(agent, &metrics->registry, BR_SINK_STATSITE, agent->options.statsite_addr);
+    return error != 0 ? error
+                      : open_sink(agent, &metrics->registry, BR_SINK_STATSD, agent->options.statsd_addr);
 }
 
-static void on_closed(uv_handle_t *handle)
+/* Closes the sinks, and ignores SIGUSR1 from now on: its default action would change the exit status. */
+static void stop_metrics(struct br_agent *agent)
 {
-    struct br_agent *agent = handle->data;
-    if (--agent->measure->handles > 0)
-        return;
-    br_metrics_fini(&agent->measure->metrics);
-    free(agent->measure);
-    agent->measure = NULL;
-}
-
-void br_agent_measure_close(struct br_agent *agent)
-{
-    struct br_agent_measure *measure = agent->measure;
-    if (measure == NULL)
-        return;
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
     for (size_t i = 0; i < 2; i++) {
-        br_sink_close(measure->metrics.sinks[i]);
-        measure->metrics.sinks[i] = NULL;
+        br_sink_close(metrics->registry.sinks[i]);
+        metrics->registry.sinks[i] = NULL;
     }
-    uv_close((uv_handle_t *)&measure->wake, on_closed);
-    uv_close((uv_handle_t *)&measure->dump, on_closed);
-    (void)signal(SIGUSR1, SIG_IGN); /* to die of it on the way out would change how we ended */
+    if (metrics->dump_signal.data != NULL)
+        (void)uv_signal_stop(&metrics->dump_signal);
+    (void)signal(SIGUSR1, SIG_IGN);
 }
 
-/* ------------------------------------------------------------------ events */
-
-static void count(struct br_agent *agent, const char *key, struct bruit_bytes name)
+static void fini_metrics(struct br_agent *agent)
 {
-    br_metrics_add(&agent->measure->metrics, wall_seconds(), BR_METRIC_COUNTER, key, name, 1, 1);
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    br_metrics_fini(&metrics->registry);
 }
 
-static const struct bruit_bytes no_name = {.data = NULL, .size = 0};
-
-static uint64_t hash_of(struct bruit_bytes name)
-{
-    uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
-    for (size_t i = 0; i < name.size; i++)
-        hash = (hash ^ name.data[i]) * UINT64_C(1099511628211);
-    return hash;
-}
-
-static bool has_failed_lately(const struct br_agent_measure *measure, struct bruit_bytes name, bruit_time now)
-{
-    uint64_t hash = hash_of(name);
-    for (size_t i = 0; i < FAILED_MAX; i++)
-        if (measure->failed[i].name == hash && measure->failed[i].when != 0 &&
-            now - measure->failed[i].when < FLAP_NS)
-            return true;
-    return false;
-}
-
-static void measure_member(struct br_agent *agent, const struct bruit_event *event)
-{
-    struct br_agent_measure *measure = agent->measure;
-    struct bruit_status_member member;
-    bruit_time now = bruit_uv_now(agent->uv);
-    if (bruit_status_event(event, &member) != 0)
-        return;
-    switch ((enum bruit_status_change)event->changes) {
-    case BRUIT_MEMBER_JOIN:
-        count(agent, "serf.member.join", no_name);
-        if (has_failed_lately(measure, member.name, now))
-            count(agent, "serf.member.flap", no_name);
-        break;
-    case BRUIT_MEMBER_FAILED:
-        count(agent, "serf.member.failed", no_name);
-        measure->failed[measure->failed_next++ % FAILED_MAX] =
-            (struct failed){.name = hash_of(member.name), .when = now};
-        break;
-    case BRUIT_MEMBER_LEAVE: count(agent, "serf.member.left", no_name); break;
-    case BRUIT_MEMBER_UPDATE: count(agent, "serf.member.update", no_name); break;
-    case BRUIT_MEMBER_REAP: break;
-    }
-}
-
-void br_agent_measure_event(struct br_agent *agent, const struct bruit_event *event)
-{
-    struct bruit_user_event user;
-    struct bruit_query query;
-    if (agent->measure == NULL)
-        return;
-    if (event->type == BRUIT_EVENT_STATUS) {
-        measure_member(agent, event);
-    } else if (event->type == BRUIT_EVENT_USER && bruit_event_read(event, &user) == 0) {
-        count(agent, "serf.events", no_name);
-        count(agent, "serf.events", user.name);
-    } else if (event->type == BRUIT_EVENT_QUERY && bruit_query_read(event, &query) == 0) {
-        count(agent, "serf.queries", no_name);
-        count(agent, "serf.queries", query.name);
-    } else if (event->type == BRUIT_EVENT_QUERY_ACK) {
-        count(agent, "serf.query_acks", no_name);
-    } else if (event->type == BRUIT_EVENT_QUERY_RESPONSE) {
-        count(agent, "serf.query_responses", no_name);
-    }
-}
-
-void br_agent_measure_time(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns)
-{
-    if (agent->measure != NULL)
-        br_metrics_add(&agent->measure->metrics, wall_seconds(), BR_METRIC_SAMPLE, key, name,
-                       (double)ns / (double)BRUIT_MILLISECOND, 1);
-}
-
-/* ------------------------------------------------------------------ counters of others */
-
-static void grow(struct br_agent *agent, const char *key, uint64_t *before, uint64_t now)
-{
-    br_metrics_add(&agent->measure->metrics, agent->measure->window_end, BR_METRIC_COUNTER, key, no_name, 1,
-                   now - *before);
-    *before = now;
-}
-
-/* Bytes: one value, and not so many of one. */
-static void grow_bytes(struct br_agent *agent, const char *key, uint64_t *before, uint64_t now)
-{
-    if (now > *before)
-        br_metrics_add(&agent->measure->metrics, agent->measure->window_end, BR_METRIC_COUNTER, key, no_name,
-                       (double)(now - *before), 1);
-    *before = now;
-}
-
-static void sample_queues(struct br_agent *agent)
-{
-    const struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct br_metrics *metrics = &agent->measure->metrics;
-    int64_t now = agent->measure->window_end;
-    if (now - agent->measure->queues_sampled < QUEUES_EVERY_S)
-        return;
-    agent->measure->queues_sampled = now;
-    br_metrics_add(metrics, now, BR_METRIC_SAMPLE, "serf.queue.Intent", no_name,
-                   (double)bruit_status_queued(engine), 1);
-    br_metrics_add(metrics, now, BR_METRIC_SAMPLE, "serf.queue.Event", no_name,
-                   (double)bruit_event_queued(engine), 1);
-    br_metrics_add(metrics, now, BR_METRIC_SAMPLE, "serf.queue.Query", no_name,
-                   (double)bruit_query_queued(engine), 1);
-}
-
-/* What other members sent and this one refused: "bruit.dropped.KV_FULL". */
-static void grow_drops(struct br_agent *agent, const struct bruit_stats *stats)
-{
-    uint64_t *before = agent->measure->counted.drops;
-    for (int i = 0; i < BRUIT_DROP_COUNT; i++) {
-        br_metrics_add(&agent->measure->metrics, agent->measure->window_end, BR_METRIC_COUNTER,
-                       "bruit.dropped", br_bytes_string(bruit_drop_name((enum bruit_drop)i)), 1,
-                       stats->drops[i] - before[i]);
-        before[i] = stats->drops[i];
-    }
-}
-
-static void look_at_counters(struct br_agent *agent)
-{
-    struct counted *before = &agent->measure->counted;
-    const struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct bruit_stats stats;
-    struct bruit_coord_stats coord;
-    struct br_rpc_stats rpc;
-    bruit_stats_get(engine, &stats);
-    grow_bytes(agent, "memberlist.udp.sent", &before->udp_sent, stats.bytes_out);
-    grow_bytes(agent, "memberlist.udp.received", &before->udp_received, stats.bytes_in);
-    grow_bytes(agent, "memberlist.tcp.sent", &before->tcp_sent, stats.stream_bytes_out);
-    grow(agent, "memberlist.tcp.accept", &before->tcp_accepted, stats.streams_in);
-    grow(agent, "memberlist.tcp.connect", &before->tcp_connected, stats.streams_out);
-    grow_drops(agent, &stats);
-    br_metrics_add(&agent->measure->metrics, agent->measure->window_end, BR_METRIC_GAUGE,
-                   "memberlist.health.score", no_name, (double)stats.health, 1);
-    if (bruit_coord_stats(engine, &coord) == 0) {
-        grow(agent, "serf.coordinate.rejected", &before->rejected, coord.rejected);
-        grow(agent, "serf.coordinate.zero-rtt", &before->zero_rtt, coord.zero_rtt);
-    }
-    if (agent->rpc != NULL) {
-        br_rpc_stats_get(agent->rpc, &rpc);
-        grow(agent, "agent.ipc.accept", &before->clients, rpc.accepted);
-        grow(agent, "agent.ipc.command", &before->commands, rpc.commands);
-    }
-    sample_queues(agent);
-}
-
-static void on_wake(uv_check_t *handle)
-{
-    struct br_agent *agent = handle->data;
-    struct br_agent_measure *measure = agent->measure;
-    uint64_t window = uv_now(&agent->loop) / (1000 * BR_METRICS_INTERVAL);
-    if (window == measure->window || agent->uv == NULL || agent->phase == BR_AGENT_STOPPED)
-        return;
-    measure->window = window;
-    look_at_counters(agent);
-    measure->window_end = wall_seconds();
-}
-
-/* ------------------------------------------------------------------ SIGUSR1 */
-
-/* Whoever reads it must read it: what a pipe does not take at once is lost, since the agent does not wait. */
-static void write_out(struct br_log *log, struct bruit_bytes text)
-{
-    enum { PAGE = 4096 }; /* what a pipe takes whole when poll says that it takes something */
-    while (text.size > 0) {
-        struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
-        ssize_t size = -1;
-        if (poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLNVAL)) == 0)
-            size = write(STDERR_FILENO, text.data, text.size < PAGE ? text.size : PAGE);
-        if (size <= 0) {
-            br_log(log, BRUIT_TRACE_WARN, "agent", "%zu bytes of metrics were lost: nobody reads stderr",
-                   text.size);
-            return;
-        }
-        text = br_bytes(text.data + size, text.size - (size_t)size);
-    }
-}
-
-static void on_dump(uv_signal_t *handle, int number)
-{
-    struct br_agent *agent = handle->data;
-    struct br_blob text = BR_BLOB_EMPTY;
-    (void)number;
-    on_wake(&agent->measure->wake); /* it may have slept */
-    br_metrics_dump(&agent->measure->metrics, wall_seconds(), &text);
-    write_out(&agent->log, br_blob_bytes(&text));
-    br_blob_release(&text);
-}
+const struct br_feature br_feature_metrics = {
+    .state_size = sizeof(struct metrics),
+    .prepare = prepare_metrics,
+    .error_prefix = "Failed to start ",
+    .engine_event = count_engine_event,
+    .stop = stop_metrics,
+    .fini = fini_metrics,
+};

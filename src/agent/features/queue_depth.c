@@ -1,52 +1,37 @@
 /*
- * Serf's warning about long queues (docs/wire/serf.md sections 13 and 16): every 30 s, if 128 or more broadcasts of
- * one kind are waiting.
+ * Serf's warning about long broadcast queues (docs/wire/serf.md sections 13 and 16).
  *
- * The timer runs only while a queue is that long, and for one more check. The engine itself reports broadcasts that
- * it drops above 4,096 (spread/broadcast.c).
+ * The timer runs only while a queue is long. The engine itself reports the broadcasts that it drops.
  */
-#include "agent/agent.h"
-
-#include <bruit/event.h>
-#include <bruit/query.h>
-#include <bruit/status.h>
+#include "agent/features/list.h"
 
 /* Both are Serf's numbers. */
-#define DEPTH_WARNED 128
-#define LOOK_MS 30000
+#define WARNING_DEPTH 128
+#define CHECK_INTERVAL (30 * BRUIT_SECOND)
 
-static bool look(struct br_agent *agent, bool is_told)
+static void on_depth_timer(uv_timer_t *timer);
+
+/* Keeps the timer running while a queue is long. The timer's own check, with a NULL `event`, also warns. */
+static void check_queue_depths(struct br_agent *agent, const struct bruit_event *event)
 {
-    const struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    const struct {
-        const char *name;
-        size_t depth;
-    } queues[] = {
-        {"Intent", bruit_status_queued(engine)},
-        {"Query", bruit_query_queued(engine)},
-        {"Event", bruit_event_queued(engine)},
-    };
-    bool is_deep = false;
-    for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++) {
-        if (queues[i].depth < DEPTH_WARNED)
+    static const char *const names[] = {"Intent", "Query", "Event"};
+    const struct bruit_engine *engine = agent->engine;
+    size_t depths[] = {bruit_status_queued(engine), bruit_query_queued(engine), bruit_event_queued(engine)};
+    for (size_t i = 0; i < sizeof depths / sizeof depths[0]; i++) {
+        if (depths[i] < WARNING_DEPTH)
             continue;
-        is_deep = true;
-        if (is_told)
-            br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "%s queue depth: %zu", queues[i].name,
-                   queues[i].depth);
+        if (event == NULL)
+            br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "%s queue depth: %zu", names[i], depths[i]);
+        br_agent_ensure_timer(agent, br_feature_state(agent, &br_feature_queue_depth), on_depth_timer,
+                              CHECK_INTERVAL);
     }
-    return is_deep;
 }
 
+/* Warns about the queues that are still long. */
 static void on_depth_timer(uv_timer_t *timer)
 {
-    struct br_agent *agent = timer->data;
-    if (agent->phase != BR_AGENT_STOPPED && agent->uv != NULL && look(agent, true))
-        (void)uv_timer_start(timer, on_depth_timer, LOOK_MS, 0);
+    check_queue_depths(timer->data, NULL);
 }
 
-void br_agent_watch_queues(struct br_agent *agent)
-{
-    if (!uv_is_active((const uv_handle_t *)&agent->depth_timer) && look(agent, false))
-        (void)uv_timer_start(&agent->depth_timer, on_depth_timer, LOOK_MS, 0);
-}
+const struct br_feature br_feature_queue_depth = {.state_size = sizeof(uv_timer_t),
+                                                  .engine_event = check_queue_depths};

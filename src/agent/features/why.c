@@ -6,18 +6,16 @@
  *            sentence of the log, Kind the name in trace.def. Status is Serf's word, "suspect", or "" for an unknown
  *            member. Forgotten is the number of older lines that were dropped.
  */
-#include "agent/rpc/client.h"
-#include "agent/rpc/feature.h"
+#include "agent/features/list.h"
 
-struct request {
+struct why_args {
     struct bruit_bytes name;
 };
 
-static const struct br_mp_field fields[] = {
-    BR_MP_FIELD(struct request, name, "Name", BR_MP_TEXT, 0, 0),
-};
+static const struct br_mp_field fields[] = {BR_RPC_FIELD(why_args, name, "Name", TEXT, 0)};
 
-static const char *status_of(const struct bruit_engine *engine, struct bruit_bytes name)
+/* A member's status in Serf's word, or "suspect", which Serf hides; "" for an unknown member. */
+static const char *member_status_text(const struct bruit_engine *engine, struct bruit_bytes name)
 {
     struct bruit_status_member entry;
     struct bruit_member member;
@@ -27,73 +25,34 @@ static const char *status_of(const struct bruit_engine *engine, struct bruit_byt
     return bruit_status_find(engine, name, &entry) == 0 ? bruit_status_text(entry.status) : "";
 }
 
-/* Whom a line is about, escaped as in the log. */
-static struct bruit_bytes subject(const struct br_recorder_line *line, struct bruit_bytes self)
+/* `why`: answers with the recorded lines about one member, or about all. The recorder keeps names escaped. */
+static const char *execute_why(struct br_request *request)
 {
-    return line->about == 0 ? self : br_bytes(line->text + line->size, line->about);
-}
-
-static void write_line(struct br_blob *out, const struct br_recorder_line *line, struct bruit_bytes about)
-{
-    br_rpc_write_map(out, 4);
-    br_rpc_write_text(out, br_bytes_text("About"));
-    br_rpc_write_text(out, about);
-    br_rpc_write_text(out, br_bytes_text("Kind"));
-    br_rpc_write_text(out, br_bytes_string(line->kind));
-    br_rpc_write_text(out, br_bytes_text("Text"));
-    br_rpc_write_text(out, br_bytes(line->text, line->size));
-    br_rpc_write_text(out, br_bytes_text("Time"));
-    br_rpc_write_number(out, line->wall_ms);
-}
-
-/* Those of `name`; of everybody when that is empty. Twice the same loop: a list begins with its length. */
-static size_t write_lines(struct br_blob *out, const struct br_recorder *recorder, struct bruit_bytes name,
-                          struct bruit_bytes self)
-{
+    const struct why_args *args = request->args;
+    const struct br_recorder *recorder = &request->agent->log.recorder;
     const struct br_recorder_line *line;
-    size_t count = 0;
+    struct br_blob *out = request->out;
+    struct bruit_bytes wanted = br_bytes_string(BR_ESCAPED(args->name));
+    struct bruit_bytes self = br_bytes_string(BR_ESCAPED(br_agent_self(request->agent).name));
+    br_pack_map(out, NULL, 4);
+    br_pack_uint(out, "Forgotten", recorder->forgotten);
+    size_t list = br_rpc_begin(out, "Lines");
     for (size_t i = 0; (line = br_recorder_kept(recorder, i)) != NULL; i++) {
-        struct bruit_bytes about = subject(line, self);
-        if (name.size > 0 && !br_bytes_equal(name, about))
+        struct bruit_bytes about = line->about == 0 ? self : br_bytes(line->text + line->size, line->about);
+        if (wanted.size > 0 && !br_bytes_equal(wanted, about))
             continue;
-        count++;
-        if (out != NULL)
-            write_line(out, line, about);
+        br_pack_map(out, NULL, 4);
+        br_pack_text(out, "About", about);
+        br_pack_string(out, "Kind", line->kind);
+        br_pack_text(out, "Text", br_bytes(line->text, line->size));
+        br_pack_uint(out, "Time", line->wall_ms);
     }
-    return count;
+    br_rpc_end_array(out, list);
+    br_pack_uint(out, "Now", br_recorder_now());
+    br_pack_string(out, "Status", member_status_text(request->agent->engine, args->name));
+    return NULL;
 }
 
-static int tell_why(struct br_client *client, uint64_t seq, struct bruit_bytes body)
-{
-    const struct bruit_engine *engine = br_client_engine(client);
-    const struct br_recorder *recorder = &client->rpc->options.log->recorder;
-    char name[BR_LOG_SHOWN_MAX], self[BR_LOG_SHOWN_MAX];
-    struct br_blob out = BR_BLOB_EMPTY;
-    struct request request;
-    if (br_mp_decode(body, fields, sizeof fields / sizeof fields[0], &request) != 0)
-        return BRUIT_EFORMAT;
-    struct bruit_bytes of = br_bytes_string(br_log_shown(request.name, name));
-    struct bruit_bytes us =
-        br_bytes_string(br_log_shown(bruit_member_name(engine, bruit_member_self(engine)), self));
-    br_rpc_write_header(&out, seq, "");
-    br_rpc_write_map(&out, 4);
-    br_rpc_write_text(&out, br_bytes_text("Forgotten"));
-    br_rpc_write_number(&out, recorder->forgotten);
-    br_rpc_write_text(&out, br_bytes_text("Lines"));
-    br_rpc_write_array(&out, write_lines(NULL, recorder, of, us));
-    (void)write_lines(&out, recorder, of, us);
-    br_rpc_write_text(&out, br_bytes_text("Now"));
-    br_rpc_write_number(&out, br_recorder_now());
-    br_rpc_write_text(&out, br_bytes_text("Status"));
-    br_rpc_write_text(&out, br_bytes_string(status_of(engine, request.name)));
-    br_client_send(client, &out, NULL);
-    return 0;
-}
+static const struct br_rpc_command commands[] = {{"why", execute_why, BR_RPC_BODY(fields)}, {0}};
 
-static const struct br_feature_command feature_commands[] = {{"why", true, tell_why}};
-
-const struct br_feature br_feature_why = {
-    .name = "why",
-    .commands = feature_commands,
-    .command_count = sizeof feature_commands / sizeof feature_commands[0],
-};
+const struct br_feature br_feature_why = {.commands = commands};

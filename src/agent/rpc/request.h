@@ -1,151 +1,104 @@
 /*
- * Decodes requests and encodes responses of Serf's RPC (docs/wire/serf-rpc.md sections 1, 3 and 4).
+ * RPC commands, and the decoder of their requests (docs/wire/serf-rpc.md sections 1 and 3).
  *
  * A client writes a header and, for some commands, a body, without lengths. So the decoder must find the end of each
- * MessagePack object in bytes that arrive in pieces of any size. It knows the format but not the meaning of commands.
- * If it refuses a request, the connection is closed without an answer, as with Serf.
+ * MessagePack object in bytes that arrive in pieces of any size. It looks the command up in a table, whose row
+ * describes the body. Serf's commands and bruit's own are rows of the same kind.
  */
 #ifndef BR_AGENT_RPC_REQUEST_H
 #define BR_AGENT_RPC_REQUEST_H
 
-#include "text/blob.h"
+#include "agent/rpc/write.h"
 #include "codec/msgpack.h"
+#include "text/value.h"
 
-#include <bruit/coord.h>
-#include <bruit/event.h>
-#include <bruit/query.h>
-#include <bruit/status.h>
-
-/*
- * The largest object a client may send. Real ones have a few hundred bytes; a join of 1,024 long names, the
- * most that is accepted, still fits, and a text of 1 MiB is refused in words.
- */
+/* The largest object that a client may send. A join of 1,024 long names fits, and so does a text of 1 MiB. */
 #define BR_RPC_OBJECT_MAX ((1u << 20) + 4096)
 
-enum br_rpc_command {
-    BR_RPC_UNKNOWN,
-    BR_RPC_HANDSHAKE,
-    BR_RPC_AUTH,
-    BR_RPC_EVENT,
-    BR_RPC_FORCE_LEAVE,
-    BR_RPC_JOIN,
-    BR_RPC_MEMBERS,
-    BR_RPC_MEMBERS_FILTERED,
-    BR_RPC_STREAM,
-    BR_RPC_MONITOR,
-    BR_RPC_STOP,
-    BR_RPC_LEAVE,
-    BR_RPC_TAGS,
-    BR_RPC_QUERY,
-    BR_RPC_RESPOND,
-    BR_RPC_INSTALL_KEY,
-    BR_RPC_USE_KEY,
-    BR_RPC_REMOVE_KEY,
-    BR_RPC_LIST_KEYS,
-    BR_RPC_STATS,
-    BR_RPC_GET_COORDINATE,
-    BR_RPC_FEATURE, /* one of bruit's own: agent/rpc/feature.h */
-    BR_RPC_COMMANDS,
+/* Maximum number of command groups: one for each feature, and one for the server's own commands. */
+#define BR_RPC_GROUPS_MAX 24
+
+struct br_agent; /* opaque in this folder: the server only passes it to commands */
+struct br_call;
+struct br_request;
+
+struct br_rpc_command {
+    const char *name; /* NULL ends a group */
+    /*
+     * Returns NULL, or an error message. The server then answers with that and with request->out, unless the command
+     * has opened a call (call.h).
+     */
+    const char *(*execute)(struct br_request *request);
+    const struct br_mp_field *fields; /* of the request's body; lists and maps must hold texts */
+    size_t field_count;
+
+    /* The rest is optional. */
+    void (*write_error_body)(
+        struct br_blob *out); /* for commands whose clients read a body even after an error */
+    void (*cancel)(struct br_agent *agent, struct br_call *call); /* the client of an open call has gone */
+    void (*resume)(struct br_agent *agent, struct br_call *call); /* its client has read all queued output */
 };
 
-struct br_feature_command;
+/* A row of `fields`. `position` is the place of the field when a client sends the body as an array. */
+#define BR_RPC_FIELD(type, member, key, kind, position) \
+    BR_MP_FIELD(struct type, member, key, BR_MP_##kind, position, 0)
+#define BR_RPC_BODY(table) .fields = (table), .field_count = sizeof(table) / sizeof((table)[0])
+#define BR_RPC_NO_BODY .fields = NULL
 
-/*
- * A whole request. Slices are borrowed from the bytes it was decoded from; only its command's fields are
- * set.
- */
-struct br_rpc_request {
-    enum br_rpc_command command;
-    const struct br_feature_command *feature; /* BR_RPC_FEATURE, and its body as it came */
-    struct bruit_bytes body;
+/* All commands. The commands of one group share a state. */
+struct br_rpc_table {
+    struct br_rpc_group {
+        const struct br_rpc_command *commands;
+        void *state;
+    } groups[BR_RPC_GROUPS_MAX];
+    size_t count;
+};
+
+/* One request, while its command executes. */
+struct br_request {
+    const struct br_rpc_command *command; /* NULL: unknown */
     uint64_t seq;
-    int64_t version;               /* handshake */
-    struct bruit_bytes auth_key;   /* auth */
-    struct bruit_bytes node;       /* force-leave, get-coordinate */
-    bool prune;                    /* force-leave */
-    struct br_mp_list existing;    /* join: texts */
-    bool replay;                   /* join */
-    struct bruit_bytes name;       /* members-filtered: a pattern; event, query */
-    struct bruit_bytes status;     /* members-filtered */
-    struct br_mp_list tags;        /* members-filtered, tags, query: pairs of texts */
-    struct br_mp_list delete_tags; /* tags: texts */
-    struct bruit_bytes type;       /* stream */
-    struct bruit_bytes log_level;  /* monitor */
-    uint64_t stop;                 /* stop */
-    bool coalesce;                 /* event */
-    struct bruit_bytes payload;    /* event, query, respond */
-    struct br_mp_list nodes;       /* query: texts */
-    uint8_t relay_factor;          /* query */
-    bool ack;                      /* query */
-    int64_t timeout;               /* query: nanoseconds */
-    struct bruit_bytes until;      /* query, ours alone: "timeout", "acked", "responded"; Serf skips it */
-    bool direct;                   /* query, ours alone: see bruit_query_params.is_direct */
-    uint64_t id;                   /* respond */
-    struct bruit_bytes key;        /* install-key, use-key, remove-key */
+    size_t group;
+    void *state; /* of the group */
+    void *args;  /* the struct that command->fields describes, otherwise zero; it borrows from the input */
+    struct br_agent *agent;
+    struct br_client *client;
+    struct br_blob *out;  /* the body of the answer */
+    bool has_call;        /* a call answers instead of the server */
+    char why[BR_WHY_MAX]; /* room for an error message */
+    uint64_t args_storage[32];
 };
 
 struct br_rpc_decoder {
+    const struct br_rpc_table *table;
     struct br_mp_scanner scanner;
-    uint64_t seq;                /* of the last header: one that has none inherits it (a quirk of Serf's) */
-    enum br_rpc_command command; /* likewise */
-    const struct br_feature_command *feature; /* with BR_RPC_FEATURE */
-    bool expects_body;                        /* the next object is the body of `command` */
-    bool is_open; /* set by the caller once a handshake succeeded: before, bodies are not waited for */
+    /* These come from the last header. As in Serf, a header inherits the fields that it omits. */
+    const struct br_rpc_command *command;
+    size_t group;
+    uint64_t seq;
+    bool expects_body;
+    bool has_handshake; /* set by the caller; before, only the body of a handshake is awaited */
 };
 
-void br_rpc_decoder_init(struct br_rpc_decoder *decoder);
+void br_rpc_decoder_init(struct br_rpc_decoder *decoder, const struct br_rpc_table *table);
 
 /*
- * Takes the next request from `unread`, all bytes that were not consumed by earlier calls. `*consumed` bytes
- * are done with, also when more are needed. Returns 0 with a request, BR_MP_MORE, BRUIT_EFORMAT for what
- * cannot be decoded, or BRUIT_ETOOBIG for an object beyond BR_RPC_OBJECT_MAX.
+ * Decodes the next request from `unread`, the bytes that earlier calls did not consume. It may consume bytes even when
+ * it needs more. Returns 0 with `command` to `args` filled in, BR_MP_MORE, BRUIT_EFORMAT, or BRUIT_ETOOBIG for an
+ * object beyond BR_RPC_OBJECT_MAX.
  */
 int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, size_t *consumed,
-                  struct br_rpc_request *out);
+                  struct br_request *out);
 
-/* "handshake", "auth", ...; "?" for BR_RPC_UNKNOWN. */
-const char *br_rpc_command_name(enum br_rpc_command command);
-
-/* Whether a list holds texts only, `each` of them an element (1) or a pair (2). */
-bool br_rpc_holds_texts(const struct br_mp_list *list, uint32_t each);
-
-/* The next text of a list (pair of a map) that br_rpc_decode has checked; false at the end. Consumes. */
+/* Removes the first text of a decoded list, or the first pair of a map. Returns false at the end. */
 bool br_rpc_next_text(struct br_mp_list *list, struct bruit_bytes *text);
 bool br_rpc_next_pair(struct br_mp_list *pairs, struct bruit_bytes *key, struct bruit_bytes *value);
 
-/*
- * ---- answers and records: each appends one object
- * ----------------------------------------------------------
- */
+/* The index of `word` in `words`, which ends with NULL; or -1. */
+int br_rpc_find_word(const char *const *words, struct bruit_bytes word);
 
-void br_rpc_write_header(struct br_blob *out, uint64_t seq, const char *error);
-void br_rpc_write_join(struct br_blob *out, uint64_t joined);
-/* A map of one key whose value is a list of `count` members, which follow. */
-void br_rpc_write_members(struct br_blob *out, size_t count);
-void br_rpc_write_member(struct br_blob *out, const struct bruit_status_member *member);
-/* The body of a member event, which `count` members follow. */
-void br_rpc_write_event(struct br_blob *out, enum bruit_status_change change, size_t count);
-void br_rpc_write_log(struct br_blob *out, struct bruit_bytes line);
-/* The body of a user event, and of a query whose answer is to carry `id`. */
-void br_rpc_write_user(struct br_blob *out, const struct bruit_user_event *event);
-void br_rpc_write_asked(struct br_blob *out, const struct bruit_query *query, uint64_t id);
-/* What became of a query: an answer to it, or, NULL, its end. */
-void br_rpc_write_answer(struct br_blob *out, const struct bruit_query_answer *answer);
-/* What became of a key command; the two maps are encoded, empty for none. */
-struct br_rpc_keys {
-    struct bruit_bytes keys, messages;
-    uint64_t errors, nodes, responses;
-};
-void br_rpc_write_keys(struct br_blob *out, const struct br_rpc_keys *keys);
-/* NULL: there is none. */
-void br_rpc_write_coordinate(struct br_blob *out, const struct bruit_coordinate *coordinate);
-/* A map of `count` pairs, a list of `count` items, which follow; and pieces of them. */
-void br_rpc_write_map(struct br_blob *out, size_t count);
-void br_rpc_write_array(struct br_blob *out, size_t count);
-void br_rpc_write_text(struct br_blob *out, struct bruit_bytes text);
-void br_rpc_write_number(struct br_blob *out, uint64_t number);
-
-/* "member-join", "member-leave", ... */
-const char *br_rpc_event_name(enum bruit_status_change change);
+/* Formats an error message into request->why and returns it. */
+const char *br_request_error(struct br_request *request, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,4 +1,4 @@
-/* Member events gathered: when they are told, and which are left out. */
+/* Member events gathered: when they are delivered, and which are left out. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,40 +12,31 @@
 #include <stdio.h>
 #include <string.h>
 
-/* What was told, as text: "join: a b; failed: c; " */
-static char told[65536];
+/* What was delivered, as text: "join: a b; failed: c; " */
+static char delivered[65536];
 static struct br_coalescer coalescer;
 
-static const char *name_of(enum bruit_status_change change)
+static void on_delivered(void *context, const struct br_event *event)
 {
-    return change == BRUIT_MEMBER_JOIN     ? "join"
-           : change == BRUIT_MEMBER_LEAVE  ? "leave"
-           : change == BRUIT_MEMBER_FAILED ? "failed"
-           : change == BRUIT_MEMBER_UPDATE ? "update"
-                                           : "reap";
-}
-
-static void on_told(void *context, enum bruit_status_change change, const struct bruit_status_member *members,
-                    size_t count)
-{
+    const struct bruit_status_member *members = event->members;
     (void)context;
-    strcat(told, name_of(change));
-    strcat(told, ":");
-    for (size_t i = 0; i < count; i++) {
-        size_t end = strlen(told);
-        snprintf(told + end, sizeof told - end, " %.*s%s%.*s", (int)members[i].name.size,
+    strcat(delivered, event->type + strlen("member-"));
+    strcat(delivered, ":");
+    for (size_t i = 0; i < event->member_count; i++) {
+        size_t end = strlen(delivered);
+        snprintf(delivered + end, sizeof delivered - end, " %.*s%s%.*s", (int)members[i].name.size,
                  (const char *)members[i].name.data, members[i].meta.size > 0 ? "=" : "",
                  (int)members[i].meta.size,
                  members[i].meta.size > 0 ? (const char *)members[i].meta.data : "");
     }
-    strcat(told, "; ");
+    strcat(delivered, "; ");
 }
 
 static int setup(void **state)
 {
     (void)state;
-    told[0] = 0;
-    br_coalescer_init(&coalescer, 1, on_told, NULL);
+    delivered[0] = 0;
+    br_coalescer_init(&coalescer, 1, on_delivered, NULL);
     return 0;
 }
 
@@ -64,23 +55,23 @@ static void add(enum bruit_status_change change, const char *name, const char *m
 
 static const char *flush(void)
 {
-    told[0] = 0;
+    delivered[0] = 0;
     br_coalescer_flush(&coalescer);
-    return told;
+    return delivered;
 }
 
 /* Three members join within a second: one event with three members, a second after the last. */
-static void test_events_are_told_together_one_second_after_the_last(void **state)
+static void test_events_are_delivered_together_one_second_after_the_last(void **state)
 {
     (void)state;
-    assert_int_equal(br_coalescer_deadline(&coalescer), BRUIT_NEVER);
+    assert_int_equal(coalescer.window.deadline, BRUIT_NEVER);
     add(BRUIT_MEMBER_JOIN, "a", "", 0);
     add(BRUIT_MEMBER_JOIN, "b", "", BRUIT_SECOND / 2);
-    assert_int_equal(br_coalescer_deadline(&coalescer), BRUIT_SECOND * 3 / 2);
+    assert_int_equal(coalescer.window.deadline, BRUIT_SECOND * 3 / 2);
     add(BRUIT_MEMBER_FAILED, "c", "", BRUIT_SECOND);
-    assert_int_equal(br_coalescer_deadline(&coalescer), 2 * BRUIT_SECOND);
+    assert_int_equal(coalescer.window.deadline, 2 * BRUIT_SECOND);
     assert_string_equal(flush(), "join: a b; failed: c; ");
-    assert_int_equal(br_coalescer_deadline(&coalescer), BRUIT_NEVER);
+    assert_int_equal(coalescer.window.deadline, BRUIT_NEVER);
     assert_string_equal(flush(), "");
 }
 
@@ -90,14 +81,14 @@ static void test_nobody_waits_longer_than_three_seconds(void **state)
     (void)state;
     for (unsigned i = 0; i <= 5; i++)
         add(BRUIT_MEMBER_JOIN, "a", "", i * BRUIT_SECOND / 2);
-    assert_int_equal(br_coalescer_deadline(&coalescer), 3 * BRUIT_SECOND);
+    assert_int_equal(coalescer.window.deadline, 3 * BRUIT_SECOND);
 }
 
 /*
- * A member fails and is back within the window: what counts is its latest event, and that was told
+ * A member fails and is back within the window: what counts is its latest event, and that was delivered
  * already.
  */
-static void test_a_member_that_is_as_it_was_last_told_is_left_out(void **state)
+static void test_a_member_that_is_as_it_was_last_delivered_is_left_out(void **state)
 {
     (void)state;
     add(BRUIT_MEMBER_JOIN, "a", "", 0);
@@ -111,10 +102,10 @@ static void test_a_member_that_is_as_it_was_last_told_is_left_out(void **state)
 }
 
 /*
- * Tags change twice: both times it is told, and only the latest tags; but not again at the next flush, as
+ * Tags change twice: both times it is delivered, and only the latest tags; but not again at the next flush, as
  * Serf does.
  */
-static void test_updates_are_always_told_and_only_once(void **state)
+static void test_updates_are_always_delivered_and_only_once(void **state)
 {
     (void)state;
     add(BRUIT_MEMBER_UPDATE, "a", "1", 0);
@@ -126,7 +117,7 @@ static void test_updates_are_always_told_and_only_once(void **state)
     assert_string_equal(flush(), "join: b; ");
 }
 
-/* The member is copied: what the engine's event pointed at is gone when it is told. */
+/* The member is copied: what the engine's event pointed at is gone when it is delivered. */
 static void test_members_are_copied(void **state)
 {
     char name[] = "abc", meta[] = "xyz";
@@ -188,20 +179,20 @@ static void test_forgetting_one_keeps_the_others(void **state)
         add(BRUIT_MEMBER_JOIN, name, "", 0);
     }
     flush();
-    assert_null(strstr(told, " m1 "));
-    assert_non_null(strstr(told, " m98"));
+    assert_null(strstr(delivered, " m1 "));
+    assert_non_null(strstr(delivered, " m98"));
     assert_int_equal(coalescer.count, 100);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_events_are_told_together_one_second_after_the_last, setup,
+        cmocka_unit_test_setup_teardown(test_events_are_delivered_together_one_second_after_the_last, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_nobody_waits_longer_than_three_seconds, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_member_that_is_as_it_was_last_told_is_left_out, setup,
+        cmocka_unit_test_setup_teardown(test_a_member_that_is_as_it_was_last_delivered_is_left_out, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_updates_are_always_told_and_only_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_updates_are_always_delivered_and_only_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members_are_copied, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reaped_members_are_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(test_forgetting_one_keeps_the_others, setup, teardown),

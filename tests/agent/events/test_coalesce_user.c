@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/events/coalesce_user.h"
+#include "agent/events/coalesce.h"
 #include "base/bytes.h"
 
 #include <stdio.h>
@@ -15,13 +15,14 @@
 #define S BRUIT_SECOND
 #define START (1000 * S)
 
-static char told[8192]; /* "name/ltime/payload " of each */
+static char delivered[8192]; /* "name/ltime/payload " of each */
 
-static void tell(void *context, const struct bruit_user_event *event)
+static void on_delivered(void *context, const struct br_event *delivery)
 {
+    const struct bruit_user_event *event = delivery->user;
     (void)context;
-    size_t used = strlen(told);
-    snprintf(told + used, sizeof told - used, "%.*s/%d/%.*s ", (int)event->name.size,
+    size_t used = strlen(delivered);
+    snprintf(delivered + used, sizeof delivered - used, "%.*s/%d/%.*s ", (int)event->name.size,
              (const char *)event->name.data, (int)event->ltime, (int)event->payload.size,
              (const char *)event->payload.data);
 }
@@ -29,8 +30,8 @@ static void tell(void *context, const struct bruit_user_event *event)
 static struct br_user_coalescer start(void)
 {
     struct br_user_coalescer c;
-    told[0] = 0;
-    br_user_coalescer_init(&c, tell, NULL);
+    delivered[0] = 0;
+    br_user_coalescer_init(&c, on_delivered, NULL);
     return c;
 }
 
@@ -42,25 +43,25 @@ static void add(struct br_user_coalescer *c, const char *name, uint64_t ltime, c
     assert_int_equal(br_user_coalescer_add(c, &event, now), 0);
 }
 
-/* Three events of one name in a burst, the newest not even the last to arrive: one is told, the newest. */
+/* Three events of one name in a burst, the newest not even the last to arrive: one is delivered, the newest. */
 /* conformance: serf 30 */
-static void test_of_three_events_the_newest_is_told(void **state)
+static void test_of_three_events_the_newest_is_delivered(void **state)
 {
     (void)state;
     struct br_user_coalescer c = start();
-    assert_true(br_user_coalescer_deadline(&c) == BRUIT_NEVER);
+    assert_true(c.window.deadline == BRUIT_NEVER);
     add(&c, "deploy", 5, "a", START);
     add(&c, "deploy", 7, "c", START + S / 10);
     add(&c, "deploy", 6, "b", START + S / 5);
-    assert_true(br_user_coalescer_deadline(&c) == START + S / 5 + S);
+    assert_true(c.window.deadline == START + S / 5 + S);
     br_user_coalescer_flush(&c);
-    assert_string_equal(told, "deploy/7/c ");
-    assert_true(br_user_coalescer_deadline(&c) == BRUIT_NEVER);
-    br_user_coalescer_fini(&c);
+    assert_string_equal(delivered, "deploy/7/c ");
+    assert_true(c.window.deadline == BRUIT_NEVER);
+    br_user_coalescer_flush(&c);
 }
 
-/* Events that share the highest time are all told; other names are their own business. */
-static void test_events_of_one_time_are_all_told(void **state)
+/* Events that share the highest time are all delivered; other names are their own business. */
+static void test_events_of_one_time_are_all_delivered(void **state)
 {
     (void)state;
     struct br_user_coalescer c = start();
@@ -69,27 +70,27 @@ static void test_events_of_one_time_are_all_told(void **state)
     add(&c, "x", 5, "one", START);
     add(&c, "x", 5, "two", START);
     br_user_coalescer_flush(&c);
-    assert_string_equal(told, "y/1/y x/5/one x/5/two ");
-    br_user_coalescer_fini(&c);
+    assert_string_equal(delivered, "y/1/y x/5/one x/5/two ");
+    br_user_coalescer_flush(&c);
 }
 
-/* Events that never stop coming, one each half second: told 3 s after the first all the same. */
+/* Events that never stop coming, one each half second: delivered 3 s after the first all the same. */
 static void test_waits_no_longer_than_the_period(void **state)
 {
     (void)state;
     struct br_user_coalescer c = start();
     for (uint64_t i = 0; i < 6; i++)
         add(&c, "x", i, "p", START + i * S / 2);
-    assert_true(br_user_coalescer_deadline(&c) == START + 3 * S);
+    assert_true(c.window.deadline == START + 3 * S);
     br_user_coalescer_flush(&c);
-    assert_string_equal(told, "x/5/p ");
+    assert_string_equal(delivered, "x/5/p ");
     add(&c, "x", 9, "p", START + 4 * S);
-    assert_true(br_user_coalescer_deadline(&c) == START + 5 * S);
-    br_user_coalescer_fini(&c); /* and what waits is given back */
+    assert_true(c.window.deadline == START + 5 * S);
+    br_user_coalescer_flush(&c); /* and what waits is given back */
 }
 
 /* A flood of different names: nothing is lost, and no more than 256 wait. */
-static void test_a_flood_is_told_early(void **state)
+static void test_a_flood_is_delivered_early(void **state)
 {
     (void)state;
     char name[16];
@@ -98,24 +99,24 @@ static void test_a_flood_is_told_early(void **state)
         snprintf(name, sizeof name, "n%d", i);
         add(&c, name, 1, "", START);
     }
-    assert_string_equal(told, "");
+    assert_string_equal(delivered, "");
     add(&c, "more", 1, "", START + S / 2);
-    assert_non_null(strstr(told, "n0/1/ "));
-    assert_non_null(strstr(told, "n255/1/ "));
-    assert_null(strstr(told, "more"));
-    assert_true(br_user_coalescer_deadline(&c) == START + S / 2 + S);
+    assert_non_null(strstr(delivered, "n0/1/ "));
+    assert_non_null(strstr(delivered, "n255/1/ "));
+    assert_null(strstr(delivered, "more"));
+    assert_true(c.window.deadline == START + S / 2 + S);
     br_user_coalescer_flush(&c);
-    assert_non_null(strstr(told, "more/1/ "));
-    br_user_coalescer_fini(&c);
+    assert_non_null(strstr(delivered, "more/1/ "));
+    br_user_coalescer_flush(&c);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_of_three_events_the_newest_is_told),
-        cmocka_unit_test(test_events_of_one_time_are_all_told),
+        cmocka_unit_test(test_of_three_events_the_newest_is_delivered),
+        cmocka_unit_test(test_events_of_one_time_are_all_delivered),
         cmocka_unit_test(test_waits_no_longer_than_the_period),
-        cmocka_unit_test(test_a_flood_is_told_early),
+        cmocka_unit_test(test_a_flood_is_delivered_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,15 +22,51 @@
 /* Nothing here takes longer, even under a sanitizer on a busy machine. */
 #define PATIENCE_MS 20000
 
+/* A script that hangs as long as this test program lives. */
+#define HANG "while kill -0 $PPID; do sleep 1; done"
+
 static uv_loop_t loop;
 static struct br_log log_;
-static struct br_handlers *handlers;
+static struct br_handlers handlers;
 static struct br_scripts scripts;
 static struct br_blob logged, response;
 static uint64_t responses;
 static char folder[64], out_path[128], why[BR_WHY_MAX];
 static uint8_t meta[BRUIT_META_MAX];
-static struct br_handler_self self;
+static struct bruit_member self;
+
+/*
+ * Timers of a second or more never fire by themselves: the test fires them. So a slow machine kills no script, and the
+ * test waits for no timeout.
+ */
+#define FROZEN_MS 100000000
+
+int __real_uv_timer_start(uv_timer_t *timer, uv_timer_cb callback, uint64_t ms, uint64_t repeat);
+int __wrap_uv_timer_start(uv_timer_t *timer, uv_timer_cb callback, uint64_t ms, uint64_t repeat);
+
+static uint64_t last_frozen_ms;
+
+int __wrap_uv_timer_start(uv_timer_t *timer, uv_timer_cb callback, uint64_t ms, uint64_t repeat)
+{
+    last_frozen_ms = ms >= 1000 ? ms : last_frozen_ms;
+    return __real_uv_timer_start(timer, callback, ms >= 1000 ? FROZEN_MS : ms, repeat);
+}
+
+static void thaw_timer(uv_handle_t *handle, void *context)
+{
+    uv_timer_t *timer = (uv_timer_t *)handle;
+    (void)context;
+    if (handle->type == UV_TIMER && uv_is_active(handle) && uv_timer_get_due_in(timer) > FROZEN_MS / 2)
+        (void)uv_timer_start(timer, timer->timer_cb, 0, 0);
+}
+
+/* Fires the frozen timers, the latest of which must have been set to `ms`. */
+static void pass_ms(uint64_t ms)
+{
+    assert_int_equal(last_frozen_ms, ms);
+    uv_walk(&loop, thaw_timer, NULL);
+    (void)uv_run(&loop, UV_RUN_NOWAIT);
+}
 
 static void on_line(void *context, const struct br_log_line *line)
 {
@@ -64,18 +100,15 @@ static int setup_test(void **state)
     assert_int_equal(br_tag_set_put(&tags, br_bytes_text("role"), br_bytes_text("web")), 0);
     assert_int_equal(br_tag_set_put(&tags, br_bytes_text("a-b.c"), br_bytes_text("x,y z")), 0);
     assert_int_equal(br_tag_set_encode(&tags, 5, meta, &size), 0);
-    self = (struct br_handler_self){.name = br_bytes_text("me"), .meta = br_bytes(meta, size)};
+    self = (struct bruit_member){.name = br_bytes_text("me"), .meta = br_bytes(meta, size)};
     responses = 0;
     return 0;
 }
 
 static void begin_with(bruit_time timeout)
 {
-    struct br_handlers_options options = {
-        .loop = &loop, .log = &log_, .timeout = timeout, .respond = on_respond};
-    handlers = br_handlers_new(&options);
-    assert_non_null(handlers);
-    assert_int_equal(br_handlers_set(handlers, &scripts), 0);
+    handlers = (struct br_handlers){.loop = &loop, .log = &log_, .timeout = timeout, .respond = on_respond};
+    assert_int_equal(br_handlers_set(&handlers, &scripts), 0);
 }
 
 static void add(const char *text)
@@ -87,8 +120,8 @@ static int teardown_test(void **state)
 {
     char command[128];
     (void)state;
-    br_handlers_close(handlers);
-    handlers = NULL;
+    br_handlers_close(&handlers);
+    uv_walk(&loop, thaw_timer, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);
     br_scripts_release(&scripts);
@@ -97,13 +130,6 @@ static int teardown_test(void **state)
     br_log_fini(&log_);
     (void)snprintf(command, sizeof command, "rm -rf %s", folder);
     return system(command);
-}
-
-static struct br_handlers_stats stats_now(void)
-{
-    struct br_handlers_stats stats;
-    br_handlers_stats_get(handlers, &stats);
-    return stats;
 }
 
 static void on_wake(uv_timer_t *timer)
@@ -128,7 +154,7 @@ static void run_until(bool (*is_done)(void))
 
 static bool is_idle(void)
 {
-    struct br_handlers_stats stats = stats_now();
+    struct br_handlers_stats stats = handlers.stats;
     return stats.running == 0 && stats.waiting == 0;
 }
 
@@ -153,14 +179,14 @@ static void user(const char *name, const char *payload)
 {
     struct bruit_user_event event = {
         .ltime = 12, .name = br_bytes_string(name), .payload = br_bytes_string(payload)};
-    br_handlers_user(handlers, &self, &event);
+    br_handlers_deliver(&handlers, &self, BR_USER_EVENT(&event));
 }
 
 static void query(const char *name, const char *payload)
 {
     struct bruit_query event = {
         .handle = 77, .ltime = 34, .name = br_bytes_string(name), .payload = br_bytes_string(payload)};
-    br_handlers_query(handlers, &self, &event);
+    br_handlers_deliver(&handlers, &self, BR_QUERY_EVENT(&event));
 }
 
 static bool has_logged(const char *text)
@@ -172,7 +198,7 @@ static void join(const char *name)
 {
     struct bruit_status_member member = {.name = br_bytes_string(name), .meta = self.meta};
     assert_int_equal(br_addr_parse_ip(&member.addr, "::ffff:10.1.2.3"), 0);
-    br_handlers_member(handlers, &self, BRUIT_MEMBER_JOIN, &member, 1);
+    br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-join", &member, 1));
 }
 
 /* ------------------------------------------------------------------ what scripts are told */
@@ -188,11 +214,12 @@ static void test_member_events_are_lines_of_four_fields(void **state)
     assert_int_equal(br_addr_parse_ip(&members[1].addr, "::1"), 0);
     add("member-failed=cat > $OUT");
     begin_with(0);
-    br_handlers_member(handlers, &self, BRUIT_MEMBER_JOIN, members, 2); /* nobody wants this one */
-    br_handlers_member(handlers, &self, BRUIT_MEMBER_FAILED, members, 2);
+    br_handlers_deliver(&handlers, &self,
+                        BR_MEMBER_EVENT("member-join", members, 2)); /* nobody wants this one */
+    br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-failed", members, 2));
     settle();
     assert_string_equal(output(), "a\\tb\\nc\t10.0.0.1\tweb\ta-b.c=x,y z,role=web\nplain\t::1\t\trole=\n");
-    assert_int_equal(stats_now().started, 1);
+    assert_int_equal(handlers.stats.started, 1);
 }
 
 /* conformance: agent 8 */
@@ -264,7 +291,7 @@ static void test_the_last_8192_bytes_count(void **state)
     assert_int_equal(response.size, BR_HANDLER_OUTPUT_MAX);
     assert_memory_equal(response.data + response.size - 6, "999END", 6);
     assert_true(has_logged("generated 100003 bytes of output, truncated to 8192"));
-    assert_int_equal(stats_now().failed, 0);
+    assert_int_equal(handlers.stats.failed, 0);
     free(big);
 }
 
@@ -282,14 +309,13 @@ static void test_a_script_that_is_not_there_is_told(void **state)
 
 static bool only_the_slow_one_runs(void)
 {
-    struct br_handlers_stats stats = stats_now();
-    return stats.running == 1 && stats.waiting == 16 &&
-           has_logged("[WARN] agent: Script 'sleep 1000' slow, execution exceeding 1s");
+    struct br_handlers_stats stats = handlers.stats;
+    return stats.running == 1 && stats.waiting == 16;
 }
 
 static bool the_next_one_runs(void)
 {
-    return stats_now().waiting == 15;
+    return handlers.stats.waiting == 15;
 }
 
 /* One hangs for ever: others, and the loop, go on; events wait for it, and it is told; then it is killed. */
@@ -297,18 +323,26 @@ static bool the_next_one_runs(void)
 static void test_a_script_that_hangs_blocks_nobody_and_is_killed(void **state)
 {
     (void)state;
-    add("user:a=sleep 1000");
+    add("user:a=" HANG);
     add("user=echo x >> $OUT");
     begin_with(5 * BRUIT_SECOND);
     for (int i = 0; i < 17; i++)
         user("a", "");
     run_until(only_the_slow_one_runs);
-    assert_int_equal(stats_now().killed, 0);
+    pass_ms(1000);
+    assert_true(has_logged("[WARN] agent: Script '" HANG "' slow, execution exceeding 1s"));
+    assert_int_equal(handlers.stats.killed, 0);
     assert_int_equal(strlen(output()), 17 * 2);
-    assert_true(has_logged("[WARN] agent: 16 events wait for script 'sleep 1000'"));
+    assert_true(has_logged("[WARN] agent: 16 events wait for script '" HANG "'"));
+    pass_ms(4000);
     run_until(the_next_one_runs);
-    assert_true(has_logged("[ERR] agent: Error invoking script 'sleep 1000': it did not end within 5s"));
-    assert_int_equal(stats_now().killed, 1);
+    assert_true(has_logged("[ERR] agent: Error invoking script '" HANG "': it did not end within 5s"));
+    assert_int_equal(handlers.stats.killed, 1);
+}
+
+static bool has_output(void)
+{
+    return output()[0] != 0;
 }
 
 /* It ends at once but leaves a child behind that keeps the output open: killed with it when the time is over. */
@@ -317,12 +351,15 @@ static void test_a_script_that_forks_is_killed_with_its_children(void **state)
 {
     (void)state;
     add("user=sleep 1000 & echo $! > $OUT");
-    begin_with(1500 * BRUIT_MILLISECOND);
+    begin_with(2 * BRUIT_SECOND);
     user("e", "");
+    run_until(has_output);
+    pass_ms(1000);
+    pass_ms(1000);
     settle();
     int pid = atoi(output());
     assert_true(pid > 0);
-    for (int i = 0; i < 200 && kill(pid, 0) == 0; i++) {
+    for (int i = 0; i < 2000 && kill(pid, 0) == 0; i++) {
         char path[64], text[64] = "";
         (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
         FILE *file = fopen(path, "r");
@@ -332,15 +369,15 @@ static void test_a_script_that_forks_is_killed_with_its_children(void **state)
             break; /* gone, or waiting for somebody to look */
         }
         (void)fclose(file);
-        assert_true(i < 199);
+        assert_true(i < 1999);
         (void)usleep(10000);
     }
-    assert_int_equal(stats_now().killed, 1);
+    assert_int_equal(handlers.stats.killed, 1);
 }
 
 static bool one_runs_at_most(void)
 {
-    struct br_handlers_stats stats = stats_now();
+    struct br_handlers_stats stats = handlers.stats;
     return stats.running <= 1 && stats.waiting == 0;
 }
 
@@ -349,35 +386,40 @@ static bool one_runs_at_most(void)
 static void test_a_script_that_prints_without_end_is_read_at_a_bounded_pace(void **state)
 {
     (void)state;
-    add("query=yes yes yes yes");
+    uint64_t started = uv_hrtime();
+    add("query=dd if=/dev/zero bs=64k count=10; echo x >> $OUT; yes");
     add("user=echo x >> $OUT");
     begin_with(3 * BRUIT_SECOND);
     query("q", "");
+    run_until(has_output);
     for (int i = 0; i < 5; i++) {
         user("e", "");
         run_until(one_runs_at_most);
     }
-    assert_int_equal(stats_now().killed, 0);
-    assert_int_equal(strlen(output()), 5 * 2);
+    assert_int_equal(handlers.stats.killed, 0);
+    assert_int_equal(strlen(output()), 6 * 2);
+    pass_ms(1000);
+    pass_ms(2000);
     settle();
-    assert_int_equal(stats_now().killed, 1);
+    assert_int_equal(handlers.stats.killed, 1);
     assert_int_equal(responses, 0);
     const char *told = strstr(br_blob_string(&logged), "generated ");
     assert_non_null(told);
-    assert_true(strtoull(told + strlen("generated "), NULL, 10) < 20000000);
+    assert_true(strtoull(told + strlen("generated "), NULL, 10) <
+                300000 + (uv_hrtime() - started) / 150); /* 6.7 MB/s */
 }
 
 /* More than may wait: the oldest wait, later ones are dropped and counted. */
 static void test_what_waits_is_bounded(void **state)
 {
     (void)state;
-    add("sleep 1000");
+    add(HANG);
     begin_with(0);
     for (int i = 0; i < BR_HANDLER_WAITING_MAX + 10; i++)
         user("e", "");
-    assert_int_equal(stats_now().waiting, BR_HANDLER_WAITING_MAX);
-    assert_int_equal(stats_now().dropped, 9);
-    assert_true(has_logged("too many events wait for script 'sleep 1000': 8 events were dropped so far"));
+    assert_int_equal(handlers.stats.waiting, BR_HANDLER_WAITING_MAX);
+    assert_int_equal(handlers.stats.dropped, 9);
+    assert_true(has_logged("too many events wait for script '" HANG "': 8 events were dropped so far"));
 }
 
 /* One handler's events keep their order, whatever they take. */
@@ -406,7 +448,7 @@ static void test_new_handlers_do_not_disturb_the_old_ones(void **state)
     user("e", "");
     br_scripts_release(&scripts);
     add("user=echo new >> $OUT");
-    assert_int_equal(br_handlers_set(handlers, &scripts), 0);
+    assert_int_equal(br_handlers_set(&handlers, &scripts), 0);
     user("e", "");
     settle();
     assert_string_equal(output(), "new\nold\nold\n");
@@ -422,15 +464,15 @@ static void test_new_handlers_do_not_disturb_the_old_ones(void **state)
 static void test_a_handler_that_stays_keeps_its_order(void **state)
 {
     (void)state;
-    add("user=sleep 0.$SERF_USER_EVENT; echo $SERF_USER_EVENT >> $OUT");
+    add("user=sleep 0.0$SERF_USER_EVENT; echo $SERF_USER_EVENT >> $OUT");
     add("query=true");
     begin_with(0);
     user("3", "");
     user("2", "");
     br_scripts_release(&scripts);
     add("member-join=true");
-    add("user=sleep 0.$SERF_USER_EVENT; echo $SERF_USER_EVENT >> $OUT");
-    assert_int_equal(br_handlers_set(handlers, &scripts), 0);
+    add("user=sleep 0.0$SERF_USER_EVENT; echo $SERF_USER_EVENT >> $OUT");
+    assert_int_equal(br_handlers_set(&handlers, &scripts), 0);
     user("1", "");
     settle();
     assert_string_equal(output(), "3\n2\n1\n");
@@ -444,8 +486,7 @@ static void test_closing_lets_what_runs_end(void **state)
     begin_with(0);
     join("first");
     join("second");
-    br_handlers_close(handlers);
-    handlers = NULL;
+    br_handlers_close(&handlers);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     assert_string_equal(output(), "first\t10.1.2.3\tweb\ta-b.c=x,y z,role=web\n");
     assert_true(has_logged("1 events that waited for handlers were dropped"));

@@ -5,30 +5,12 @@
 
 #include <bruit/bruit.h>
 
-static const struct bruit_module *const modules[] = {&bruit_aggregate_module};
-
-static int setup_engine(void **state)
+static int setup_agent(void **state)
 {
-    struct bruit_config config;
-    struct bruit_env env = {.struct_size = sizeof env};
     setup(state);
-    f.now = BRUIT_SECOND;
-    bruit_config_lan(&config);
-    config.name = br_bytes_text("ra");
-    config.advertise = (struct bruit_addr){.ip = {10, 0, 0, 1}, .size = 4, .port = 7946};
-    config.seed = 1;
-    config.modules = modules;
-    config.module_count = 1;
-    assert_int_equal(bruit_engine_new(&f.engine, &config, &env, BRUIT_SECOND), 0);
     start("");
-    return 0;
-}
-
-static int teardown_engine(void **state)
-{
-    struct bruit_engine *engine = f.engine;
-    teardown(state);
-    bruit_engine_free(engine);
+    turn(); /* the agent publishes its load */
+    (void)bruit_aggregate_withdraw(f.engine, br_bytes_text("load"), f.now);
     return 0;
 }
 
@@ -36,20 +18,20 @@ static int teardown_engine(void **state)
 static void begin(struct br_blob *out, const char *command, uint64_t seq, size_t pairs, const char *name)
 {
     write_header(out, command, seq);
-    br_rpc_write_map(out, pairs);
-    br_rpc_write_text(out, br_bytes_text("Name"));
-    br_rpc_write_text(out, br_bytes_string(name));
+    br_pack_map(out, NULL, pairs);
+    br_pack_text(out, NULL, br_bytes_text("Name"));
+    br_pack_text(out, NULL, br_bytes_string(name));
 }
 
 static void write_text(struct br_blob *out, const char *key, const char *text)
 {
-    br_rpc_write_text(out, br_bytes_string(key));
-    br_rpc_write_text(out, br_bytes_string(text));
+    br_pack_text(out, NULL, br_bytes_string(key));
+    br_pack_text(out, NULL, br_bytes_string(text));
 }
 
 static void write_real(struct br_blob *out, const char *key, double number)
 {
-    br_rpc_write_text(out, br_bytes_string(key));
+    br_pack_text(out, NULL, br_bytes_string(key));
     struct br_writer w = br_blob_writer(out, 16);
     br_mp_write_float(&w, number);
     br_blob_written(out, &w);
@@ -156,8 +138,8 @@ static void test_lists_and_tops_hold_texts(void **state)
     assert_int_equal(br_mp_read_array(&r), 1);
     (void)skip_body(&client);
     begin(&out, "agg-top", 3, 2, "version");
-    br_rpc_write_text(&out, br_bytes_text("Count"));
-    br_rpc_write_number(&out, 5);
+    br_pack_text(&out, NULL, br_bytes_text("Count"));
+    br_pack_uint(&out, NULL, 5);
     send_off(&client, &out);
     expect_header(&client, 3, "");
     assert_non_null(memmem(client.got.data, client.got.size, "1.2.3", 5));
@@ -191,8 +173,8 @@ static void test_mistakes_are_told_in_words(void **state)
     expect_header(&client, 21,
                   "This is not a question. Use count, sum, mean, min, max, variance, quantile, distinct");
     begin(&out, "agg-top", 22, 2, "name1");
-    br_rpc_write_text(&out, br_bytes_text("Count"));
-    br_rpc_write_number(&out, 1001);
+    br_pack_text(&out, NULL, br_bytes_text("Count"));
+    br_pack_uint(&out, NULL, 1001);
     send_off(&client, &out);
     expect_header(&client, 22, "A top list has 1 to 1000 lines");
     begin(&out, "agg-withdraw", 23, 1, "x");
@@ -205,9 +187,8 @@ static void test_mistakes_are_told_in_words(void **state)
 /* A program whose version is empty, and one that forgot the value, are told so: 0 would be in everybody's mean. */
 static void test_no_value_is_not_0(void **state)
 {
-    static const char *const error =
-        "Names and texts must not be empty, numbers must be finite and at most "
-        "1e150, and quantiles from 0 to 1";
+    static const char *const error = "Names and texts must not be empty, numbers must be finite and at most "
+                                     "1e150, and quantiles from 0 to 1";
     struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
     struct client client = open_client(0);
@@ -247,11 +228,11 @@ static void test_clients_that_go_are_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_what_is_published_is_told, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_lists_and_tops_hold_texts, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_mistakes_are_told_in_words, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_no_value_is_not_0, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_clients_that_go_are_forgotten, setup_engine, teardown_engine),
+        cmocka_unit_test_setup_teardown(test_what_is_published_is_told, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_lists_and_tops_hold_texts, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_mistakes_are_told_in_words, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_no_value_is_not_0, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_clients_that_go_are_forgotten, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

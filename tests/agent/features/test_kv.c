@@ -5,46 +5,13 @@
  */
 #include "agent/rpc/lab.h"
 
-#include "agent/agent.h"
-#include "agent/rpc/feature.h"
-
 #include <bruit/bruit.h>
 
-static const struct bruit_module *const modules[] = {&bruit_kv_module};
-
-/* What the agent does with its engine's events. */
-static void take_events(void)
+static int setup_agent(void **state)
 {
-    static struct br_agent agent;
-    struct bruit_event event;
-    agent.rpc = f.rpc;
-    while (bruit_next_event(f.engine, &event))
-        br_feature_kv.event(&agent, &event);
-}
-
-static int setup_engine(void **state)
-{
-    struct bruit_config config;
-    struct bruit_env env = {.struct_size = sizeof env};
     setup(state);
     f.meanwhile = take_events;
-    bruit_config_lan(&config);
-    config.name = br_bytes_text("ra");
-    config.advertise = (struct bruit_addr){.ip = {10, 0, 0, 1}, .size = 4, .port = 7946};
-    config.seed = 1;
-    config.modules = modules;
-    config.module_count = 1;
-    f.now = BRUIT_SECOND;
-    assert_int_equal(bruit_engine_new(&f.engine, &config, &env, f.now), 0);
     start("");
-    return 0;
-}
-
-static int teardown_engine(void **state)
-{
-    struct bruit_engine *engine = f.engine;
-    teardown(state);
-    bruit_engine_free(engine);
     return 0;
 }
 
@@ -65,14 +32,14 @@ static void write_command(struct br_blob *out, const char *name, uint64_t seq, c
                           size_t count)
 {
     write_header(out, name, seq);
-    br_rpc_write_map(out, count);
+    br_pack_map(out, NULL, count);
     for (size_t i = 0; i < count; i++) {
-        br_rpc_write_text(out, br_bytes_string(pairs[i].key));
+        br_pack_text(out, NULL, br_bytes_string(pairs[i].key));
         if (pairs[i].text == NULL)
-            br_rpc_write_number(out, pairs[i].number);
+            br_pack_uint(out, NULL, pairs[i].number);
         else
-            br_rpc_write_text(
-                out, br_bytes(pairs[i].text, pairs[i].size != 0 ? pairs[i].size : strlen(pairs[i].text)));
+            br_pack_text(out, NULL,
+                         br_bytes(pairs[i].text, pairs[i].size != 0 ? pairs[i].size : strlen(pairs[i].text)));
     }
 }
 
@@ -304,7 +271,8 @@ static void test_refusals_say_why(void **state)
     ASK(&client, "kv-delete", 4, TEXT("Key", "nothing"));
     expect_header(&client, 4, "there is no such key");
     ASK(&client, "kv-put", 5, TEXT("Key", "k"), TEXT("Lifetime", "owned"), TEXT("Owner", "nobody"));
-    expect_header(&client, 5, "the owner is not a member that this agent knows: \"bruit members\" lists them");
+    expect_header(&client, 5,
+                  "the owner is not a member that this agent knows: \"bruit members\" lists them");
     ASK(&client, "kv-put", 6, TEXT("Key", "k"), TEXT("Lifetime", "expires"), NUMBER("TTL", 1));
     expect_header(&client, 6, "a value lives from 1ms to 10 years, or for ever");
     ASK(&client, "kv-put", 7, TEXT("Key", "k"), TEXT("Mode", "maybe"));
@@ -356,7 +324,8 @@ static void test_one_client_leaves_room_for_the_writes_of_others(void **state)
     (void)expect_done(&other, 1, 1, 1, "");
     assert_true(take_header(&greedy, &seq, error));
     assert_int_equal(seq, BRUIT_KV_REQUESTS_MAX / 2 + 1);
-    assert_string_equal(error, "too many writes are under way, or the disk or the network is behind: try again later");
+    assert_string_equal(
+        error, "too many writes are under way, or the disk or the network is behind: try again later");
     close_client(&greedy);
     close_client(&other);
 }
@@ -558,8 +527,7 @@ static void test_clients_may_go_while_they_wait(void **state)
     close_client(&watcher);
     turn();
     take_events();
-    assert_true(br_list_is_empty(&f.rpc->kv_waits));
-    assert_true(br_list_is_empty(&f.rpc->kv_watches));
+    assert_true(br_list_is_empty(&f.rpc->clients));
 }
 
 /* A client begins as many writes as it may, which wait for a year, and goes: the next one may begin as many. */
@@ -617,7 +585,7 @@ static void test_stat_tells_names_and_values(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_engine, teardown_engine)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_agent, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_key_lives_and_dies),
         TEST(test_several_writes_are_under_way),

@@ -6,33 +6,13 @@
 
 #include <bruit/bruit.h>
 
-static const struct bruit_module *const modules[] = {&bruit_owner_module};
-
 /* Alone, in zone z1 with weight 7. */
-static int setup_engine(void **state)
+static int setup_agent(void **state)
 {
-    struct bruit_config config;
-    struct bruit_env env = {.struct_size = sizeof env};
     setup(state);
-    bruit_config_lan(&config);
-    config.name = br_bytes_text("ra");
-    config.meta = br_bytes_text("\xff\x82\xa4zone\xa2z1\xa6weight\xa1"
-                                "7");
-    config.advertise = (struct bruit_addr){.ip = {10, 0, 0, 1}, .size = 4, .port = 7946};
-    config.seed = 1;
-    config.modules = modules;
-    config.module_count = 1;
-    assert_int_equal(bruit_engine_new(&f.engine, &config, &env, BRUIT_SECOND), 0);
-    assert_int_equal(bruit_owner_configure(f.engine, bruit_owner_site_of_tags, NULL), 0);
+    f.flags[0] = "-tag=zone=z1";
+    f.flags[1] = "-tag=weight=7";
     start("");
-    return 0;
-}
-
-static int teardown_engine(void **state)
-{
-    struct bruit_engine *engine = f.engine;
-    teardown(state);
-    bruit_engine_free(engine);
     return 0;
 }
 
@@ -40,13 +20,13 @@ static void write_request(struct br_blob *out, uint64_t seq, uint64_t count, con
                           size_t key_count)
 {
     write_header(out, "owner", seq);
-    br_rpc_write_map(out, 2);
-    br_rpc_write_text(out, br_bytes_text("Count"));
-    br_rpc_write_number(out, count);
-    br_rpc_write_text(out, br_bytes_text("Keys"));
-    br_rpc_write_array(out, key_count);
+    br_pack_map(out, NULL, 2);
+    br_pack_text(out, NULL, br_bytes_text("Count"));
+    br_pack_uint(out, NULL, count);
+    br_pack_text(out, NULL, br_bytes_text("Keys"));
+    br_pack_array(out, NULL, key_count);
     for (size_t i = 0; i < key_count; i++)
-        br_rpc_write_text(out, br_bytes_string(keys == NULL ? "k" : keys[i]));
+        br_pack_text(out, NULL, br_bytes_string(keys == NULL ? "k" : keys[i]));
 }
 
 static void ask(struct client *client, uint64_t seq, uint64_t count, size_t key_count)
@@ -229,13 +209,12 @@ static void test_order_of_the_checks_is_serfs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_owners_are_told_key_by_key, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_shares_are_told_of_every_member, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_body_may_come_byte_by_byte, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_limits_are_told_in_words, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_undecodable_body_ends_the_connection, setup_engine,
-                                        teardown_engine),
-        cmocka_unit_test_setup_teardown(test_order_of_the_checks_is_serfs, setup_engine, teardown_engine),
+        cmocka_unit_test_setup_teardown(test_owners_are_told_key_by_key, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_shares_are_told_of_every_member, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_body_may_come_byte_by_byte, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_limits_are_told_in_words, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_undecodable_body_ends_the_connection, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_order_of_the_checks_is_serfs, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,29 +5,10 @@
 
 #include <bruit/bruit.h>
 
-static const struct bruit_module *const modules[] = {&bruit_status_module};
-
-static int setup_engine(void **state)
+static int setup_agent(void **state)
 {
-    struct bruit_config config;
-    struct bruit_env env = {.struct_size = sizeof env};
     setup(state);
-    bruit_config_lan(&config);
-    config.name = br_bytes_text("ra");
-    config.advertise = (struct bruit_addr){.ip = {10, 0, 0, 1}, .size = 4, .port = 7946};
-    config.seed = 1;
-    config.modules = modules;
-    config.module_count = 1;
-    assert_int_equal(bruit_engine_new(&f.engine, &config, &env, BRUIT_SECOND), 0);
     start("");
-    return 0;
-}
-
-static int teardown_engine(void **state)
-{
-    struct bruit_engine *engine = f.engine;
-    teardown(state);
-    bruit_engine_free(engine);
     return 0;
 }
 
@@ -35,7 +16,7 @@ static int teardown_engine(void **state)
 static struct br_tracer tracer_of_log(void)
 {
     struct br_tracer tracer;
-    br_tracer_init(&tracer, br_log_trace, &f.log, BRUIT_TRACE_DEBUG);
+    br_tracer_init(&tracer, br_log_trace, &f.agent.log, BRUIT_TRACE_DEBUG);
     return tracer;
 }
 
@@ -168,10 +149,10 @@ static void test_the_oldest_make_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_each_member_has_its_story, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_odd_names_are_found, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_strangers_are_kept_once, setup_engine, teardown_engine),
-        cmocka_unit_test_setup_teardown(test_the_oldest_make_room, setup_engine, teardown_engine),
+        cmocka_unit_test_setup_teardown(test_each_member_has_its_story, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_odd_names_are_found, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_strangers_are_kept_once, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_the_oldest_make_room, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

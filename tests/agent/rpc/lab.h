@@ -1,6 +1,6 @@
 /*
- * A laboratory for the RPC server, shared by its tests: the server on a loop of its own, a backend of the test's
- * making, and clients that speak byte by byte over real connections. Each program has its own: everything is static.
+ * The fixture for tests of the RPC server and of features: a real agent with a stand-in for its driver (lab_driver.h),
+ * and clients on real connections. Everything runs on one thread, and waits for conditions, not for time.
  */
 #ifndef BRUIT_TEST_AGENT_RPC_LAB_H
 #define BRUIT_TEST_AGENT_RPC_LAB_H
@@ -12,197 +12,26 @@
 
 #include <cmocka.h>
 
-#include "agent/rpc/server.h"
+#include "agent/rpc/lab_driver.h"
 #include "codec/addr.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-struct fixture {
-    uv_loop_t loop;
-    struct br_log log;
-    struct br_rpc *rpc;
-    uint32_t patience_ms; /* of the next server */
-    struct bruit_status_member members[3];
-    size_t member_count;
-    struct br_rpc_call *call; /* the last one that the backend was given */
-    unsigned joins;           /* how many joins it was asked for */
-    char joined[256];         /* their addresses */
-    bool answers_at_once;
-    bool fails;     /* joins and key commands do, at once */
-    int sink;       /* the log's console */
-    uint32_t query; /* the last one that was started, and what was asked of it */
-    bool wants_ack, wants_response;
-    unsigned ended;      /* queries that nobody waits for any more */
-    const char *refusal; /* what the cluster answers instead of doing as it is told, or NULL */
-    uint64_t handle;     /* of the last query that was responded to */
-    bruit_time now;
-    struct bruit_engine *engine; /* for features of bruit's own; NULL unless the test makes one */
-    void (*meanwhile)(void);     /* what else must be done while an answer is waited for, or NULL */
-};
-
-static struct fixture f;
-
-/* ------------------------------------------------------------------ the backend */
-
-static inline bool next_member(void *context, size_t *position, struct bruit_status_member *out)
+/* Delivers an event to the streams, without coalescing and without a log line. */
+static inline void deliver(const struct br_event *event)
 {
-    (void)context;
-    if (*position >= f.member_count)
-        return false;
-    *out = f.members[*position % 3];
-    (*position)++;
-    return true;
-}
-
-static inline void take_call(struct br_rpc_call *call)
-{
-    if (f.fails) {
-        br_rpc_answer(call, "it failed", 0);
-        return;
-    }
-    f.call = call;
-    if (f.answers_at_once) {
-        f.call = NULL;
-        br_rpc_answer(call, "", 2);
-    }
-}
-
-static inline void on_join(void *context, struct br_rpc_call *call, const char *const *names, size_t count,
-                           bool replay)
-{
-    (void)context;
-    f.joins++;
-    f.joined[0] = 0;
-    for (size_t i = 0; i < count && i < 3; i++) {
-        strncat(f.joined, names[i], 60);
-        strcat(f.joined, replay ? "! " : " ");
-    }
-    take_call(call);
-}
-
-static inline void on_force_leave(void *context, struct br_rpc_call *call, struct bruit_bytes node,
-                                  bool prune)
-{
-    (void)context;
-    (void)node;
-    (void)prune;
-    take_call(call);
-}
-
-static inline void on_change_tags(void *context, struct br_rpc_call *call,
-                                  const struct br_rpc_request *request)
-{
-    (void)context;
-    (void)request;
-    take_call(call);
-}
-
-static inline void on_leave(void *context, struct br_rpc_call *call)
-{
-    (void)context;
-    take_call(call);
-}
-
-static inline void on_keys(void *context, struct br_rpc_call *call, enum br_rpc_command command,
-                           struct bruit_bytes key)
-{
-    (void)context;
-    (void)key;
-    if (f.fails)
-        br_rpc_answer(call, "it failed", 0);
-    else if (command == BR_RPC_LIST_KEYS)
-        br_rpc_answer(call, "agent is shutting down", 0);
-    else
-        br_rpc_answer_keys(call, "", &(struct br_rpc_keys){.nodes = 3, .responses = 3});
-}
-
-static inline void on_stats(void *context, struct br_blob *out)
-{
-    (void)context;
-    br_rpc_write_map(out, 0);
-}
-
-static inline int refuse(char why[BR_WHY_MAX])
-{
-    if (f.refusal == NULL)
-        return 0;
-    snprintf(why, BR_WHY_MAX, "%s", f.refusal);
-    return BRUIT_EINVAL;
-}
-
-static inline int on_send_event(void *context, const struct br_rpc_request *request, char why[BR_WHY_MAX])
-{
-    (void)context;
-    (void)request;
-    return refuse(why);
-}
-
-static inline int on_query(void *context, const struct br_rpc_request *request, uint32_t *query,
-                           char why[BR_WHY_MAX])
-{
-    (void)context;
-    *query = ++f.query;
-    f.wants_ack = request->ack;
-    f.wants_response = br_bytes_equal(request->name, br_bytes_text("qq"));
-    return refuse(why);
-}
-
-static inline int on_respond(void *context, uint64_t handle, struct bruit_bytes payload, char why[BR_WHY_MAX])
-{
-    (void)context;
-    (void)payload;
-    f.handle = handle;
-    return refuse(why);
-}
-
-static inline void on_end_query(void *context, uint32_t query)
-{
-    (void)context;
-    assert_true(query > 0 && query <= f.query);
-    f.ended++;
-}
-
-static inline bool on_coordinate(void *context, struct bruit_bytes node, struct bruit_coordinate *out)
-{
-    (void)context;
-    *out = (struct bruit_coordinate){.error = 1.5, .height = 1e-5};
-    return br_bytes_equal(node, br_bytes_text("ra"));
-}
-
-static inline bruit_time on_now(void *context)
-{
-    (void)context;
-    return f.now;
-}
-
-static inline struct bruit_engine *on_engine(void *context)
-{
-    (void)context;
-    assert_non_null(f.engine);
-    return f.engine;
-}
-
-/* The whole life of a query at once, as a cluster of one would have it. */
-static inline void on_kick(void *context)
-{
-    static const struct bruit_query_answer ack = {.from = {(const uint8_t *)"ra", 2}, .is_ack = true};
-    static const struct bruit_query_answer response = {.from = {(const uint8_t *)"ra", 2},
-                                                       .payload = {(const uint8_t *)"my answer", 9}};
-    (void)context;
-    if (!f.answers_at_once)
-        return;
-    if (f.wants_ack)
-        br_rpc_query_answer(f.rpc, f.query, &ack);
-    if (f.wants_response)
-        br_rpc_query_answer(f.rpc, f.query, &response);
-    br_rpc_query_answer(f.rpc, f.query, NULL);
+    br_feature_streams.deliver(&f.agent, event);
 }
 
 static inline struct bruit_status_member member(const char *name, uint8_t last, const char *meta,
@@ -217,41 +46,30 @@ static inline struct bruit_status_member member(const char *name, uint8_t last, 
     };
 }
 
+/* Starts the agent "ra", with `auth` as its token and with f.flags. */
 static inline void start(const char *auth)
 {
     char why[BR_WHY_MAX];
-    struct br_rpc_options options = {
-        .bind = {.ip = {127, 0, 0, 1}, .size = 4},
-        .auth = auth,
-        .log = &f.log,
-        .backend = {.next_member = next_member,
-                    .join = on_join,
-                    .force_leave = on_force_leave,
-                    .change_tags = on_change_tags,
-                    .leave = on_leave,
-                    .keys = on_keys,
-                    .stats = on_stats,
-                    .send_event = on_send_event,
-                    .query = on_query,
-                    .respond = on_respond,
-                    .end_query = on_end_query,
-                    .coordinate = on_coordinate,
-                    .now = on_now,
-                    .kick = on_kick,
-                    .engine = on_engine},
-        /* However slow the machine: nobody is cut off for it unless a test wants that. */
-        .patience_ms = f.patience_ms != 0 ? f.patience_ms : 3600 * 1000,
-    };
-    assert_int_equal(br_rpc_new(&f.rpc, &f.loop, &options, why), 0);
+    char *argv[10] = {"-node=ra", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-rpc-auth", (char *)auth};
+    int argc = 5;
+    for (size_t i = 0; i < 4 && f.flags[i] != NULL; i++)
+        argv[argc++] = f.flags[i];
+    assert_int_equal(br_options_parse(&f.agent.options, argc, argv, why), 0);
+    assert_int_equal(br_options_check(&f.agent.options, br_agent_print_note, &f.agent, NULL, why), 0);
+    br_agent_start(&f.agent, br_features);
+    f.rpc = f.agent.rpc;
+    assert_non_null(f.rpc);
 }
 
 static inline int setup(void **state)
 {
     (void)state;
     memset(&f, 0, sizeof f);
-    assert_int_equal(uv_loop_init(&f.loop), 0);
-    f.sink = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    br_log_init(&f.log, f.sink, BRUIT_TRACE_INFO);
+    assert_int_equal(uv_loop_init(&f.agent.loop), 0);
+    (void)signal(SIGPIPE, SIG_IGN);
+    br_log_init(&f.agent.log, -1, BRUIT_TRACE_OFF);
+    f.agent.syslog.fd = -1;
+    f.now = BRUIT_SECOND;
     f.members[0] = member("ra", 1, "\xff\x81\xa4role\xa1x", 9);
     f.members[1] = member("rb", 2, "\xff\x80", 2);
     f.members[2] = member("rc", 3, "bare", 4);
@@ -262,13 +80,11 @@ static inline int setup(void **state)
 static inline int teardown(void **state)
 {
     (void)state;
-    if (f.call != NULL)
-        br_rpc_answer(f.call, "the test ends", 0);
-    br_rpc_close(f.rpc);
-    (void)uv_run(&f.loop, UV_RUN_DEFAULT);
-    assert_int_equal(uv_loop_close(&f.loop), 0);
-    br_log_fini(&f.log);
-    close(f.sink);
+    br_agent_stop(&f.agent, 0);
+    while (uv_run(&f.agent.loop, UV_RUN_DEFAULT) != 0)
+        continue;
+    assert_int_equal(uv_loop_close(&f.agent.loop), 0);
+    br_agent_fini(&f.agent);
     return 0;
 }
 
@@ -303,27 +119,51 @@ static inline void close_client(struct client *client)
     br_blob_release(&client->got);
 }
 
-/* Turns the loop a few times, which is plenty over loopback, without reading. */
+/* Turns the loop until the server has nothing left to do. The clients read nothing. */
 static inline void turn(void)
 {
-    for (unsigned i = 0; i < 20; i++)
-        (void)uv_run(&f.loop, UV_RUN_NOWAIT);
+    for (unsigned idle = 0; idle < 3; idle++) {
+        (void)uv_run(&f.agent.loop, UV_RUN_NOWAIT);
+        bool is_queued = f.agent.rpc != NULL && !br_list_is_empty(&f.rpc->turn_queue);
+        if (poll(&(struct pollfd){.fd = uv_backend_fd(&f.agent.loop), .events = POLLIN}, 1, is_queued) > 0 ||
+            is_queued)
+            idle = 0;
+    }
 }
 
+/* Whether the server or its socket still holds bytes for this client. */
+static inline bool has_unsent_output(const struct client *client)
+{
+    struct sockaddr_in name = {0};
+    struct br_client *each;
+    char peer[32];
+    int fd, unsent = 0;
+    if (f.agent.rpc == NULL ||
+        getsockname(client->fd, (struct sockaddr *)&name, &(socklen_t){sizeof name}) != 0)
+        return false;
+    (void)snprintf(peer, sizeof peer, "127.0.0.1:%u", ntohs(name.sin_port));
+    EACH_CLIENT(each)
+    {
+        if (strcmp(each->peer, peer) == 0 && uv_fileno((uv_handle_t *)&each->tcp, &fd) == 0)
+            return each->tcp.write_queue_size > 0 || (ioctl(fd, SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
+    }
+    return false;
+}
+
+/* Reads all that the server has to say to this client for now. */
 static inline void receive(struct client *client)
 {
-    for (unsigned quiet = 0; quiet < 20 && !client->is_closed; quiet++) {
+    for (bool has_more = true; has_more && !client->is_closed;) {
         uint8_t bytes[65536];
-        (void)uv_run(&f.loop, UV_RUN_NOWAIT);
-        ssize_t size = recv(client->fd, bytes, sizeof bytes, 0);
-        if (size > 0) {
+        ssize_t size;
+        turn();
+        has_more = has_unsent_output(client);
+        (void)poll(&(struct pollfd){.fd = client->fd, .events = POLLIN}, 1, has_more);
+        while ((size = recv(client->fd, bytes, sizeof bytes, 0)) > 0) {
             br_blob_add(&client->got, br_bytes(bytes, (size_t)size));
-            quiet = 0;
-        } else if (size == 0 || errno == ECONNRESET) {
-            client->is_closed = true;
-        } else {
-            (void)usleep(60); /* the server may have put something off for a millisecond */
+            has_more = true;
         }
+        client->is_closed = size == 0 || errno == ECONNRESET;
     }
 }
 
@@ -364,28 +204,26 @@ static inline void expect_end(struct client *client)
     assert_true(client->is_closed);
 }
 
-/* Until all is said, or nobody listens any more. */
+/* Sends all bytes, unless the connection ends. */
 static inline void say(struct client *client, struct bruit_bytes bytes)
 {
-    for (unsigned refused = 0; bytes.size > 0 && refused < 50; turn()) {
+    int unsent = 0;
+    for (uint64_t end = uv_hrtime() + PATIENCE; bytes.size > 0 || unsent > 0; turn()) {
         ssize_t size = send(client->fd, bytes.data, bytes.size, MSG_NOSIGNAL);
         if (size < 0 && errno != EAGAIN)
             return;
-        refused = size < 0 ? refused + 1 : 0;
         if (size > 0)
             bytes = br_bytes(bytes.data + size, bytes.size - (size_t)size);
+        assert_int_equal(ioctl(client->fd, SIOCOUTQNSD, &unsent), 0);
+        assert_true(uv_hrtime() < end);
     }
 }
 
 static inline void write_header(struct br_blob *out, const char *command, uint64_t seq)
 {
-    struct br_writer w = br_blob_writer(out, 64);
-    br_mp_write_map(&w, 2);
-    br_mp_write_key(&w, "Command");
-    br_mp_write_key(&w, command);
-    br_mp_write_key(&w, "Seq");
-    br_mp_write_uint(&w, seq);
-    br_blob_written(out, &w);
+    br_pack_map(out, NULL, 2);
+    br_pack_string(out, "Command", command);
+    br_pack_uint(out, "Seq", seq);
 }
 
 /* A command with a body of one text, or without one. */
@@ -395,9 +233,9 @@ static inline void command(struct client *client, const char *name, uint64_t seq
     struct br_blob out = BR_BLOB_EMPTY;
     write_header(&out, name, seq);
     if (key != NULL) {
-        br_rpc_write_map(&out, 1);
-        br_rpc_write_text(&out, br_bytes_string(key));
-        br_rpc_write_text(&out, br_bytes_string(value));
+        br_pack_map(&out, NULL, 1);
+        br_pack_text(&out, NULL, br_bytes_string(key));
+        br_pack_text(&out, NULL, br_bytes_string(value));
     }
     say(client, br_blob_bytes(&out));
     br_blob_release(&out);
@@ -457,7 +295,7 @@ static inline unsigned lines_with(const char *text)
 {
     const struct br_log_line *line;
     unsigned count = 0;
-    for (size_t i = 0; (line = br_log_kept(&f.log, i)) != NULL; i++)
+    for (size_t i = 0; (line = br_log_kept(&f.agent.log, i)) != NULL; i++)
         count += memmem(line->text, line->size, text, strlen(text)) != NULL;
     return count;
 }

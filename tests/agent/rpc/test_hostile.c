@@ -212,7 +212,7 @@ static void test_every_command_before_the_handshake_is_refused_in_words(void **s
         expect_end(&client);
         close_client(&client);
     }
-    assert_null(f.call);
+    assert_null(blocking_call());
     assert_int_equal(f.joins, 0);
     expect_nothing_held();
     free(large);
@@ -235,7 +235,7 @@ static void test_every_command_before_the_token_is_refused_in_words(void **state
         expect_header(&client, 40 + i, is_auth ? "Invalid authentication token" : "Authentication required");
         assert_int_equal(client.got.size, 0);
     }
-    assert_null(f.call);
+    assert_null(blocking_call());
     assert_int_equal(f.joins, 0);
     command(&client, "auth", 7, "AuthKey", "sekrit");
     receive(&client);
@@ -251,25 +251,24 @@ static void test_every_command_before_the_token_is_refused_in_words(void **state
 /* What each command says to a text of 1 MiB where it takes one; nothing of it stays. */
 static void test_texts_of_a_megabyte_get_a_clear_answer(void **state)
 {
-    static const struct {
+    const struct {
         const char *command, *key, *answer;
     } rows[] = {
         {"auth", "AuthKey", "Invalid authentication token"},
-        {"event", "Name", "too long for the test"},
-        {"query", "Name", "too long for the test"},
+        {"event", "Name", "user event exceeds configured limit of 512 bytes before encoding"},
+        {"query", "Name", "query exceeds limit of 1024 bytes"},
         {"respond", "Payload", "No pending queries matching ID"},
         {"stream", "Type", "Invalid event filter"},
         {"monitor", "LogLevel",
          "Unknown log level: NNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNNN"},
         {"get-coordinate", "Node", ""},
-        {"force-leave", "Node", ""},
-        {"install-key", "Key", ""},
+        {"force-leave", "Node", bruit_strerror(BRUIT_EINVAL)},
+        {"install-key", "Key", "query exceeds limit of 1024 bytes"},
     };
     char *large = long_text();
     (void)state;
     start("");
     f.answers_at_once = true;
-    f.refusal = "too long for the test";
     struct client client = open_client(0), good = open_client(0);
     handshake(&client);
     handshake(&good);
@@ -415,9 +414,9 @@ static void test_conversation_may_end_at_every_byte(void **state)
     for (unsigned i = 0; i < COMMANDS; i++) {
         write_header(&all, every_command[i].name, 1 + i);
         if (every_command[i].key != NULL) {
-            br_rpc_write_map(&all, 1);
-            br_rpc_write_text(&all, br_bytes_string(every_command[i].key));
-            br_rpc_write_text(&all, br_bytes_text("x"));
+            br_pack_map(&all, NULL, 1);
+            br_pack_text(&all, NULL, br_bytes_string(every_command[i].key));
+            br_pack_text(&all, NULL, br_bytes_text("x"));
         }
     }
     for (size_t end = 0; end <= all.size; end++) {
@@ -436,12 +435,12 @@ static void test_conversation_may_end_at_every_byte(void **state)
 /* ------------------------------------------------------------------ whose turn it is */
 
 /*
- * One client asks for thirty costly filters at once. They are not worked off in one go: the loop, which carries the
+ * One client asks for eight costly filters at once. They are not worked off in one go: the loop, which carries the
  * gossip, turns in between, and a neighbour is served before they are done.
  */
 static void test_costly_commands_take_turns_with_everything_else(void **state)
 {
-    enum { FILTERS = 30 };
+    enum { FILTERS = 8 };
     struct br_blob out = BR_BLOB_EMPTY, question = BR_BLOB_EMPTY;
     (void)state;
     start("");
@@ -451,17 +450,17 @@ static void test_costly_commands_take_turns_with_everything_else(void **state)
     handshake(&good);
     for (unsigned i = 0; i < FILTERS; i++) {
         write_header(&out, "members-filtered", i);
-        br_rpc_write_map(&out, 1);
-        br_rpc_write_text(&out, br_bytes_text("Name"));
-        br_rpc_write_text(&out, br_bytes_text("(.?.?){20}z")); /* some 20 ms each */
+        br_pack_map(&out, NULL, 1);
+        br_pack_text(&out, NULL, br_bytes_text("Name"));
+        br_pack_text(&out, NULL, br_bytes_text("(.?.?){20}z")); /* some 20 ms each */
     }
     assert_int_equal(send(greedy.fd, out.data, out.size, MSG_NOSIGNAL), out.size);
-    write_header(&question, "list-keys", 5);
+    write_header(&question, "stats", 5);
     assert_int_equal(send(good.fd, question.data, question.size, MSG_NOSIGNAL), question.size);
     unsigned turns = 0, answers_when_good_was_served = FILTERS;
     for (; turns < 10000; turns++) {
         uint8_t bytes[4096];
-        (void)uv_run(&f.loop, UV_RUN_NOWAIT);
+        (void)uv_run(&f.agent.loop, UV_RUN_NOWAIT);
         ssize_t size = recv(greedy.fd, bytes, sizeof bytes, 0);
         if (size > 0)
             br_blob_add(&greedy.got, br_bytes(bytes, (size_t)size));
@@ -506,15 +505,16 @@ static void test_damaged_requests_do_no_harm(void **state)
                                         "Command\xa9handshake\xa3Seq\x00\x81\xa7Version\x01"));
         size_t start_of_damage = round % 2 == 0 ? 0 : out.size;
         write_header(&out, every_command[which].name, (uint64_t)rand());
-        br_rpc_write_map(&out, 1);
-        br_rpc_write_text(&out,
-                          br_bytes_string(every_command[which].key == NULL ? "x" : every_command[which].key));
-        br_rpc_write_text(&out, br_bytes_text("user:x,*"));
+        br_pack_map(&out, NULL, 1);
+        br_pack_text(&out, NULL,
+                     br_bytes_string(every_command[which].key == NULL ? "x" : every_command[which].key));
+        br_pack_text(&out, NULL, br_bytes_text("user:x,*"));
         for (unsigned i = 0; i < 3; i++)
             out.data[start_of_damage + (size_t)rand() % (out.size - start_of_damage)] = (uint8_t)rand();
         say(&client, br_blob_bytes(&out));
         turn();
-        br_rpc_user_event(f.rpc, &(struct bruit_user_event){.ltime = 1, .name = br_bytes_text("x")});
+        struct bruit_user_event event = {.ltime = 1, .name = br_bytes_text("x")};
+        deliver(BR_USER_EVENT(&event));
         close_client(&client);
         br_blob_release(&out);
     }

@@ -6,20 +6,37 @@
 
 #include <cmocka.h>
 
-#include "agent/rpc/request.h"
+#include "agent/features/list.h"
+#include "agent/rpc/client.h"
 
 #include <stdlib.h>
 
 static struct br_rpc_decoder decoder;
-static struct br_rpc_request request;
+static struct br_rpc_table table;
+static struct br_request request;
 static uint8_t bytes[4096];
 static struct br_writer w;
+
+/* The place of a decoded field, found through the command's own table. */
+static void *find_argument(const char *key)
+{
+    const struct br_mp_field *field = request.command->fields;
+    while (strcmp(field->key, key) != 0)
+        field++;
+    return (char *)request.args + field->offset;
+}
+
+#define ARG(type, key) (*(type *)find_argument(key))
 
 static int setup(void **state)
 {
     (void)state;
-    br_rpc_decoder_init(&decoder);
-    decoder.is_open = true;
+    table = (struct br_rpc_table){.groups[0].commands = br_rpc_session_commands, .count = 1};
+    for (const struct br_feature *const *each = br_features; *each != NULL; each++)
+        if ((*each)->commands != NULL)
+            table.groups[table.count++].commands = (*each)->commands;
+    br_rpc_decoder_init(&decoder, &table);
+    decoder.has_handshake = true;
     br_writer_init(&w, bytes, sizeof bytes);
     return 0;
 }
@@ -67,13 +84,13 @@ static void test_body_is_read_in_any_order_of_its_keys(void **state)
     pair("Name", "a.*");
     pair("Status", "alive");
     decode_all();
-    assert_int_equal(request.command, BR_RPC_MEMBERS_FILTERED);
+    assert_string_equal(request.command->name, "members-filtered");
     assert_true(request.seq == UINT64_MAX);
-    assert_true(br_bytes_equal(request.name, br_bytes_text("a.*")));
-    assert_true(br_bytes_equal(request.status, br_bytes_text("alive")));
-    assert_true(br_rpc_next_pair(&request.tags, &key, &value));
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Name"), br_bytes_text("a.*")));
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Status"), br_bytes_text("alive")));
+    assert_true(br_rpc_next_pair(&ARG(struct br_mp_list, "Tags"), &key, &value));
     assert_true(br_bytes_equal(key, br_bytes_text("role")) && br_bytes_equal(value, br_bytes_text("web")));
-    assert_false(br_rpc_next_pair(&request.tags, &key, &value));
+    assert_false(br_rpc_next_pair(&ARG(struct br_mp_list, "Tags"), &key, &value));
 }
 
 /* A client on a slow line: the request arrives byte by byte, and the decoder lets go of each object once. */
@@ -101,10 +118,10 @@ static void test_request_may_come_byte_by_byte(void **state)
         done += consumed;
         if (end == size) {
             struct bruit_bytes text;
-            assert_int_equal(request.command, BR_RPC_JOIN);
-            assert_int_equal(request.existing.count, 2);
-            assert_true(request.replay);
-            assert_true(br_rpc_next_text(&request.existing, &text));
+            assert_string_equal(request.command->name, "join");
+            assert_int_equal(ARG(struct br_mp_list, "Existing").count, 2);
+            assert_true(ARG(bool, "Replay"));
+            assert_true(br_rpc_next_text(&ARG(struct br_mp_list, "Existing"), &text));
             assert_true(br_bytes_equal(text, br_bytes_text("127.0.0.1")));
         }
         free(copy);
@@ -128,10 +145,10 @@ static void test_header_inherits_what_it_leaves_out(void **state)
     assert_int_equal(consumed, first);
     assert_int_equal(br_rpc_decode(&decoder, br_bytes(bytes + first, sizeof bytes), &consumed, &request), 0);
     assert_int_equal(consumed, second - first);
-    assert_int_equal(request.command, BR_RPC_STATS);
+    assert_string_equal(request.command->name, "stats");
     assert_int_equal(request.seq, 9);
     assert_int_equal(br_rpc_decode(&decoder, br_bytes(bytes + second, 1), &consumed, &request), 0);
-    assert_int_equal(request.command, BR_RPC_STATS);
+    assert_string_equal(request.command->name, "stats");
     assert_int_equal(request.seq, 9);
 }
 
@@ -143,7 +160,7 @@ static void test_header_may_be_an_array(void **state)
     br_mp_write_key(&w, "members");
     br_mp_write_uint(&w, 3);
     decode_all();
-    assert_int_equal(request.command, BR_RPC_MEMBERS);
+    assert_string_equal(request.command->name, "members");
     assert_int_equal(request.seq, 3);
 }
 
@@ -157,16 +174,16 @@ static void test_missing_and_nil_fields_are_zero(void **state)
     br_mp_write_key(&w, "Existing");
     br_mp_write_nil(&w);
     decode_all();
-    assert_int_equal(request.existing.count, 0);
-    assert_false(request.replay);
+    assert_int_equal(ARG(struct br_mp_list, "Existing").count, 0);
+    assert_false(ARG(bool, "Replay"));
     br_writer_init(&w, bytes, sizeof bytes);
     header("force-leave", 1);
     br_mp_write_map(&w, 1);
     br_mp_write_key(&w, "Node");
     br_mp_write_bin(&w, br_bytes_text("n1"));
     decode_all();
-    assert_true(br_bytes_equal(request.node, br_bytes_text("n1")));
-    assert_false(request.prune);
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Node"), br_bytes_text("n1")));
+    assert_false(ARG(bool, "Prune"));
 }
 
 /* Before the handshake a command is refused on sight: its body is not waited for. */
@@ -174,10 +191,10 @@ static void test_body_is_not_waited_for_before_the_handshake(void **state)
 {
     size_t consumed;
     (void)state;
-    decoder.is_open = false;
+    decoder.has_handshake = false;
     header("join", 1);
     assert_int_equal(decode(&consumed), 0);
-    assert_int_equal(request.command, BR_RPC_JOIN);
+    assert_string_equal(request.command->name, "join");
     br_writer_init(&w, bytes, sizeof bytes);
     header("handshake", 2);
     assert_int_equal(decode(&consumed), BR_MP_MORE);
@@ -208,25 +225,25 @@ static void test_query_is_taken_apart(void **state)
     br_mp_write_key(&w, "RequestAck");
     br_mp_write_bool(&w, true);
     decode_all();
-    assert_int_equal(request.command, BR_RPC_QUERY);
-    assert_int_equal(request.timeout, -5);
-    assert_true(br_bytes_equal(request.name, br_bytes_text("uptime")));
-    assert_true(br_bytes_equal(request.payload, br_bytes_text("p")));
-    assert_int_equal(request.relay_factor, 255);
-    assert_true(request.ack);
-    assert_true(br_rpc_next_text(&request.nodes, &text));
+    assert_string_equal(request.command->name, "query");
+    assert_int_equal(ARG(int64_t, "Timeout"), -5);
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Name"), br_bytes_text("uptime")));
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Payload"), br_bytes_text("p")));
+    assert_int_equal(ARG(uint8_t, "RelayFactor"), 255);
+    assert_true(ARG(bool, "RequestAck"));
+    assert_true(br_rpc_next_text(&ARG(struct br_mp_list, "FilterNodes"), &text));
     assert_true(br_bytes_equal(text, br_bytes_text("beta")));
-    assert_false(br_rpc_next_text(&request.nodes, &text));
-    assert_true(br_rpc_next_pair(&request.tags, &text, &value));
+    assert_false(br_rpc_next_text(&ARG(struct br_mp_list, "FilterNodes"), &text));
+    assert_true(br_rpc_next_pair(&ARG(struct br_mp_list, "FilterTags"), &text, &value));
     assert_true(br_bytes_equal(text, br_bytes_text("role")) && br_bytes_equal(value, br_bytes_text("web.*")));
-    assert_false(br_rpc_next_pair(&request.tags, &text, &value));
+    assert_false(br_rpc_next_pair(&ARG(struct br_mp_list, "FilterTags"), &text, &value));
 }
 
 static int error_of(struct bruit_bytes input)
 {
     size_t consumed;
-    br_rpc_decoder_init(&decoder);
-    decoder.is_open = true;
+    br_rpc_decoder_init(&decoder, &table);
+    decoder.has_handshake = true;
     return br_rpc_decode(&decoder, input, &consumed, &request);
 }
 
@@ -268,7 +285,7 @@ static void test_object_is_waited_for_up_to_one_mib(void **state)
     size_t consumed;
     (void)state;
     memcpy(large, "\xdb\x40\x00\x00\x00", 5);
-    br_rpc_decoder_init(&decoder);
+    br_rpc_decoder_init(&decoder, &table);
     assert_int_equal(br_rpc_decode(&decoder, br_bytes(large, BR_RPC_OBJECT_MAX - 1), &consumed, &request),
                      BR_MP_MORE);
     assert_int_equal(br_rpc_decode(&decoder, br_bytes(large, BR_RPC_OBJECT_MAX), &consumed, &request),
@@ -296,8 +313,8 @@ static void test_damaged_requests_do_no_harm(void **state)
         memcpy(copy, bytes, size);
         for (unsigned i = 0; i < 3; i++)
             copy[(size_t)rand() % size] = (uint8_t)rand();
-        br_rpc_decoder_init(&decoder);
-        decoder.is_open = true;
+        br_rpc_decoder_init(&decoder, &table);
+        decoder.has_handshake = true;
         int step = br_rpc_decode(&decoder, br_bytes(copy, size), &consumed, &request);
         assert_true(step == 0 || step == BR_MP_MORE || step == BRUIT_EFORMAT);
         assert_true(consumed <= size);

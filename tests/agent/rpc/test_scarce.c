@@ -53,8 +53,8 @@ static void test_without_descriptors_clients_are_refused(void **state)
     start("");
     struct client old = open_client(0);
     handshake(&old);
-    close(f.loop.emfile_fd);
-    f.loop.emfile_fd = -1;
+    close(f.agent.loop.emfile_fd);
+    f.agent.loop.emfile_fd = -1;
     test_files_take(&files, 64);
     test_files_give(&files, 3);
     for (int i = 0; i < 3; i++)

@@ -180,19 +180,19 @@ static void expect_body(struct client *client, const char *body, size_t size)
     br_blob_consume(&client->got, size);
 }
 
-static void tell_user(const char *name)
+static void deliver_user(const char *name)
 {
     struct bruit_user_event event = {
         .ltime = 5, .name = br_bytes_string(name), .payload = br_bytes_text("g")};
-    br_rpc_user_event(f.rpc, &event);
+    deliver(BR_USER_EVENT(&event));
 }
 
-static void tell_query(const char *name, uint64_t handle, bruit_time deadline)
+static void deliver_query(const char *name, uint64_t handle, bruit_time deadline)
 {
     struct bruit_query query = {
         .handle = handle, .ltime = 1, .deadline = deadline, .name = br_bytes_string(name)};
     query.payload = br_bytes_text("pl");
-    br_rpc_query_event(f.rpc, &query);
+    deliver(BR_QUERY_EVENT(&query));
 }
 
 #define USER_BODY(name) \
@@ -215,9 +215,9 @@ static void test_stream_hears_of_the_events_that_it_names(void **state)
     command(&client, "stream", 5, "Type", "user:go,member-join,user:go,query:");
     receive(&client);
     expect_header(&client, 5, "");
-    tell_user("nogo");
-    tell_user("go");
-    tell_query("qq", 1, 100);
+    deliver_user("nogo");
+    deliver_user("go");
+    deliver_query("qq", 1, 100);
     receive(&client);
     expect_header(&client, 5, "");
     expect_body(&client, BODY_OF(USER_BODY("\xa2go")));
@@ -260,8 +260,7 @@ static void test_query_is_responded_to_by_the_number_it_was_told_with(void **sta
     receive(&client);
     expect_header(&client, 5, "");
     expect_header(&client, 6, "");
-    f.now = 10;
-    tell_query("qq", 77, 100);
+    deliver_query("qq", 77, f.now + 100);
     receive(&client);
     expect_header(&client, 5, "");
     expect_body(&client, BODY_OF(QUERY_BODY("\x01")));
@@ -272,10 +271,9 @@ static void test_query_is_responded_to_by_the_number_it_was_told_with(void **sta
     respond(&client, 7, 2);
     expect_header(&client, 7, "");
     assert_int_equal(f.handle, 77);
-    f.refusal = "failed to respond to key query: response already sent";
     respond(&client, 8, 1);
-    expect_header(&client, 8, f.refusal);
-    f.now = 100;
+    expect_header(&client, 8, "failed to respond to key query: response already sent");
+    f.now += 100;
     respond(&client, 9, 1);
     expect_header(&client, 9, "No pending queries matching ID");
     close_client(&client);
@@ -285,7 +283,6 @@ static void test_query_is_responded_to_by_the_number_it_was_told_with(void **sta
 /* Whoever goes away while his query runs is not written to, and the query is over. */
 static void test_query_ends_with_the_client_that_asked(void **state)
 {
-    static const struct bruit_query_answer ack = {.from = {(const uint8_t *)"ra", 2}, .is_ack = true};
     (void)state;
     start("");
     struct client client = open_client(0), other = open_client(0);
@@ -294,7 +291,7 @@ static void test_query_ends_with_the_client_that_asked(void **state)
     command(&client, "query", 3, "Name", "up");
     receive(&client);
     expect_header(&client, 3, "");
-    br_rpc_query_answer(f.rpc, 1, &ack);
+    answer_query(1, BRUIT_EVENT_QUERY_ACK);
     receive(&client);
     expect_header(&client, 3, "");
     (void)skip_body(&client);
@@ -302,8 +299,8 @@ static void test_query_ends_with_the_client_that_asked(void **state)
     close_client(&client);
     turn();
     assert_int_equal(f.ended, 1);
-    br_rpc_query_answer(f.rpc, 1, &ack);
-    br_rpc_query_answer(f.rpc, 1, NULL);
+    answer_query(1, BRUIT_EVENT_QUERY_ACK);
+    answer_query(1, BRUIT_EVENT_QUERY_DONE);
     receive(&other);
     assert_int_equal(other.got.size, 0);
     close_client(&other);
@@ -316,13 +313,14 @@ static void test_refused_event_and_query_are_answered_with_the_reason(void **sta
     start("");
     struct client client = open_client(0);
     handshake(&client);
-    f.refusal = "query exceeds limit of 1024 bytes";
-    command(&client, "query", 3, "Name", "up");
-    command(&client, "event", 4, "Name", "up");
+    char name[2000] = "";
+    memset(name, 'n', sizeof name - 1);
+    command(&client, "query", 3, "Name", name);
+    command(&client, "event", 4, "Name", name);
     receive(&client);
-    expect_header(&client, 3, f.refusal);
-    expect_header(&client, 4, f.refusal);
-    br_rpc_query_answer(f.rpc, 1, NULL);
+    expect_header(&client, 3, "query exceeds limit of 1024 bytes");
+    expect_header(&client, 4, "user event exceeds configured limit of 512 bytes before encoding");
+    answer_query(1, BRUIT_EVENT_QUERY_DONE);
     receive(&client);
     assert_int_equal(client.got.size, 0);
     close_client(&client);
@@ -350,10 +348,10 @@ static void test_failed_join_and_key_commands_carry_a_body(void **state)
             br_blob_add(&out, br_bytes_text("\x81\xa8"
                                             "Existing\x91\xa1x"));
         else if (strcmp(names[i], "list-keys") != 0)
-            br_blob_add(&out, br_bytes_text("\x81\xa3Key\xa1x"));
+            br_blob_add(&out, br_bytes_text("\x81\xa3Key\xa4xxxx"));
         say(&client, br_blob_bytes(&out));
         receive(&client);
-        expect_header(&client, i, "it failed");
+        expect_header(&client, i, bruit_strerror(BRUIT_EIO));
         if (is_join)
             expect_body(&client, BODY_OF("\x81\xa3Num\x00"));
         else
@@ -400,11 +398,11 @@ static void test_texts_are_str8_and_bytes_are_bin(void **state)
         &client, BODY_OF("\xa4"
                          "Addr\xc4\x10\xfe\x80\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x07")));
     struct bruit_user_event event = {.ltime = 200, .name = br_bytes_text("e")};
-    br_rpc_user_event(f.rpc, &event);
+    deliver(BR_USER_EVENT(&event));
     event.payload = br_bytes(payload, 255);
-    br_rpc_user_event(f.rpc, &event);
+    deliver(BR_USER_EVENT(&event));
     event.payload = br_bytes(payload, 256);
-    br_rpc_user_event(f.rpc, &event);
+    deliver(BR_USER_EVENT(&event));
     receive(&client);
     assert_true(contains(&client, BODY_OF("\xa7Payload\xc0")));
     assert_true(contains(&client, BODY_OF("\xa7Payload\xc4\xff\x00")));
@@ -435,12 +433,10 @@ static void test_later_commands_wait_for_the_one_that_runs(void **state)
     command(&other, "members", 5, NULL, NULL);
     receive(&other);
     expect_header(&other, 5, "");
-    struct br_rpc_call *call = f.call;
-    f.call = NULL;
-    br_rpc_answer(call, "1 error occurred:\n", 0);
+    finish_join(BRUIT_ENOENT);
     receive(&slow);
     /* The body comes with an error too: the real command line waits for it. */
-    expect_header(&slow, 1, "1 error occurred:\n");
+    expect_header(&slow, 1, "1 error occurred:\n\t* no x\n\n");
     assert_int_equal(skip_body(&slow), 6);
     expect_header(&slow, 2, "");
     br_blob_release(&join);
@@ -457,12 +453,10 @@ static void test_client_may_leave_before_its_answer(void **state)
     handshake(&client);
     command(&client, "leave", 1, NULL, NULL);
     turn();
-    assert_non_null(f.call);
+    assert_non_null(blocking_call());
     close_client(&client);
     turn();
-    struct br_rpc_call *call = f.call;
-    f.call = NULL;
-    br_rpc_answer(call, "", 0);
+    br_call_finish(blocking_call(), NULL, NULL);
     turn();
 }
 
@@ -475,16 +469,13 @@ static void test_server_may_close_before_the_answer(void **state)
     handshake(&client);
     command(&client, "leave", 1, NULL, NULL);
     turn();
-    br_rpc_close(f.rpc);
-    struct br_rpc_call *call = f.call;
-    f.call = NULL;
-    br_rpc_answer(call, "", 0);
+    br_agent_stop(&f.agent, 0);
+    expect_header(&client, 1, "agent is shutting down");
     expect_end(&client);
     close_client(&client);
-    start("");
 }
 
-/* Nothing to join is no error, and too much is one; neither reaches the backend. */
+/* Nothing to join is no error, and too much is one; neither reaches the driver. */
 static void test_join_of_nobody_and_of_too_many(void **state)
 {
     struct br_blob out = BR_BLOB_EMPTY;
@@ -518,8 +509,8 @@ static void test_streams_and_monitor_share_a_connection(void **state)
 {
     (void)state;
     start("");
-    br_log(&f.log, BRUIT_TRACE_WARN, "agent", "old");
-    br_log(&f.log, BRUIT_TRACE_DEBUG, "agent", "too quiet");
+    br_log(&f.agent.log, BRUIT_TRACE_WARN, "agent", "old");
+    br_log(&f.agent.log, BRUIT_TRACE_DEBUG, "agent", "too quiet");
     struct client client = open_client(0);
     handshake(&client);
     command(&client, "stream", 2, "Type", "member-join,member-failed");
@@ -537,9 +528,9 @@ static void test_streams_and_monitor_share_a_connection(void **state)
     expect_header(&client, 6, "Unknown log level: LOUD");
     assert_int_equal(client.got.size, 0);
 
-    br_rpc_member_event(f.rpc, BRUIT_MEMBER_LEAVE, f.members, 2);
-    br_rpc_member_event(f.rpc, BRUIT_MEMBER_FAILED, f.members, 1);
-    br_log(&f.log, BRUIT_TRACE_ERROR, "agent", "new");
+    deliver(BR_MEMBER_EVENT("member-leave", f.members, 2));
+    deliver(BR_MEMBER_EVENT("member-failed", f.members, 1));
+    br_log(&f.agent.log, BRUIT_TRACE_ERROR, "agent", "new");
     receive(&client);
     expect_header(&client, 3, "");
     (void)skip_body(&client);
@@ -578,8 +569,8 @@ static void test_stop_ends_streams_and_monitor(void **state)
     receive(&client);
     for (uint64_t seq = 2; seq <= 6; seq++)
         expect_header(&client, seq, "");
-    br_rpc_member_event(f.rpc, BRUIT_MEMBER_JOIN, f.members, 1);
-    br_log(&f.log, BRUIT_TRACE_ERROR, "agent", "new");
+    deliver(BR_MEMBER_EVENT("member-join", f.members, 1));
+    br_log(&f.agent.log, BRUIT_TRACE_ERROR, "agent", "new");
     receive(&client);
     assert_int_equal(client.got.size, 0);
     close_client(&client);

@@ -6,6 +6,16 @@
 
 #include <inttypes.h>
 
+/* As far as the stall timeout is concerned, lets time pass. */
+static void pass_seconds(uint64_t seconds)
+{
+    struct br_client *client;
+    EACH_CLIENT(client)
+    {
+        client->stalled_ms -= seconds * 1000;
+    }
+}
+
 /*
  * A client subscribes and never reads: after what the kernel holds and 512 records more, events are
  * dropped and counted; another client gets all of them, and the first finds whole records when it reads at
@@ -29,7 +39,7 @@ static void test_slow_reader_loses_events_and_stops_nobody(void **state)
     /* Loopback holds some megabytes; each record has about 600 bytes. */
     unsigned sent = 0;
     for (; sent < 60000; sent++) {
-        br_rpc_member_event(f.rpc, BRUIT_MEMBER_JOIN, f.members, 3);
+        deliver(BR_MEMBER_EVENT("member-join", f.members, 3));
         if (sent % 100 == 0)
             receive(&quick);
         br_rpc_stats_get(f.rpc, &stats);
@@ -67,9 +77,7 @@ static void test_client_that_never_reads_is_cut_off(void **state)
 {
     struct br_rpc_stats stats = {.cut_slow = 0};
     (void)state;
-    f.patience_ms = 1000; /* a delay of the machine is not to make the lazy one too slow */
     start("");
-    f.patience_ms = 0;
     struct client slow = open_client(4096), lazy = open_client(4096);
     handshake(&slow);
     handshake(&lazy);
@@ -77,10 +85,10 @@ static void test_client_that_never_reads_is_cut_off(void **state)
     command(&lazy, "stream", 2, "Type", "*");
     for (unsigned i = 0; i < 400 && stats.cut_slow == 0; i++) {
         for (unsigned sent = 0; sent < 500; sent++)
-            br_rpc_member_event(f.rpc, BRUIT_MEMBER_JOIN, f.members, 3);
+            deliver(BR_MEMBER_EVENT("member-join", f.members, 3));
         receive(&lazy);
         lazy.got.size = 0;
-        usleep(10000);
+        pass_seconds(4);
         br_rpc_stats_get(f.rpc, &stats);
     }
     assert_int_equal(stats.cut_slow, 1);
@@ -99,20 +107,18 @@ static void test_a_log_line_makes_no_request_of_the_engine(void **state)
 {
     struct br_rpc_stats stats = {.cut_slow = 0};
     (void)state;
-    f.patience_ms = 100;
     start("");
-    f.patience_ms = 0;
     struct client slow = open_client(4096);
     handshake(&slow);
     command(&slow, "monitor", 1, "LogLevel", "debug");
     command(&slow, "query", 2, "Name", "q");
     assert_int_equal(f.query, 1);
-    uint64_t deadline = uv_now(&f.loop) + 60000;
-    for (unsigned i = 0; stats.cut_slow == 0 && uv_now(&f.loop) < deadline; i++) {
-        br_log(&f.log, BRUIT_TRACE_INFO, "serf", "a line that takes some room: %u", i);
+    uint64_t deadline = uv_now(&f.agent.loop) + 60000;
+    for (unsigned i = 0; stats.cut_slow == 0 && uv_now(&f.agent.loop) < deadline; i++) {
+        br_log(&f.agent.log, BRUIT_TRACE_INFO, "serf", "a line that takes some room: %u", i);
         assert_int_equal(f.ended, 0);
         if (i % 1000 == 0)
-            turn();
+            pass_seconds(4);
         br_rpc_stats_get(f.rpc, &stats);
     }
     assert_int_equal(stats.cut_slow, 1);
@@ -182,7 +188,7 @@ static void flood(unsigned events)
     struct bruit_user_event event = {
         .ltime = 5, .name = br_bytes_text("flood"), .payload = {payload, sizeof payload}};
     for (unsigned i = 0; i < events; i++)
-        br_rpc_user_event(f.rpc, &event);
+        deliver(BR_USER_EVENT(&event));
 }
 
 /*
@@ -244,7 +250,7 @@ static void test_monitor_that_does_not_read_is_told_of_once(void **state)
     handshake(&slow);
     command(&slow, "monitor", 2, "LogLevel", "DEBUG");
     while (br_rpc_stats_get(f.rpc, &stats), stats.records_dropped == 0)
-        br_log(&f.log, BRUIT_TRACE_INFO, "agent", "%0300d", 1);
+        br_log(&f.agent.log, BRUIT_TRACE_INFO, "agent", "%0300d", 1);
     assert_int_equal(stats.records_dropped, 2); /* the line, and the one that tells of it */
     assert_int_equal(lines_with("Dropping records"), 1);
     close_client(&slow);
@@ -360,11 +366,11 @@ static void test_monitor_replays_the_last_512_lines_and_follows(void **state)
     handshake(&all);
     handshake(&loud);
     for (unsigned i = 0; i < 600; i++)
-        br_log(&f.log, i % 2 == 0 ? BRUIT_TRACE_WARN : BRUIT_TRACE_DEBUG, "agent", "line %u", i);
+        br_log(&f.agent.log, i % 2 == 0 ? BRUIT_TRACE_WARN : BRUIT_TRACE_DEBUG, "agent", "line %u", i);
     command(&all, "monitor", 2, "LogLevel", "debug");
     command(&loud, "monitor", 3, "LogLevel", "WARN");
-    br_log(&f.log, BRUIT_TRACE_DEBUG, "agent", "a quiet one");
-    br_log(&f.log, BRUIT_TRACE_ERROR, "agent", "a loud one");
+    br_log(&f.agent.log, BRUIT_TRACE_DEBUG, "agent", "a quiet one");
+    br_log(&f.agent.log, BRUIT_TRACE_ERROR, "agent", "a loud one");
     receive(&all);
     receive(&loud);
     expect_header(&all, 2, "");
@@ -394,16 +400,13 @@ static void test_shutdown_begins_no_further_command(void **state)
     struct client client = open_client(0);
     handshake(&client);
     write_header(&both, "force-leave", 1);
-    br_rpc_write_map(&both, 0);
+    br_pack_map(&both, NULL, 1);
+    br_pack_string(&both, "Node", "rb");
     write_header(&both, "leave", 2);
     say(&client, br_blob_bytes(&both));
     br_blob_release(&both);
-    struct br_rpc_call *call = f.call;
-    assert_non_null(call);
-    f.call = NULL;
-    br_rpc_end(f.rpc);
-    br_rpc_answer(call, "agent is shutting down", 0);
-    assert_null(f.call);
+    assert_non_null(blocking_call());
+    br_agent_stop(&f.agent, 0);
     br_rpc_stats_get(f.rpc, &stats);
     assert_int_equal(stats.commands, 2); /* with the handshake */
     receive(&client);
@@ -423,17 +426,14 @@ static void test_shutdown_closes_every_connection(void **state)
     command(&follows, "monitor", 2, "LogLevel", "DEBUG");
     command(&waits, "leave", 2, NULL, NULL);
     turn();
-    assert_non_null(f.call);
-    br_rpc_close(f.rpc);
+    assert_non_null(blocking_call());
+    br_agent_stop(&f.agent, 0);
     expect_end(&follows);
     expect_end(&waits);
     expect_end(&idles);
-    br_rpc_answer(f.call, "", 0);
-    f.call = NULL;
     close_client(&follows);
     close_client(&waits);
     close_client(&idles);
-    start("");
 }
 
 int main(void)

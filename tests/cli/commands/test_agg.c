@@ -17,19 +17,19 @@
 
 static void text(const char *key, const char *value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
-    br_rpc_write_text(&server.replies, br_bytes_string(value));
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
+    br_pack_text(&server.replies, NULL, br_bytes_string(value));
 }
 
 static void number(const char *key, uint64_t value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
-    br_rpc_write_number(&server.replies, value);
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
+    br_pack_uint(&server.replies, NULL, value);
 }
 
 static void real(const char *key, double value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
     struct br_writer w = br_blob_writer(&server.replies, 9);
     br_mp_write_float(&w, value);
     br_blob_written(&server.replies, &w);
@@ -37,7 +37,7 @@ static void real(const char *key, double value)
 
 static void flag(const char *key, bool value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
     struct br_writer w = br_blob_writer(&server.replies, 1);
     br_mp_write_bool(&w, value);
     br_blob_written(&server.replies, &w);
@@ -46,7 +46,7 @@ static void flag(const char *key, bool value)
 static void answer(size_t pairs)
 {
     reply("");
-    br_rpc_write_map(&server.replies, pairs);
+    br_pack_map(&server.replies, NULL, pairs);
     number("Age", 1500000000);
     real("Error", 0.25);
     flag("Exact", false);
@@ -57,7 +57,7 @@ static void answer(size_t pairs)
 
 static void item(const char *value, double count, double error)
 {
-    br_rpc_write_map(&server.replies, 5);
+    br_pack_map(&server.replies, NULL, 5);
     real("Count", count);
     real("Error", error);
     text("Node", "");
@@ -100,8 +100,8 @@ static void test_a_top_list_is_a_line_each(void **state)
 {
     (void)state;
     answer(7);
-    br_rpc_write_text(&server.replies, br_bytes_text("Items"));
-    br_rpc_write_array(&server.replies, 2);
+    br_pack_text(&server.replies, NULL, br_bytes_text("Items"));
+    br_pack_array(&server.replies, NULL, 2);
     item("1.2.3", 4, 0.5);
     item("1.2", 1, 0);
     assert_int_equal(RUN(true, "top", "-n=5", "version"), 0);
@@ -111,14 +111,14 @@ static void test_a_top_list_is_a_line_each(void **state)
 static void views(uint32_t agreeing)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 6);
+    br_pack_map(&server.replies, NULL, 6);
     number("Agreeing", agreeing);
     number("Answered", 2);
     number("Asked", 3);
     number("Different", 1);
-    br_rpc_write_text(&server.replies, br_bytes_text("Others"));
-    br_rpc_write_array(&server.replies, 1);
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_text(&server.replies, NULL, br_bytes_text("Others"));
+    br_pack_array(&server.replies, NULL, 1);
+    br_pack_map(&server.replies, NULL, 3);
     number("Alive", 0);
     text("Node", "c");
     text("View", "");
@@ -203,10 +203,9 @@ static void test_answers_that_are_none_are_told(void **state)
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         int count = words[i][1] == NULL ? 1 : 2;
         reply("");
-        br_rpc_write_number(&server.replies, 5);
+        br_pack_uint(&server.replies, NULL, 5);
         assert_int_equal(run(&br_command_agg, true, count, (char **)(uintptr_t)words[i]), 1);
-        assert_string_equal(errors,
-                            "Error asking for aggregates: the agent sent an invalid answer\n");
+        assert_string_equal(errors, "Error asking for aggregates: the agent sent an invalid answer\n");
         teardown(state);
         setup(state);
     }

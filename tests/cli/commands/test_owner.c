@@ -18,7 +18,7 @@
 
 static void text(const char *value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(value));
+    br_pack_text(&server.replies, NULL, br_bytes_string(value));
 }
 
 static void pair(const char *key, const char *value)
@@ -30,14 +30,14 @@ static void pair(const char *key, const char *value)
 static void begin(const char *list, size_t count)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 2);
+    br_pack_map(&server.replies, NULL, 2);
     text(list);
-    br_rpc_write_array(&server.replies, count);
+    br_pack_array(&server.replies, NULL, count);
 }
 
 static void owner(const char *name, const char *zone)
 {
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_map(&server.replies, NULL, 3);
     pair("Addr", "127.0.0.1:7946");
     pair("Name", name);
     pair("Zone", zone);
@@ -46,14 +46,14 @@ static void owner(const char *name, const char *zone)
 /* `a` in one zone and `b` in another. */
 static void two_owners(void)
 {
-    br_rpc_write_array(&server.replies, 2);
+    br_pack_array(&server.replies, NULL, 2);
     owner("a", "z1");
     owner("b", "");
 }
 
 static void share(const char *name, double part, uint32_t weight)
 {
-    br_rpc_write_map(&server.replies, 5);
+    br_pack_map(&server.replies, NULL, 5);
     pair("Addr", "127.0.0.1:7946");
     pair("Name", name);
     text("Share");
@@ -61,7 +61,7 @@ static void share(const char *name, double part, uint32_t weight)
     br_mp_write_float(&w, part);
     br_blob_written(&server.replies, &w);
     text("Weight");
-    br_rpc_write_number(&server.replies, weight);
+    br_pack_uint(&server.replies, NULL, weight);
     pair("Zone", "z1");
 }
 
@@ -120,7 +120,7 @@ static void test_no_owner_is_no_error(void **state)
 {
     (void)state;
     begin("Owners", 1);
-    br_rpc_write_array(&server.replies, 0);
+    br_pack_array(&server.replies, NULL, 0);
     end();
     assert_int_equal(RUN(true, "k"), 0);
     assert_string_equal(output, "");
@@ -195,9 +195,9 @@ static void test_answers_that_are_none_are_refused(void **state)
             answer_keys(1);
         } else if (kind == 2) { /* no view */
             reply("");
-            br_rpc_write_map(&server.replies, 1);
+            br_pack_map(&server.replies, NULL, 1);
             text("Owners");
-            br_rpc_write_array(&server.replies, 2);
+            br_pack_array(&server.replies, NULL, 2);
             two_owners();
             two_owners();
         } else if (kind == 3) { /* an owner that is none */

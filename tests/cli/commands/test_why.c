@@ -13,32 +13,32 @@
 
 static void pair(const char *key, const char *value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
-    br_rpc_write_text(&server.replies, br_bytes_string(value));
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
+    br_pack_text(&server.replies, NULL, br_bytes_string(value));
 }
 
 static void number(const char *key, uint64_t value)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(key));
-    br_rpc_write_number(&server.replies, value);
+    br_pack_text(&server.replies, NULL, br_bytes_string(key));
+    br_pack_uint(&server.replies, NULL, value);
 }
 
 /* `count` lines, of which `told` follow. */
 static void answer(const char *status, size_t count, size_t told)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_map(&server.replies, NULL, 3);
     number("Forgotten", 0);
-    br_rpc_write_text(&server.replies, br_bytes_text("Lines"));
-    br_rpc_write_array(&server.replies, count);
+    br_pack_text(&server.replies, NULL, br_bytes_text("Lines"));
+    br_pack_array(&server.replies, NULL, count);
     for (size_t i = 0; i < told; i++) {
-        br_rpc_write_map(&server.replies, 3);
+        br_pack_map(&server.replies, NULL, 3);
         pair("About", "b");
         pair("Text", "b is suspected by c (incarnation 1)");
         number("Time", 1000000000007 + i);
     }
     for (size_t i = told; i < count; i++)
-        br_rpc_write_text(&server.replies, br_bytes_text("no line"));
+        br_pack_text(&server.replies, NULL, br_bytes_text("no line"));
     pair("Status", status);
 }
 

@@ -16,7 +16,7 @@
 
 static void text(const char *text)
 {
-    br_rpc_write_text(&server.replies, br_bytes_string(text));
+    br_pack_text(&server.replies, NULL, br_bytes_string(text));
 }
 
 static void pair(const char *key, const char *value)
@@ -28,7 +28,7 @@ static void pair(const char *key, const char *value)
 static void number(const char *key, uint64_t value)
 {
     text(key);
-    br_rpc_write_number(&server.replies, value);
+    br_pack_uint(&server.replies, NULL, value);
 }
 
 static void member(const char *name, uint8_t host, enum bruit_status status)
@@ -51,15 +51,15 @@ static void members(enum bruit_status status_of_b)
 static void stats(const char *version, const char *encrypted)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_map(&server.replies, NULL, 3);
     text("agent");
-    br_rpc_write_map(&server.replies, 1);
+    br_pack_map(&server.replies, NULL, 1);
     pair("name", "a");
     text("runtime");
-    br_rpc_write_map(&server.replies, 1);
+    br_pack_map(&server.replies, NULL, 1);
     pair("version", version);
     text("serf");
-    br_rpc_write_map(&server.replies, 1);
+    br_pack_map(&server.replies, NULL, 1);
     pair("encrypted", encrypted);
 }
 
@@ -67,15 +67,15 @@ static void stats(const char *version, const char *encrypted)
 static void memory(size_t count)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 2);
+    br_pack_map(&server.replies, NULL, 2);
     number("Now", NOW);
     text("Lines");
-    br_rpc_write_array(&server.replies, count);
+    br_pack_array(&server.replies, NULL, count);
 }
 
 static void line(const char *about, const char *kind, const char *what, uint64_t seconds_ago)
 {
-    br_rpc_write_map(&server.replies, 4);
+    br_pack_map(&server.replies, NULL, 4);
     pair("About", about);
     pair("Kind", kind);
     pair("Text", what);
@@ -101,11 +101,11 @@ static void pings(void)
 static void views(uint32_t most, uint32_t other)
 {
     reply("");
-    br_rpc_write_map(&server.replies, 2);
+    br_pack_map(&server.replies, NULL, 2);
     number("Alive", most);
     text("Others");
-    br_rpc_write_array(&server.replies, 1);
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_array(&server.replies, NULL, 1);
+    br_pack_map(&server.replies, NULL, 3);
     number("Alive", other);
     pair("Node", "b");
     pair("View", "60f0b8af8e70c115");
@@ -171,9 +171,9 @@ static void test_an_agent_of_serfs(void **state)
     pings();
     record(&(struct bruit_query_answer){.from = br_bytes_text("b"), .is_ack = true});
     reply("");
-    br_rpc_write_map(&server.replies, 2);
+    br_pack_map(&server.replies, NULL, 2);
     text("Keys");
-    br_rpc_write_map(&server.replies, 3);
+    br_pack_map(&server.replies, NULL, 3);
     number("qBlAjOUBDKLgnvWaw9ifX/hZXQK1JOYb+K+olKldWU8=", 2);
     number("gXQJloeiZiH04s3XzAOz2s7bP7liJVsar9Azyr6DFTA=", 1);
     number("\x1b[2J", 1); /* what a member calls a key clears no terminal */
@@ -181,8 +181,7 @@ static void test_an_agent_of_serfs(void **state)
     assert_int_equal(ask(), 2);
     expect_said("a Serf agent: fewer checks\n");
     expect_said("skipped  memory ");
-    expect_said(
-        "\n1 finding:\n\ngXQJ... (1 of 2 members),  [2J... (1 of 2 members): not every member has ");
+    expect_said("\n1 finding:\n\ngXQJ... (1 of 2 members),  [2J... (1 of 2 members): not every member has ");
     assert_null(strstr(output, "gXQJl"));
 }
 

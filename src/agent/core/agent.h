@@ -1,0 +1,130 @@
+/*
+ * The core of the agent: an engine, an RPC server and a log on one loop, and the features that use them.
+ *
+ * The core knows no feature by name. Each feature is a table of hooks and RPC commands with a state of its own
+ * (docs/decisions/0010-agent-features.md). An idle agent has one thread, and a feature sets a timer only while it has
+ * work pending.
+ */
+#ifndef BR_AGENT_CORE_AGENT_H
+#define BR_AGENT_CORE_AGENT_H
+
+#include "agent/config/options.h"
+#include "agent/events/event.h"
+#include "agent/log/syslog.h"
+#include "agent/rpc/server.h"
+#include "base/check.h"
+
+#include <bruit/bruit.h>
+#include <bruit/uv.h>
+
+#define BR_FEATURES_MAX 32
+
+/* The settings from which the engine and its driver will be created. */
+struct br_engine_setup {
+    struct bruit_config config;
+    struct bruit_env env;
+    struct bruit_uv_options uv;
+};
+
+/* Every field is optional. The core calls each hook for all features in the order of their list. */
+struct br_feature {
+    size_t state_size; /* the core allocates this state, zeroed, and frees it after the loop has ended */
+    const struct bruit_module *module;
+    const struct br_rpc_command *commands;
+
+    /* These two return 0, or an error that ends the start. They may explain it in agent->why. */
+    int (*prepare)(struct br_agent *agent, struct br_engine_setup *setup); /* before the engine exists */
+    int (*open)(struct br_agent *agent);                                   /* before the engine runs */
+    const char *error_prefix; /* printed before that explanation */
+
+    void (*start)(struct br_agent *agent); /* all features are open, and the RPC server listens */
+    void (*engine_event)(struct br_agent *agent, const struct bruit_event *event);
+    void (*deliver)(struct br_agent *agent,
+                    const struct br_event *event);                    /* a cluster event, after coalescing */
+    void (*reload)(struct br_agent *agent, struct br_options *fresh); /* SIGHUP */
+    void (*leave)(struct br_agent *agent);                            /* a graceful leave has begun */
+
+    /* These two are also called after a failed start, when the state may be all zero and agent->engine NULL. */
+    void (*stop)(struct br_agent *agent); /* the engine and the clients still exist */
+    void (*fini)(struct br_agent *agent); /* the loop has ended */
+};
+
+/* agent.c has the table of transitions. */
+enum br_agent_state {
+    BR_AGENT_STARTING, /* until -join has finished */
+    BR_AGENT_RUNNING,
+    BR_AGENT_LEAVING,
+    BR_AGENT_LEFT,    /* the leave has had its time to spread */
+    BR_AGENT_STOPPED, /* handles are closing */
+};
+
+struct br_agent {
+    enum br_agent_state state;
+    int exit_code;
+    int argc; /* a reload parses the command line again */
+    char **argv;
+    struct br_options options;
+    struct br_log log;
+    struct br_syslog syslog;
+    uv_loop_t loop;
+    struct bruit_uv *uv; /* these three are NULL before they are created and after they are closed */
+    struct bruit_engine *engine;
+    struct br_rpc *rpc;
+    const struct br_feature *const *features;
+    size_t feature_count;
+    void *feature_states[BR_FEATURES_MAX];
+    char why[BR_WHY_MAX]; /* why the start failed */
+};
+
+/* Calls a hook of every feature that has it. The remaining arguments are the hook's. */
+#define BR_CALL_FEATURES(agent, hook, ...)                       \
+    for (size_t each = 0; each < (agent)->feature_count; each++) \
+        if ((agent)->features[each]->hook != NULL)               \
+    (agent)->features[each]->hook(__VA_ARGS__)
+
+/* Writes a log line of the component "agent". `level` is DEBUG, INFO, WARN or ERROR. */
+#define BR_LOG(agent, level, ...) br_log(&(agent)->log, BRUIT_TRACE_##level, "agent", __VA_ARGS__)
+
+/* Bytes from a peer or client, cut and escaped for the log. The text lives until the end of the enclosing block. */
+#define BR_ESCAPED(bytes) br_log_shown(bytes, (char[BR_LOG_SHOWN_MAX]){0})
+
+/* Starts an agent whose options, log and loop are set up. `features` ends with NULL. A failure stops the agent. */
+void br_agent_start(struct br_agent *agent, const struct br_feature *const *features);
+
+/* Closes everything and ends the loop. Only the first call counts. */
+void br_agent_stop(struct br_agent *agent, int exit_code);
+
+/* Frees the features, the options and the log, after the loop has ended. */
+void br_agent_fini(struct br_agent *agent);
+
+/* Makes a transition of the table in agent.c. */
+void br_agent_set_state(struct br_agent *agent, enum br_agent_state state);
+
+/* The state of a feature, which must be in the agent's list. */
+void *br_feature_state(const struct br_agent *agent, const struct br_feature *feature);
+
+/* The time for requests to the engine. */
+bruit_time br_agent_now(const struct br_agent *agent);
+
+/* Sends the engine's new output and dispatches its events. Call it after requests, except in RPC commands. */
+void br_agent_kick(struct br_agent *agent);
+
+/* This member as it is now. Name and metadata are valid until the engine's next input. */
+struct bruit_member br_agent_self(const struct br_agent *agent);
+
+/*
+ * Starts or restarts a timer in a feature's state, which needs no other setup. Its `data` is the agent. The core
+ * closes every handle with that `data`, so no timer fires after the stop.
+ */
+void br_agent_start_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_cb callback, bruit_time delay);
+
+/* The same, but a timer that is already running keeps its deadline. */
+void br_agent_ensure_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_cb callback, bruit_time delay);
+
+/* Watches a signal with a handle that the core closes likewise. Returns 0 or BRUIT_EIO. */
+int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal_cb callback, int number);
+
+/* Prints a warning about the configuration; a br_options_note_fn. */
+void br_agent_print_note(void *agent, const char *note);
+
+#endif

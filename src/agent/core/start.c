@@ -1,0 +1,161 @@
+/* The start of the agent, in Serf's order and with its messages (docs/wire/serf-agent.md sections 3.4 and 3.5). */
+#include "agent/core/agent.h"
+
+#include "codec/addr.h"
+
+#include <stdlib.h>
+
+/* Returns whether a step of the start succeeded. If not, prints the reason after `prefix`, which may be NULL. */
+static bool check_step(struct br_agent *agent, int error, const char *prefix)
+{
+    if (error != 0)
+        br_log_note(&agent->log, "%s%s",
+                    prefix != NULL ? prefix : "Failed to start the Bruit agent: Error creating Serf: ",
+                    agent->why[0] != 0 ? agent->why : bruit_strerror(error));
+    agent->why[0] = 0;
+    return error == 0;
+}
+
+static int allocate_feature_states(struct br_agent *agent)
+{
+    for (size_t i = 0; agent->features[i] != NULL; agent->feature_count = ++i) {
+        size_t size = agent->features[i]->state_size;
+        BR_ASSERT(i < BR_FEATURES_MAX);
+        if (size > 0 && (agent->feature_states[i] = calloc(1, size)) == NULL)
+            return BRUIT_ENOMEM;
+    }
+    return 0;
+}
+
+/* Reads the tags file and the keyring file into the options. */
+static int load_saved_files(struct br_agent *agent)
+{
+    struct br_options_restored restored;
+    int error = br_options_load(&agent->options, &restored, agent->why);
+    if (error == 0 && restored.has_tags)
+        BR_LOG(agent, INFO, "Restored %zu tag(s) from %s", restored.tags, agent->options.tags_file);
+    if (error == 0 && restored.keys > 0)
+        BR_LOG(agent, INFO, "Restored keyring with %zu keys from %s", restored.keys,
+               agent->options.keyring_file);
+    return error;
+}
+
+/* Passes an event of the engine to the features, unless one of them stops the agent. */
+static void on_engine_event(struct bruit_uv *uv, void *context, const struct bruit_event *event)
+{
+    struct br_agent *agent = context;
+    BR_ASSERT(uv == agent->uv);
+    for (size_t i = 0; i < agent->feature_count && agent->state != BR_AGENT_STOPPED; i++)
+        if (agent->features[i]->engine_event != NULL)
+            agent->features[i]->engine_event(agent, event);
+}
+
+/* Creates the engine with the modules and settings of all features, and opens its sockets. */
+static bool create_engine(struct br_agent *agent)
+{
+    const struct bruit_module *modules[BR_FEATURES_MAX];
+    struct bruit_bytes keys[BR_KEYRING_KEYS_MAX];
+    struct br_engine_setup setup = {
+        .env = {.struct_size = sizeof setup.env, .context = &agent->log, .trace = br_log_trace}};
+    setup.env.trace_level =
+        agent->options.level > BRUIT_TRACE_DEBUG ? agent->options.level : BRUIT_TRACE_DEBUG;
+    br_options_config(&agent->options, &setup.config, keys);
+    setup.config.modules = modules;
+    setup.config.module_count = 0;
+    bruit_uv_options_init(&setup.uv);
+    setup.uv.bind = agent->options.bind_addr;
+    setup.uv.config = &setup.config;
+    setup.uv.env = &setup.env;
+    setup.uv.on_event = on_engine_event;
+    setup.uv.context = agent;
+    BR_LOG(agent, INFO, "Bruit agent starting");
+    for (size_t i = 0; i < agent->feature_count; i++) {
+        const struct br_feature *feature = agent->features[i];
+        if (feature->module != NULL)
+            modules[setup.config.module_count++] = feature->module;
+        if (feature->prepare != NULL &&
+            !check_step(agent, feature->prepare(agent, &setup), feature->error_prefix))
+            return false;
+    }
+    struct bruit_uv *uv;
+    if (!check_step(agent, bruit_uv_new(&uv, &agent->loop, &setup.uv, agent->why, sizeof agent->why), NULL))
+        return false;
+    agent->uv = uv;
+    agent->engine = bruit_uv_engine(uv);
+    return true;
+}
+
+static bool open_features(struct br_agent *agent)
+{
+    for (const struct br_feature *const *each = agent->features; *each != NULL; each++)
+        if ((*each)->open != NULL && !check_step(agent, (*each)->open(agent), (*each)->error_prefix))
+            return false;
+    return true;
+}
+
+/* Starts the RPC server with the commands of all features. */
+static int start_rpc_server(struct br_agent *agent)
+{
+    struct br_rpc_options rpc = {.log = &agent->log, .agent = agent, .after_command = br_agent_kick};
+    int error = br_options_check_rpc(&agent->options, agent->why);
+    if (error != 0)
+        return error;
+    rpc.bind = agent->options.rpc_bind;
+    rpc.auth = agent->options.rpc_auth;
+    for (size_t i = 0; i < agent->feature_count; i++) {
+        struct br_rpc_group group = {agent->features[i]->commands, agent->feature_states[i]};
+        BR_ASSERT(rpc.table.count < BR_RPC_GROUPS_MAX);
+        if (group.commands != NULL)
+            rpc.table.groups[rpc.table.count++] = group;
+    }
+    br_log_note(&agent->log, "Starting Bruit agent RPC...");
+    return br_rpc_new(&agent->rpc, &agent->loop, &rpc, agent->why);
+}
+
+/* Prints a line of the banner with an address, unless the address is empty. */
+static void print_address(struct br_log *log, const char *label, struct bruit_addr addr)
+{
+    char text[BRUIT_ADDR_TEXT_MAX];
+    br_addr_format(&addr, text);
+    if (addr.size != 0)
+        br_log_detail(log, "%s: '%s'", label, text);
+}
+
+/* Prints the main settings with Serf's labels and alignment, which scripts parse. */
+static void print_banner(struct br_agent *agent)
+{
+    const struct br_options *options = &agent->options;
+    struct br_log *log = &agent->log;
+    br_log_note(log, "Bruit agent running!");
+    br_log_detail(log, "                  Node name: '%s'", options->name);
+    print_address(log, "                  Bind addr", bruit_uv_bound(agent->uv));
+    print_address(log, "Advertise addr", options->advertise_addr);
+    print_address(log, "                   RPC addr", br_rpc_bound(agent->rpc));
+    br_log_detail(log, "                  Encrypted: %s", options->key_size != 0 ? "true" : "false");
+    br_log_detail(log, "                   Snapshot: %s", options->snapshot != NULL ? "true" : "false");
+    if (br_options_has_data(options))
+        br_log_detail(log, "             Data directory: %s", options->data_dir);
+    if (strcmp(options->detector, "swim") != 0)
+        br_log_detail(log, "                   Detector: %s", options->detector);
+    br_log_detail(log, "                    Profile: %s", options->profile);
+    br_log_detail(log, "Message Compression Enabled: %s", options->disable_compression ? "false" : "true");
+    if (options->discover != NULL)
+        br_log_detail(log, "               mDNS cluster: %s", options->discover);
+}
+
+void br_agent_start(struct br_agent *agent, const struct br_feature *const *features)
+{
+    BR_ASSERT(agent->state == BR_AGENT_STARTING);
+    agent->features = features;
+    br_log_note(&agent->log, "Starting Bruit agent...");
+    if (!check_step(agent, allocate_feature_states(agent), NULL) ||
+        !check_step(agent, load_saved_files(agent), "Failed to setup the Bruit agent: ") ||
+        !check_step(agent, br_options_check_start(&agent->options, agent->why), NULL) ||
+        !create_engine(agent) || !open_features(agent) ||
+        !check_step(agent, start_rpc_server(agent), "Error starting RPC listener: ")) {
+        br_agent_stop(agent, 1);
+        return;
+    }
+    print_banner(agent);
+    BR_CALL_FEATURES(agent, start, agent);
+}

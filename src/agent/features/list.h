@@ -1,0 +1,52 @@
+/* The features of the agent, one file each, and the few functions that they offer to each other. */
+#ifndef BR_AGENT_FEATURES_LIST_H
+#define BR_AGENT_FEATURES_LIST_H
+
+#include "agent/core/agent.h"
+
+extern const struct br_feature br_feature_aggregate, br_feature_coordinates, br_feature_discover,
+    br_feature_events, br_feature_handlers, br_feature_heartbeat, br_feature_join, br_feature_keyring,
+    br_feature_kv, br_feature_leave, br_feature_members, br_feature_metrics, br_feature_owner,
+    br_feature_query, br_feature_queue_depth, br_feature_signals, br_feature_snapshot, br_feature_stats,
+    br_feature_store, br_feature_streams, br_feature_tags, br_feature_why;
+
+/* All features, in the order in which their hooks are called. Ends with NULL. */
+extern const struct br_feature *const br_features[];
+
+/* Maximum number of addresses in one join: the limit of bruit_uv_join_names(). */
+#define BR_JOIN_NAMES_MAX 1024
+
+struct br_join_result {
+    uint64_t id;        /* from the br_join */
+    uint32_t contacted; /* addresses that answered */
+    const char *error;  /* Serf's message if none did, else NULL */
+};
+
+struct br_join {
+    const char *const *names; /* borrowed for br_join_start() */
+    size_t count;
+    bool replay; /* deliver the past user events that the cluster remembers */
+    void (*done)(struct br_agent *agent, const struct br_join_result *result);
+    uint64_t id; /* the caller's */
+};
+
+/* join.c: starts a join and logs it. `done` follows unless the agent stops; after an early error, within this call. */
+void br_join_start(struct br_agent *agent, const struct br_join *join);
+
+/* leave.c: begins a graceful leave, after which the agent stops. Returns 0 or the engine's error. */
+int br_leave_start(struct br_agent *agent);
+
+/* metrics.c: records a duration under a key in Serf's form, followed by `name` unless that is empty. */
+void br_measure_duration(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns);
+
+/* query.c: responds to a query of the cluster. Returns NULL, or Serf's error message in `why`. */
+const char *br_respond_to_query(struct br_agent *agent, uint64_t handle, struct bruit_bytes payload,
+                                char why[BR_WHY_MAX]);
+
+/* Clamps a configured size limit to the range that the modules accept. */
+static inline uint32_t br_clamp_size_limit(int64_t bytes)
+{
+    return bytes < 1 ? 1 : bytes > UINT16_MAX ? UINT16_MAX : (uint32_t)bytes;
+}
+
+#endif

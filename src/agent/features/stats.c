@@ -1,0 +1,142 @@
+/*
+ * The command `stats`, behind `bruit info`: maps of texts. Five maps are Serf's. bruit's own appear only when they
+ * have something to report, so a healthy agent answers as Serf does.
+ */
+#include "agent/features/list.h"
+
+#include <dirent.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+/* The number of threads of this process, or 1 without /proc. */
+static uint64_t count_threads(void)
+{
+    uint64_t count = 0;
+    DIR *tasks = opendir("/proc/self/task");
+    if (tasks == NULL)
+        return 1;
+    for (struct dirent *entry; (entry = readdir(tasks)) != NULL;)
+        count += entry->d_name[0] != '.';
+    (void)closedir(tasks);
+    return count;
+}
+
+/* Writes the map "runtime" with Go's keys and processor names. Threads stand in for goroutines. */
+static void write_runtime_stats(struct br_blob *out)
+{
+    struct utsname system;
+    const char *arch = uname(&system) == 0 ? system.machine : "?";
+    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    br_pack_map(out, "runtime", 6);
+    br_pack_string(out, "arch",
+                   strcmp(arch, "x86_64") == 0    ? "amd64"
+                   : strcmp(arch, "aarch64") == 0 ? "arm64"
+                                                  : arch);
+    br_rpc_write_decimal(out, "cpu_count", processors > 0 ? (uint64_t)processors : 1);
+    br_rpc_write_decimal(out, "goroutines", count_threads());
+    br_pack_string(out, "max_procs", "1");
+    br_pack_string(out, "os", "linux");
+    br_pack_string(out, "version", "bruit " BRUIT_VERSION);
+}
+
+/* Writes the map "serf": numbers of members, clocks and queues. */
+static void write_serf_stats(struct br_blob *out, const struct br_agent *agent,
+                             const struct bruit_stats *stats)
+{
+    struct bruit_status_counts counts;
+    struct bruit_coord_stats coord = {.resets = 0};
+    bruit_status_counts(agent->engine, &counts);
+    (void)bruit_coord_stats(agent->engine, &coord);
+    br_pack_map(out, "serf", 12);
+    br_rpc_write_decimal(out, "coordinate_resets", coord.resets);
+    br_pack_string(out, "encrypted", agent->options.key_size != 0 ? "true" : "false");
+    br_rpc_write_decimal(out, "event_queue", bruit_event_queued(agent->engine));
+    br_rpc_write_decimal(out, "event_time", bruit_event_time(agent->engine));
+    br_rpc_write_decimal(out, "failed", counts.failed);
+    br_rpc_write_decimal(out, "health_score", stats->health);
+    br_rpc_write_decimal(out, "intent_queue", bruit_status_queued(agent->engine));
+    br_rpc_write_decimal(out, "left", counts.left);
+    br_rpc_write_decimal(out, "member_time", counts.member_time);
+    br_rpc_write_decimal(out, "members", counts.members);
+    br_rpc_write_decimal(out, "query_queue", bruit_query_queued(agent->engine));
+    br_rpc_write_decimal(out, "query_time", bruit_query_time(agent->engine));
+}
+
+/* Writes the map "event_handlers", from EVENT:NAME to script. As in Serf, the last script of a filter wins. */
+static void write_handler_stats(struct br_blob *out, const struct br_scripts *scripts)
+{
+    size_t map = br_rpc_begin(out, "event_handlers");
+    for (size_t i = 0; i < scripts->count; i++) {
+        const struct br_script *script = &scripts->items[i];
+        struct br_blob filter = BR_BLOB_EMPTY;
+        bool is_last = true;
+        for (const struct br_script *later = script + 1; later < scripts->items + scripts->count; later++)
+            is_last &=
+                !br_bytes_equal(script->event, later->event) || !br_bytes_equal(script->name, later->name);
+        if (!is_last)
+            continue;
+        br_blob_add(&filter, script->event);
+        br_blob_text(&filter, ":");
+        br_blob_add(&filter, script->name);
+        br_pack_text(out, NULL, br_blob_bytes(&filter));
+        br_pack_string(out, NULL, script->command);
+        br_blob_release(&filter);
+    }
+    br_rpc_end_map(out, map);
+}
+
+/* Writes the map "rpc", once a client has been refused or disconnected, or has lost records. */
+static void write_rpc_stats(struct br_blob *out, const struct br_rpc *server)
+{
+    struct br_rpc_stats rpc;
+    br_rpc_stats_get(server, &rpc);
+    if (rpc.refused + rpc.cut_malformed + rpc.cut_too_big + rpc.cut_output + rpc.records_dropped == 0)
+        return;
+    br_pack_map(out, "rpc", 9);
+    br_rpc_write_decimal(out, "accepted", rpc.accepted);
+    br_rpc_write_decimal(out, "clients", rpc.clients);
+    br_rpc_write_decimal(out, "cut_malformed", rpc.cut_malformed);
+    br_rpc_write_decimal(out, "cut_output", rpc.cut_output);
+    br_rpc_write_decimal(out, "cut_slow", rpc.cut_slow);
+    br_rpc_write_decimal(out, "cut_too_big", rpc.cut_too_big);
+    br_rpc_write_decimal(out, "held_bytes", rpc.held);
+    br_rpc_write_decimal(out, "records_dropped", rpc.records_dropped);
+    br_rpc_write_decimal(out, "refused", rpc.refused);
+}
+
+/* Writes the map "dropped", once the engine has dropped a message: counts by the reasons of <bruit/stats.h>. */
+static void write_drop_stats(struct br_blob *out, const struct bruit_stats *stats)
+{
+    size_t count = 0;
+    for (int i = 0; i < BRUIT_DROP_COUNT; i++)
+        count += stats->drops[i] > 0;
+    if (count > 0)
+        br_pack_map(out, "dropped", count);
+    for (int i = 0; i < BRUIT_DROP_COUNT; i++)
+        if (stats->drops[i] > 0)
+            br_rpc_write_decimal(out, bruit_drop_name((enum bruit_drop)i), stats->drops[i]);
+}
+
+/* `stats`: answers with all maps. */
+static const char *execute_stats(struct br_request *request)
+{
+    const struct br_agent *agent = request->agent;
+    struct br_blob *out = request->out;
+    struct bruit_stats stats;
+    BR_ASSERT(out->size == 0);
+    bruit_stats_get(agent->engine, &stats);
+    br_pack_map(out, "agent", 1);
+    br_pack_string(out, "name", agent->options.name);
+    write_drop_stats(out, &stats);
+    write_handler_stats(out, &agent->options.scripts);
+    write_rpc_stats(out, agent->rpc);
+    write_runtime_stats(out);
+    write_serf_stats(out, agent, &stats);
+    br_rpc_write_tags(out, "tags", br_agent_self(agent).meta);
+    br_rpc_end_map(out, 0);
+    return NULL;
+}
+
+static const struct br_rpc_command commands[] = {{"stats", execute_stats, BR_RPC_NO_BODY}, {0}};
+
+const struct br_feature br_feature_stats = {.commands = commands};

@@ -1,0 +1,93 @@
+/* Changes of our own tags, by the command `tags` or by a reload. */
+#include "agent/features/list.h"
+
+struct tags {
+    struct br_calls calls; /* that wait for the broadcast of their change */
+    uv_timer_t timeout;
+};
+
+struct tags_args {
+    struct br_mp_list deleted, changed;
+};
+
+static const struct br_mp_field tags_fields[] = {
+    BR_RPC_FIELD(tags_args, deleted, "DeleteTags", LIST, 1),
+    BR_RPC_FIELD(tags_args, changed, "Tags", PAIRS, 0),
+};
+
+/* Answers all waiting `tags` commands, because one broadcast carries all their changes. */
+static void finish_tag_changes(struct br_agent *agent, const char *error)
+{
+    struct tags *tags = br_feature_state(agent, &br_feature_tags);
+    while (tags->calls.first != NULL)
+        br_call_finish(tags->calls.first, error, NULL);
+}
+
+static void on_broadcast_timeout(uv_timer_t *timer)
+{
+    finish_tag_changes(timer->data, "timeout waiting for update broadcast");
+}
+
+/* Answers the waiting commands when the engine has broadcast our new tags. */
+static void on_tags_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    if (event->type == BRUIT_EVENT_META_DONE)
+        finish_tag_changes(agent, NULL);
+}
+
+/* `tags`: deletes tags and then sets tags, in Serf's order. Answers after the broadcast, so the caller may exit. */
+static const char *execute_tags(struct br_request *request)
+{
+    struct br_agent *agent = request->agent;
+    struct tags_args *args = request->args;
+    struct tags *tags = request->state;
+    struct br_tag_set set;
+    struct bruit_bytes key, value;
+    uint8_t meta[BRUIT_META_MAX];
+    size_t size = 0;
+    int error = 0;
+    br_tag_set_read(&set, br_agent_self(agent).meta);
+    while (br_rpc_next_text(&args->deleted, &key))
+        br_tag_set_remove(&set, key);
+    while (error == 0 && br_rpc_next_pair(&args->changed, &key, &value))
+        error = br_tag_set_put(&set, key, value);
+    if (error != 0 || br_tag_set_encode(&set, (unsigned)agent->options.protocol, meta, &size) != 0)
+        return BR_TAGS_TOO_LONG;
+    BR_ASSERT(size <= sizeof meta);
+    if (agent->options.tags_file != NULL &&
+        br_tags_file_write(agent->options.tags_file, &set, request->why) != 0)
+        return request->why;
+    error = bruit_set_meta(agent->engine, br_bytes(meta, size), br_agent_now(agent));
+    if (error != 0)
+        return bruit_strerror(error);
+    if (tags->calls.count == 0)
+        br_agent_start_timer(agent, &tags->timeout, on_broadcast_timeout, agent->options.broadcast_timeout);
+    br_call_open(request, &tags->calls, BR_CALL_BLOCKING, 0);
+    return NULL;
+}
+
+/* Replaces our tags with those of the reloaded configuration, unless a tags file holds them. */
+static void reload_tags(struct br_agent *agent, struct br_options *fresh)
+{
+    char why[BR_WHY_MAX] = "";
+    if (agent->options.tags_file != NULL) {
+        BR_LOG(agent, INFO, "the tags stay as they are in %s", agent->options.tags_file);
+        return;
+    }
+    fresh->protocol = agent->options.protocol; /* it decides the encoding, and a reload cannot change it */
+    int error = br_options_encode_tags(fresh, why);
+    if (error == 0)
+        error = bruit_set_meta(agent->engine, br_bytes(fresh->meta, fresh->meta_size), br_agent_now(agent));
+    if (error != 0)
+        br_log_note(&agent->log, "Failed to update tags: %s", why[0] != 0 ? why : bruit_strerror(error));
+    br_agent_kick(agent);
+}
+
+static const struct br_rpc_command commands[] = {{"tags", execute_tags, BR_RPC_BODY(tags_fields)}, {0}};
+
+const struct br_feature br_feature_tags = {
+    .state_size = sizeof(struct tags),
+    .commands = commands,
+    .engine_event = on_tags_event,
+    .reload = reload_tags,
+};

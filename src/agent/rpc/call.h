@@ -1,0 +1,78 @@
+/*
+ * Calls: requests that stay open after their command has returned, for a later answer or for a stream of records.
+ *
+ * A call is in two lists, its feature's and its client's. When a client goes or the agent stops, the server closes
+ * the calls, so features need no cleanup. Sending never closes a call and never executes a command, so a feature may
+ * send while it walks its list.
+ */
+#ifndef BR_AGENT_RPC_CALL_H
+#define BR_AGENT_RPC_CALL_H
+
+#include "agent/rpc/request.h"
+#include "base/list.h"
+
+/* Maximum number of event streams of one client, and of its watches. */
+#define BR_RPC_STREAMS_MAX 64
+
+enum br_call_kind {
+    BR_CALL_BLOCKING,   /* answered later; the client's next commands wait, as in Serf */
+    BR_CALL_CONCURRENT, /* answered later; the client's next commands execute meanwhile */
+    BR_CALL_STREAM,     /* answered when it is opened; records follow */
+};
+
+/* A feature's open calls, oldest first. All zero is the empty list. */
+struct br_calls {
+    struct br_call *first, *last;
+    size_t count;
+};
+
+struct br_call {
+    struct br_call *next, *previous;
+    struct br_calls *list; /* NULL: closed, and freed once its queued records are written */
+    struct br_list client_link;
+    struct br_client *client;
+    const struct br_rpc_command *command;
+    size_t group;
+    enum br_call_kind kind;
+    uint32_t queued; /* records that the kernel has not taken yet */
+    uint64_t seq;
+
+    /* The rest belongs to the feature. */
+    uint64_t id; /* usually the engine's number for the request */
+    uint64_t value;
+    struct br_blob filter; /* freed with the call */
+};
+
+/* Appends a call for `request` to `list`. Without memory it closes the connection and returns NULL. */
+struct br_call *br_call_open(struct br_request *request, struct br_calls *list, enum br_call_kind kind,
+                             uint64_t id);
+
+/* The same for a stream with a copy of `filter`. Its id is its sequence number. */
+struct br_call *br_call_open_filtered(struct br_request *request, struct br_calls *list,
+                                      struct bruit_bytes filter);
+
+/* Sends the answer, or a stream's last record, and closes the call. Releases `body`. Each argument may be NULL. */
+void br_call_finish(struct br_call *call, const char *error, struct br_blob *body);
+
+/* Closes a call without a message to its client. NULL is allowed. */
+void br_call_close(struct br_call *call);
+
+/* Sends a record of a stream. If the client is too far behind, the record is dropped, counted and logged. */
+void br_call_send(struct br_call *call, const struct br_blob *body);
+
+/* Whether a record would go straight to the kernel. If not, a feature that can defer should wait for `resume`. */
+bool br_call_is_writable(const struct br_call *call);
+
+/* The state of a command group for one client: `size` zeroed bytes, freed with the client. NULL without memory. */
+void *br_client_feature_state(struct br_client *client, size_t group, size_t size);
+
+/* The oldest call with this id, of `client` or, if that is NULL, of any client. NULL if there is none. */
+struct br_call *br_calls_find(const struct br_calls *list, const struct br_client *client, uint64_t id);
+
+/* The number of calls in `list` that belong to `client`. */
+size_t br_calls_count(const struct br_calls *list, const struct br_client *client);
+
+/* Whether `client` may open another of at most `max` calls. It must leave as many places free as it uses itself. */
+bool br_calls_have_room(const struct br_calls *list, const struct br_client *client, size_t max);
+
+#endif
