@@ -108,12 +108,15 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     return module->init == NULL ? 0 : module->init(state, host);
 }
 
-static int add_modules(struct bruit_engine *engine, const struct bruit_config *config)
+/* After an error, *part is the name of the module that failed. */
+static int add_modules(struct bruit_engine *engine, const struct bruit_config *config, const char **part)
 {
     for (size_t i = 0; i < config->module_count; i++) {
         int status = add_module(engine, config->modules[i]);
-        if (status != 0)
+        if (status != 0) {
+            *part = config->modules[i]->name;
             return status;
+        }
     }
     return 0;
 }
@@ -133,16 +136,22 @@ static int be_born(struct bruit_engine *engine, const struct bruit_config *confi
     return status;
 }
 
-static int init_engine(struct bruit_engine *engine, const struct bruit_config *config)
+static int init_engine(struct bruit_engine *engine, const struct bruit_config *config, const char **part)
 {
     int status = add_keys(engine, config);
     if (status == 0)
-        status = add_modules(engine, config);
+        status = add_modules(engine, config, part);
     if (status == 0)
         status = be_born(engine, config);
     br_broadcast_set_room(&engine->broadcast,
                           br_packet_budget(&engine->wire, engine->core.config.packet_size_max));
     return status;
+}
+
+static void trace_no_memory(const struct br_tracer *tracer, const struct br_alloc *alloc, const char *part)
+{
+    BR_TRACE(tracer, start_without_memory, .part = part, .size = alloc->missing, .in_use = alloc->in_use,
+             .limit = alloc->max);
 }
 
 int bruit_engine_new(struct bruit_engine **out, const struct bruit_config *config,
@@ -156,16 +165,22 @@ int br_engine_new(struct bruit_engine **out, const struct bruit_config *config, 
 {
     if (bruit_config_check(config) != NULL || env->struct_size != sizeof *env)
         return BRUIT_EINVAL;
+    const char *part = "the engine";
+    struct br_tracer tracer;
+    br_tracer_init(&tracer, env->trace, env->context, env->trace_level);
+    tracer.now = now;
     struct br_alloc alloc;
     br_alloc_init(&alloc, env, config->memory_max);
     struct bruit_engine *engine = br_alloc_new(&alloc, sizeof *engine);
-    if (engine == NULL)
+    if (engine == NULL) {
+        trace_no_memory(&tracer, &alloc, part);
         return BRUIT_ENOMEM;
+    }
     engine->env = *env;
     engine->core.alloc = alloc;
     engine->core.now = now;
-    br_tracer_init(&engine->core.tracer, env->trace, env->context, env->trace_level);
-    engine->core.tracer.now = now;
+    engine->core.tracer = tracer;
+    engine->misuse.started_at = now;
     int status = copy_config(engine, config);
     br_roster_init(&engine->own_roster, &engine->core.alloc, config->seed);
     engine->core.roster = shared != NULL ? shared : &engine->own_roster;
@@ -173,7 +188,9 @@ int br_engine_new(struct bruit_engine **out, const struct bruit_config *config, 
     init_wire(engine);
     init_machines(engine, now);
     if (status == 0)
-        status = init_engine(engine, config);
+        status = init_engine(engine, config, &part);
+    if (status == BRUIT_ENOMEM)
+        trace_no_memory(&tracer, &engine->core.alloc, part);
     if (status != 0) {
         bruit_engine_free(engine);
         return status;

@@ -11,6 +11,7 @@
  *      exchange.c  writes and merges the push/pull message
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
+ *      misuse.c    reports mistakes of the program
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
  */
@@ -26,6 +27,7 @@
 #include "detect/heartbeat.h"
 #include "detect/probe.h"
 #include "detect/suspicion.h"
+#include "engine/misuse.h"
 #include "engine/stream.h"
 #include "member/core.h"
 #include "module/host.h"
@@ -100,6 +102,7 @@ struct br_untold {
 
 struct bruit_engine {
     struct br_core core;
+    struct br_misuse misuse;
     struct br_roster own_roster;
     struct bruit_env env;
     struct br_keyring keyring;

@@ -134,5 +134,7 @@ static bool next_untold(struct bruit_engine *engine, struct bruit_event *out)
 
 bool bruit_next_event(struct bruit_engine *engine, struct bruit_event *out)
 {
+    engine->misuse.duties |= BR_DUTY_EVENTS;
+    engine->misuse.has_lost_event = false;
     return next_news(engine, out) || next_queued(engine, out) || next_untold(engine, out);
 }

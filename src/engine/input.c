@@ -61,6 +61,8 @@ void br_engine_pass_time(struct bruit_engine *engine, bruit_time now)
     struct br_core *core = &engine->core;
     if (BR_UNLIKELY(now == BRUIT_NEVER)) /* a tick at the deadline of an idle engine, at which nothing is due */
         now = core->now;
+    if (BR_UNLIKELY(now >= engine->misuse.check_at || now < core->now || engine->misuse.is_busy))
+        br_misuse_check(engine, now);
     bruit_time silence = br_time_since(core->now, now);
     if (now > core->now)
         core->now = now;
@@ -78,6 +80,15 @@ void br_engine_input(struct bruit_engine *engine, bruit_time now)
     br_engine_pass_time(engine, now);
     br_event_release(engine);
     br_store_release(engine);
+}
+
+/* Begins a tick or a received datagram. The caller clears `is_busy` at its end. */
+static inline void begin_driver_input(struct bruit_engine *engine, bruit_time now)
+{
+    if (BR_UNLIKELY(now - engine->misuse.started_at < BR_MISUSE_YOUTH))
+        br_misuse_check_unit(engine, now);
+    br_engine_input(engine, now);
+    engine->misuse.is_busy = true;
 }
 
 /* ---- leaf messages ---- */
@@ -226,12 +237,13 @@ int bruit_recv_datagram(struct bruit_engine *engine, const struct bruit_addr *fr
                         bruit_time now)
 {
     const struct br_packet_sink sink = {engine, take_leaf, take_drop};
-    br_engine_input(engine, now);
+    begin_driver_input(engine, now);
     engine->core.stats.datagrams_in++;
     engine->core.stats.bytes_in += packet.size;
     engine->packet_from = from;
     int status = br_packet_open(&engine->wire, &engine->scratch, packet, &sink, NULL);
     engine->packet_from = NULL;
+    engine->misuse.is_busy = false;
     return status;
 }
 
@@ -294,7 +306,8 @@ static void tick_sync(struct bruit_engine *engine)
 
 int bruit_tick(struct bruit_engine *engine, bruit_time now)
 {
-    br_engine_input(engine, now);
+    engine->misuse.duties |= BR_DUTY_TICK;
+    begin_driver_input(engine, now);
     notice_stall(engine); /* a driver may have called everything but this function in time */
     tick_suspicion(engine);
     tick_probe(engine);
@@ -306,6 +319,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     br_streams_tick(engine);
     br_hosts_tick(engine);
     br_requests_progress(engine);
+    engine->misuse.is_busy = false;
     return 0;
 }
 

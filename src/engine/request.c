@@ -130,6 +130,7 @@ int bruit_leave(struct bruit_engine *engine, bruit_time timeout, bruit_time now)
         return BRUIT_ECLOSED;
     if (engine->leave_stage != BR_LEAVE_NOT)
         return BRUIT_EBUSY;
+    br_misuse_check_leave(engine);
     engine->leave_stage = BR_LEAVE_MODULES;
     engine->leave_timeout = timeout;
     engine->leave_deadline = br_time_add(engine->core.now, timeout);

@@ -406,6 +406,7 @@ static void open_probe_stream(struct bruit_engine *engine)
 
 bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *out)
 {
+    engine->misuse.duties |= BR_DUTY_STREAMS;
     open_probe_stream(engine);
     for (uint32_t i = 0; i < engine->streams.count;) {
         uint32_t before = engine->streams.count;

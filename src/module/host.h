@@ -70,6 +70,12 @@ int br_host_key(struct bruit_host *host, enum br_key_change change, struct bruit
  */
 int br_host_conclude(struct bruit_host *host, const struct bruit_event *event);
 
+/* Reports that an event about `name` found no room, but only once until the program pulls again. */
+void br_host_event_lost(struct bruit_host *host, struct bruit_bytes name);
+
+/* For a request to a module that the engine lacks: reports it once, and returns BRUIT_ENOENT. */
+int br_module_missing(struct bruit_engine *engine, const struct bruit_module *module);
+
 /* Begins an input of the engine. Every function with which a program changes a module's state starts with it. */
 void br_host_input(struct bruit_host *host, bruit_time now);
 

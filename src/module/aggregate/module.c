@@ -250,7 +250,7 @@ static int publish(struct bruit_engine *engine, struct bruit_bytes name, struct 
     struct br_aggregate *a = aggregate_of(engine);
     struct bruit_bytes tag;
     if (a == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_aggregate_module);
     if (name.size == 0 || name.size > BRUIT_AGGREGATE_NAME_MAX)
         return name.size == 0 ? BRUIT_EINVAL : BRUIT_ETOOBIG;
     if (br_aggregate_is_tag(name, &tag))

@@ -311,7 +311,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
     static const struct bruit_kv_write plain = {.struct_size = sizeof plain};
     struct br_kv *kv = br_kv_of(engine);
     if (kv == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_kv_module);
     br_host_input(kv->host, now);
     if (how == NULL)
         how = &plain;

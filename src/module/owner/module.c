@@ -5,6 +5,7 @@
  * The table is rebuilt when somebody asks for an owner and members have joined, gone or changed since the last time. So
  * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys.
  */
+#include "module/host.h"
 #include "module/owner/map.h"
 
 #include <bruit/error.h>
@@ -128,7 +129,7 @@ int bruit_owner_find(struct bruit_engine *engine, struct bruit_bytes key, bruit_
 {
     struct owner *o = bruit_engine_module(engine, &bruit_owner_module);
     if (o == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_owner_module);
     if (count == 0 || count > BRUIT_OWNERS_MAX)
         return BRUIT_EINVAL;
     int error = refresh(o);

@@ -237,7 +237,7 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
 {
     struct events *e = events_of(engine);
     if (e == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_event_module);
     br_host_input(e->host, now);
     int status = bruit_user_event_check(engine, name, payload, NULL, 0);
     if (status != 0)

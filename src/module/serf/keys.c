@@ -47,7 +47,7 @@ int bruit_keys_ask(struct bruit_engine *engine, enum bruit_keys_command command,
     uint8_t buffer[KEY_CARRIED_MAX + 32];
     struct br_writer w;
     if (k == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_keys_module);
     if ((unsigned)command > BRUIT_KEYS_LIST)
         return BRUIT_EINVAL;
     if (key.size > KEY_CARRIED_MAX)

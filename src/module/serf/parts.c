@@ -20,7 +20,7 @@ void br_parts_emit(struct bruit_host *host, struct bruit_event event, struct bru
         br_write_bytes(&w, parts[i]);
     event.data = br_writer_bytes(&w);
     if (w.failed || bruit_host_emit(host, &event) != 0)
-        BR_TRACE(br_host_tracer(host), event_lost, .name = name);
+        br_host_event_lost(host, name);
     (void)bruit_host_resize(host, data, data == NULL ? 0 : size, 0);
 }
 

@@ -221,7 +221,7 @@ int bruit_query_start(struct bruit_engine *engine, const struct bruit_query_para
 {
     struct br_queries *q = br_query_of(engine);
     if (q == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_query_module);
     br_host_input(q->host, now);
     return start(q, params, 0, request);
 }

@@ -49,7 +49,7 @@ static void emit(struct br_status *s, uint32_t entry, uint32_t change)
                                 .changes = change,
                                 .data = br_writer_bytes(&w)};
     if (bruit_host_emit(s->host, &event) != 0)
-        BR_TRACE(s->tracer, event_lost, .name = member.name);
+        br_host_event_lost(s->host, member.name);
 }
 
 static void report_join(struct br_status *s, uint32_t entry)
@@ -311,7 +311,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
 {
     struct br_status *s = br_status_of(engine);
     if (s == NULL)
-        return BRUIT_ENOENT;
+        return br_module_missing(engine, &bruit_status_module);
     br_host_input(s->host, now);
     struct br_status_removal *removal = free_removal(s);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX)
