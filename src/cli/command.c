@@ -1,280 +1,261 @@
-/* Functions shared by the subcommands; see command.h. */
+/* Runs one command: its flags, its words, its help and its connection; see command.h. */
 #include "cli/command.h"
 
 #include "agent/config/options.h"
 
-#include <stdarg.h>
-#include <stdio.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-const struct br_command *const br_commands[] = {
-    &br_command_agent,  &br_command_agg,          &br_command_completion, &br_command_doctor,
-    &br_command_event,  &br_command_force_leave,  &br_command_heartbeat,  &br_command_info,
-    &br_command_join,   &br_command_keygen,       &br_command_keys,       &br_command_kv,
-    &br_command_kv_cas, &br_command_kv_delete,    &br_command_kv_get,     &br_command_kv_list,
-    &br_command_kv_put, &br_command_kv_stat,      &br_command_kv_watch,   &br_command_leave,
-    &br_command_man,    &br_command_members,      &br_command_monitor,    &br_command_owner,
-    &br_command_query,  &br_command_reachability, &br_command_rtt,        &br_command_sim,
-    &br_command_tags,   &br_command_version,      &br_command_wait,       &br_command_why,
-};
-const size_t br_command_count = sizeof br_commands / sizeof br_commands[0];
+/* Returned instead of an exit code when the command can go on. */
+#define CONTINUE (-1)
 
-/* The agent's are made of the table that its configuration files are read with. */
+/* ------------------------------------------------------------------ flags and help */
+
+static const struct br_flag shared_flags[] = {
+    {"format", BR_FLAG_TEXT, offsetof(struct br_cli, format), "text|json", NULL,
+     "The output format. Default: text."},
+    {"rpc-addr", BR_FLAG_TEXT, offsetof(struct br_cli, rpc_addr), "127.0.0.1:7373", NULL,
+     "The agent's RPC address. Default: $SERF_RPC_ADDR, $BRUIT_RPC_ADDR, or 127.0.0.1:7373."},
+    {"rpc-auth", BR_FLAG_TEXT, offsetof(struct br_cli, rpc_auth), "token", NULL,
+     "The agent's RPC token. Default: $SERF_RPC_AUTH."},
+};
+
+static int compare_flag_names(const void *a, const void *b)
+{
+    return strcmp(((const struct br_flag *)a)->name, ((const struct br_flag *)b)->name);
+}
+
+/* The options of a command lie directly behind its struct br_cli, so that one table of offsets can fill both. */
 size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_COMMAND_FLAGS_MAX])
 {
     if (command == &br_command_agent)
         return br_options_flags(out, BR_COMMAND_FLAGS_MAX);
-    if (command->flag_count > 0)
-        memcpy(out, command->flags, command->flag_count * sizeof out[0]);
-    return command->flag_count;
+    size_t count = command->traits & BR_COMMAND_RPC ? 3 : command->traits & BR_COMMAND_FORMAT ? 1 : 0;
+    BR_ASSERT(count + command->flag_count <= BR_COMMAND_FLAGS_MAX);
+    memcpy(out, shared_flags, count * sizeof out[0]);
+    for (size_t i = 0; i < command->flag_count; i++) {
+        BR_ASSERT(command->flags[i].offset < command->options_size);
+        out[count] = command->flags[i];
+        out[count++].offset += sizeof(struct br_cli);
+    }
+    qsort(out, count, sizeof out[0], compare_flag_names);
+    return count;
 }
 
-/* ------------------------------------------------------------------ groups */
-
-bool br_is_in_group(const struct br_command *command, const char *group)
+void br_command_help(const struct br_command *command, struct br_blob *out)
 {
-    size_t size = strlen(group);
-    return strncmp(command->name, group, size) == 0 && command->name[size] == ' ';
+    struct br_flag flags[BR_COMMAND_FLAGS_MAX];
+    if (command == &br_command_agent) {
+        br_options_help(out);
+        return;
+    }
+    size_t count = br_command_flags(command, flags);
+    br_blob_printf(out, "%s%s", command->usage, count > 0 ? "\nOptions:\n\n" : "");
+    br_flags_help(flags, count, out);
+    if (br_command_is_group(command)) {
+        br_blob_text(out, "\n  Available commands are:\n\n");
+        br_command_list(command, out);
+        br_blob_printf(out, "\n  \"bruit %s <command> -help\" explains a command.\n", command->name);
+    }
 }
 
-void br_group_help(const struct br_command *group, struct br_blob *out)
-{
-    br_blob_text(out, "  Available commands are:\n\n");
-    for (size_t i = 0; i < br_command_count; i++)
-        if (br_is_in_group(br_commands[i], group->name))
-            br_blob_printf(out, "    %-15s %s\n", br_commands[i]->name, br_commands[i]->synopsis);
-    br_blob_printf(out, "\n  \"bruit %s <command> -help\" explains a command.\n", group->name);
-}
-
-/* As with a command that does not exist, or with none at all. */
-int br_group_run(const struct br_command *group, int argc, char **argv)
+void br_command_print_help(const struct br_command *command, FILE *file)
 {
     struct br_blob help = BR_BLOB_EMPTY;
-    if (argc > 0)
-        (void)fprintf(stderr, "bruit: there is no command '%s %s'.\n\n", group->name, argv[0]);
-    group->help(&help);
-    (void)fprintf(stderr, "%s", br_blob_string(&help));
-    br_blob_release(&help);
-    return 127;
+    br_command_help(command, &help);
+    br_blob_flush(&help, file);
 }
 
-/* ------------------------------------------------------------------ printing */
+/* ------------------------------------------------------------------ the command line */
 
-/* How the command that runs prints: a process runs one, and all that it says obeys this. */
-static bool is_json, has_data;
-/* What was meant as a flag, it seems, and stands where it is none. */
-static const char *late_flag;
-
-bool br_wants_json(void)
+/* Looks for -format=json in words that could not be parsed, so that the error has the format that was meant. */
+static bool mentions_json(int argc, char **argv)
 {
-    return is_json;
-}
-
-void br_say(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vprintf(format, arguments);
-    va_end(arguments);
-    (void)putchar('\n');
-}
-
-void br_say_buffer(struct br_blob *text)
-{
-    if (text->size > 0) /* an empty one has no data */
-        (void)fwrite(text->data, 1, text->size, stdout);
-    (void)putchar('\n');
-}
-
-void br_say_json(struct br_json *json)
-{
-    br_say_buffer(&json->out);
-    br_blob_release(&json->out);
-}
-
-/* Some of Serf's sentences end in empty lines, which are no part of what went wrong. */
-static void say_error(const char *text)
-{
-    struct br_json json = {.is_compact = true};
-    struct bruit_bytes bytes = br_bytes_string(text);
-    while (bytes.size > 0 && bytes.data[bytes.size - 1] == '\n')
-        bytes.size--;
-    br_json_open(&json, '{');
-    br_json_name(&json, "error");
-    br_json_text(&json, bytes);
-    br_json_close(&json, '}');
-    br_say_json(&json);
-}
-
-int br_error(const char *format, ...)
-{
-    va_list arguments;
-    char *text = NULL;
-    va_start(arguments, format);
-    int size = vasprintf(&text, format, arguments);
-    va_end(arguments);
-    if (size < 0)
-        text = NULL;
-    if (is_json)
-        say_error(text == NULL ? "out of memory" : text);
-    else
-        (void)fprintf(has_data ? stderr : stdout, "%s\n", text == NULL ? "out of memory" : text);
-    free(text);
-    return 1;
-}
-
-/* ------------------------------------------------------------------ flags */
-
-struct br_agent_flags br_agent_flags_filled(const struct br_agent_flags *typed)
-{
-    static const char *const names[] = {"SERF_RPC_ADDR", "BRUIT_RPC_ADDR"};
-    struct br_agent_flags where = *typed;
-    for (size_t i = 0; i < 2 && where.rpc_addr == NULL; i++) {
-        const char *value = getenv(names[i]);
-        where.rpc_addr = value != NULL && value[0] != 0 ? value : NULL;
-    }
-    if (where.rpc_addr == NULL)
-        where.rpc_addr = "127.0.0.1:7373";
-    if (where.rpc_auth == NULL)
-        where.rpc_auth = getenv("SERF_RPC_AUTH");
-    return where;
-}
-
-bool br_check_format(const char *format)
-{
-    if (strcmp(format, "text") == 0 || strcmp(format, "json") == 0)
-        return true;
-    (void)br_error("Invalid output format \"%s\": write text or json", format);
-    return false;
-}
-
-/* What flags that were read say about the format. */
-static bool is_json_in(const struct br_flag *flags, size_t count, const void *target)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(flags[i].name, "format") == 0)
-            return strcmp(*(const char *const *)((const char *)target + flags[i].offset), "json") == 0;
-    return false;
-}
-
-/* What words say that could not be read as flags: the sentence about them should have the form that was meant. */
-static bool is_json_among(int argc, char **argv)
-{
-    for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++) {
-        const char *word = argv[i] + (argv[i][0] == '-' && argv[i][1] == '-');
-        const char *next = i + 1 < argc ? argv[i + 1] : "";
-        if (strcmp(word, "-format=json") == 0 || (strcmp(word, "-format") == 0 && strcmp(next, "json") == 0))
+    for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (br_word_is_one_of(argv[i], "-format=json|--format=json") ||
+            (i > 0 && strcmp(argv[i], "json") == 0 && br_word_is_one_of(argv[i - 1], "-format|--format")))
             return true;
-    }
     return false;
 }
 
-static const char *find_late_flag(const struct br_flag *flags, size_t count, int argc, char **argv, int rest)
+/* Parses the flags at the start of `cli->words` and removes them. Returns CONTINUE or the exit code. */
+static int take_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
 {
-    bool is_ended = rest > 0 && strcmp(argv[rest - 1], "--") == 0;
-    for (int i = rest; i < argc && !is_ended; i++)
-        if (br_flags_has(&(struct br_flags_syntax){.flags = flags, .count = count}, argv[i]))
-            return argv[i];
+    char why[BR_WHY_MAX];
+    int used;
+    enum br_flags_result result = br_flags_parse(syntax, cli, cli->word_count, cli->words, &used, why);
+    if (result == BR_FLAGS_HELP) {
+        br_command_print_help(cli->command, stderr);
+        return 0;
+    }
+    cli->is_json = strcmp(cli->format, "json") == 0;
+    if (result != BR_FLAGS_OK) {
+        cli->is_json |= mentions_json(cli->word_count, cli->words);
+        if (cli->is_json)
+            return br_cli_error(cli, "%s: %s", syntax->command, why);
+        (void)fprintf(stderr, "%s: %s\n", syntax->command, why);
+        return 1;
+    }
+    cli->words += used;
+    cli->word_count -= used;
+    return CONTINUE;
+}
+
+/* Serf silently ignores the flag in "leave now -rpc-addr=X", and stops the wrong agent. We at least warn. */
+static void find_late_flag(struct br_cli *cli, const struct br_flags_syntax *syntax)
+{
+    for (int i = 0; i < cli->word_count && cli->late_flag == NULL; i++)
+        if (br_flags_has(syntax, cli->words[i]))
+            cli->late_flag = cli->words[i];
+    if (cli->late_flag != NULL && !(cli->command->traits & BR_COMMAND_DATA))
+        (void)fprintf(stderr, "%s: %s is not read as a flag, because it follows \"%s\": write flags first.\n",
+                      syntax->command, cli->late_flag, cli->words[0]);
+}
+
+/* Removes the first word and returns the subcommand that it names. Otherwise prints the error and returns NULL. */
+static const struct br_subcommand *take_subcommand(struct br_cli *cli)
+{
+    const char *name = cli->command->name;
+    BR_ASSERT(cli->word_count > 0);
+    cli->subcommand = *cli->words++;
+    cli->word_count--;
+    for (const struct br_subcommand *known = cli->command->subcommands; known->name != NULL; known++)
+        if (strcmp(known->name, cli->subcommand) == 0)
+            return known;
+    (void)br_cli_error(cli, "There is no \"bruit %s %s\": \"bruit %s -help\" lists what there is", name,
+                       cli->subcommand, name);
     return NULL;
 }
 
-/* "leave now -rpc-addr=X" would end the agent here, as Serf's does without a word. Its stdout stays as it is. */
-static void warn_of_late_flag(const char *command, const char *word)
+/* Checks the format and the number of words, and then calls the function of the command or subcommand. */
+static int check_and_run(struct br_cli *cli, const struct br_subcommand *subcommand)
 {
-    (void)fprintf(stderr, "%s: %s is not read as a flag, because it follows \"%s\": write flags first.\n",
-                  command, late_flag, word);
+    struct br_arity arity = cli->command->arity;
+    if (subcommand != NULL)
+        arity = (struct br_arity){subcommand->words_min, subcommand->words_max,
+                                  "Too few command line arguments.", "Too many command line arguments."};
+    if (!(cli->command->traits & BR_COMMAND_CHECKS_FORMAT) && !br_word_is_one_of(cli->format, "text|json"))
+        return br_cli_error(cli, "Invalid output format \"%s\": write text or json", cli->format);
+    if (arity.too_few != NULL && cli->word_count < arity.min)
+        return br_cli_usage_error(cli, arity.too_few);
+    if (arity.too_many != NULL && cli->word_count > arity.max)
+        return br_cli_usage_error(cli, arity.too_many);
+    return subcommand != NULL ? subcommand->run(cli) : cli->command->run(cli);
 }
 
-bool br_has_late_flag(void)
+/* Parses "FLAGS [SUBCOMMAND FLAGS] WORDS" and runs the command. Returns the exit code. */
+static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *syntax)
 {
-    return late_flag != NULL;
+    const struct br_subcommand *subcommand = NULL;
+    char **start = cli->words;
+    int code = take_flags(cli, syntax);
+    bool flags_ended = cli->words > start && strcmp(cli->words[-1], "--") == 0;
+    if (code == CONTINUE && cli->command->subcommands != NULL && cli->word_count > 0) {
+        subcommand = take_subcommand(cli);
+        code = subcommand == NULL ? 1 : flags_ended ? CONTINUE : take_flags(cli, syntax);
+        flags_ended |= strcmp(cli->words[-1], "--") == 0;
+    }
+    if (code != CONTINUE)
+        return code;
+    if (!flags_ended)
+        find_late_flag(cli, syntax);
+    return check_and_run(cli, subcommand);
 }
 
-int br_parse_flags(const struct br_command *command, const struct br_flag *flags, size_t count, void *target,
-                   int argc, char **argv, int *rest)
+static const char *getenv_or(const char *name, const char *fallback)
 {
-    char name[64], why[BR_WHY_MAX] = "";
+    const char *value = getenv(name);
+    return value != NULL && value[0] != 0 ? value : fallback;
+}
+
+int br_command_run(const struct br_command *command, int argc, char **argv)
+{
+    struct br_flag flags[BR_COMMAND_FLAGS_MAX];
+    char name[64];
+    BR_ASSERT(!br_command_is_group(command));
+    if (command->run_unparsed != NULL)
+        return command->run_unparsed(argc, argv);
+    struct br_cli *cli = calloc(1, sizeof *cli + command->options_size);
+    if (cli == NULL) {
+        perror("bruit");
+        return 1;
+    }
+    *cli = (struct br_cli){
+        .command = command,
+        .format = "text",
+        .rpc_addr = getenv_or("SERF_RPC_ADDR", getenv_or("BRUIT_RPC_ADDR", "127.0.0.1:7373")),
+        .rpc_auth = getenv("SERF_RPC_AUTH"),
+        .options = cli + 1,
+        .words = argv,
+        .word_count = argc,
+        .failure = command->failure,
+    };
     (void)snprintf(name, sizeof name, "bruit %s", command->name);
-    has_data = command->has_data;
-    br_flags_defaults(flags, count, target);
-    enum br_flags_result result = br_flags_read(flags, count, target, name, argc, argv, rest, why);
-    if (result == BR_FLAGS_HELP) {
-        struct br_blob help = BR_BLOB_EMPTY;
-        command->help(&help);
-        (void)fprintf(stderr, "%s", br_blob_string(&help));
-        br_blob_release(&help);
-        return 0;
-    }
-    is_json = result == BR_FLAGS_OK ? is_json_in(flags, count, target) : is_json_among(argc, argv);
-    if (result == BR_FLAGS_OK) {
-        late_flag = find_late_flag(flags, count, argc, argv, *rest);
-        if (late_flag != NULL && !has_data)
-            warn_of_late_flag(name, argv[*rest]);
-        return -1;
-    }
-    if (is_json)
-        return br_error("%s: %s", name, why);
-    (void)fprintf(stderr, "%s: %s\n", name, why);
-    return 1;
-}
-
-void br_take_word(int *argc, char ***argv, int at)
-{
-    memmove(*argv + 1, *argv, (size_t)at * sizeof **argv);
-    --*argc;
-    ++*argv;
-}
-
-/* How it is called: the lines of the usage up to the first empty one. */
-static void say_how(const struct br_command *command, const char *message, const char *usage)
-{
-    const char *end = strstr(usage, "\n\n");
-    (void)fprintf(stderr, "%s\n\n%.*s\n\n\"bruit %s -help\" tells more.\n", message,
-                  end == NULL ? 0 : (int)(end - usage), usage, command->name);
-}
-
-int br_misused(const struct br_command *command, const char *message)
-{
-    struct br_blob help = BR_BLOB_EMPTY, text = BR_BLOB_EMPTY;
-    command->help(&help);
-    const char *usage = br_blob_string(&help);
-    br_blob_text(&text, message);
-    if (has_data && late_flag != NULL)
-        br_blob_printf(&text,
-                       "%s%s stands too late: flags come before all other words, \"--\" before what is none.",
-                       message[0] != 0 ? " " : "", late_flag);
-    const char *said = br_blob_string(&text);
-    if (is_json)
-        (void)br_error("%.*s", said[0] != 0 ? 1000 : (int)strcspn(usage, "\n"), said[0] != 0 ? said : usage);
-    else if (has_data)
-        say_how(command, said, usage);
-    else
-        (void)printf("%s%s%s", said, said[0] != 0 ? "\n\n" : "", usage);
-    br_blob_release(&help);
-    br_blob_release(&text);
-    return 1;
+    struct br_flags_syntax syntax = {flags, br_command_flags(command, flags), name, BR_FLAGS_GO};
+    br_flags_defaults(flags, syntax.count, cli);
+    br_json_object(&cli->json, NULL);
+    int code = parse_and_run(cli, &syntax);
+    if (!br_cli_print_result(cli) && code == 0)
+        code = 1;
+    br_session_close(&cli->session);
+    br_blob_release(&cli->request);
+    br_blob_release(&cli->json.out);
+    br_flags_release(flags, syntax.count, cli);
+    free(cli);
+    return code;
 }
 
 /* ------------------------------------------------------------------ the agent */
 
-bool br_connect(struct br_session *session, const struct br_agent_flags *where)
+bool br_cli_connect(struct br_cli *cli)
 {
-    struct br_agent_flags filled = br_agent_flags_filled(where);
-    int error = br_session_open(session, filled.rpc_addr, filled.rpc_auth);
+    BR_ASSERT(cli->command->traits & BR_COMMAND_RPC);
+    if (cli->session.state != BR_SESSION_CLOSED)
+        return true;
+    int error = br_session_open(&cli->session, cli->rpc_addr, cli->rpc_auth);
     if (error == 0)
         return true;
-    (void)br_failed(session, "Error connecting to Serf agent: ");
-    /* Scripts get Serf's sentence and nothing else; somebody at a terminal may never have seen it before. */
+    cli->failure = "Error connecting to Serf agent";
+    (void)br_cli_session_error(cli);
+    /* Scripts get only Serf's sentence. A person at a terminal may not know it. */
     if (error != BRUIT_EREMOTE && isatty(STDERR_FILENO))
         (void)fprintf(stderr, "Is an agent running there? \"bruit agent\" starts one, and -rpc-addr or "
                               "SERF_RPC_ADDR says where another is.\n");
     return false;
 }
 
-int br_failed(struct br_session *session, const char *prefix)
+bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply)
 {
-    (void)br_error("%s%s", prefix, session->why);
-    br_session_close(session);
-    return 1;
+    if (!br_cli_connect(cli))
+        return false;
+    br_cli_print_progress(cli);
+    if (br_session_request(&cli->session, command, &cli->request, reply) == 0)
+        return true;
+    (void)br_cli_session_error(cli);
+    return false;
+}
+
+bool br_cli_begin_stream(struct br_cli *cli)
+{
+    if (!br_cli_connect(cli))
+        return false;
+    br_cli_exit_on_interrupt(0);
+    cli->session.watches_stdout = true;
+    cli->json.layout = BR_JSON_COMPACT;
+    return true;
+}
+
+static volatile sig_atomic_t interrupt_exit_code;
+
+static void exit_at_once(int signal_number)
+{
+    (void)signal_number;
+    _exit(interrupt_exit_code);
+}
+
+void br_cli_exit_on_interrupt(int code)
+{
+    interrupt_exit_code = code;
+    (void)signal(SIGINT, exit_at_once);
 }

@@ -1,120 +1,150 @@
 /*
- * The subcommands of the program, and the functions that they share.
+ * A command of the program, and what all commands share (docs/decisions/0015-commands-as-tables.md).
  *
- * Each is in a file cmd_NAME.c, with one function for each subcommand. Several may form a group: a command "kv", and
- * others with names of two words, "kv get" and so on. Texts and exit codes are those of Serf's command line
- * (docs/wire/serf-agent.md section 7), including errors on stdout, because scripts read them.
+ * br_command_run() parses the flags, counts the other words and calls the command's function. That function writes a
+ * request, calls the agent, and writes its result as text and as JSON. br_command_run() prints the form that the user
+ * chose and frees everything, so the function may return at any point. commands/event.c is a short example.
+ *
+ * Texts and exit codes are those of Serf (docs/wire/serf-agent.md section 7), because scripts read them.
  */
 #ifndef BR_CLI_COMMAND_H
 #define BR_CLI_COMMAND_H
 
+#include "base/check.h"
+#include "cli/clock.h"
+#include "cli/session.h"
 #include "text/flags.h"
 #include "text/json.h"
-#include "cli/session.h"
+#include "text/pack.h"
+#include "text/quote.h"
+#include "text/table.h"
 
-struct br_command {
-    const char *name;
-    const char *synopsis;              /* one line for the list of commands; NULL: it is not listed */
-    int (*run)(int argc, char **argv); /* of what follows the name; returns the exit code */
-    void (*help)(struct br_blob *out); /* the usage */
-    const struct br_flag *flags;       /* what the usage, completion and the man page list */
-    size_t flag_count;
-    const char *words; /* what stands behind the flags, as br_flag.argument says it; NULL: nothing known */
-    /*
-     * Its words may be anybody's data, and what it prints goes into files and variables. So none of its words is taken
-     * for -h or -version of bruit's own, and what goes wrong is said on stderr. Serf's commands know no such care.
-     */
-    bool has_data;
+#include <inttypes.h>
+
+/* One run of a command. */
+struct br_cli {
+    const struct br_command *command;
+    const char *subcommand; /* its name, or NULL */
+
+    /* The command line. The flags of the command itself are in `options`. */
+    const char *format, *rpc_addr, *rpc_auth;
+    bool is_json;
+    const void *options;
+    char **words; /* the arguments behind the flags */
+    int word_count;
+    const char *late_flag; /* the first of `words` that looks like a flag, or NULL */
+
+    struct br_session session;
+    struct br_blob request; /* the body of the next request */
+    const char *failure;    /* the prefix for errors of the session; at first that of the command */
+
+    /* The result. The outermost JSON object is open already. The table is printed below the text. */
+    struct br_json json;
+    struct br_blob text;
+    struct br_columns table;
 };
 
-/* Whether `command` is one of the group called `group`. */
-bool br_is_in_group(const struct br_command *command, const char *group);
+enum br_command_trait {
+    BR_COMMAND_FORMAT = 1, /* has -format */
+    BR_COMMAND_RPC = 2,    /* has -format, -rpc-addr and -rpc-auth */
+    /* Handles the user's data: a word like -v is a value, and errors go to stderr. Serf prints errors on stdout. */
+    BR_COMMAND_DATA = 4,
+    BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */
+};
 
-/* The commands of a group with their synopses; and what running the group by itself does: say that none was named. */
-void br_group_help(const struct br_command *group, struct br_blob *out);
-int br_group_run(const struct br_command *group, int argc, char **argv);
+/* The allowed number of words, with the message for each limit. A limit without a message is not checked. */
+struct br_arity {
+    int min, max;
+    const char *too_few, *too_many;
+};
 
-/* All of them, sorted by name: the list in the help, completion and the man page are made of it. */
-extern const struct br_command *const br_commands[];
-extern const size_t br_command_count;
+/* A first word that selects what a command does. The command's flags may stand before and behind it. */
+struct br_subcommand {
+    const char *name;
+    int words_min, words_max;
+    int (*run)(struct br_cli *cli);
+};
 
-/* A command's flags into `out`, those of this version. */
+struct br_command {
+    const char *name;     /* two words for a command in a group: "kv get" */
+    const char *synopsis; /* one line for the list of commands; NULL hides the command */
+    const char *usage;    /* the help above the flags */
+    unsigned traits;      /* enum br_command_trait */
+    const struct br_flag *flags;
+    size_t flag_count, options_size;
+    struct br_arity arity;
+    const char *completes; /* what the shell offers for the words; see commands/completion.c */
+    const char *failure;   /* the prefix for errors of the session */
+    const struct br_subcommand *subcommands; /* ends with a NULL name */
+    /* One of these returns the exit code; the second parses its words itself. A group has neither. */
+    int (*run)(struct br_cli *cli);
+    int (*run_unparsed)(int argc, char **argv);
+};
+
+/* The command's own flags, which fill a `struct options`. */
+#define BR_COMMAND_FLAGS(table) \
+    .flags = (table), .flag_count = sizeof(table) / sizeof(table)[0], .options_size = sizeof(struct options)
+
+/* ------------------------------------------------------------------ running (command.c) */
+
+/* Runs a command with the words behind its name. Returns the exit code. */
+int br_command_run(const struct br_command *command, int argc, char **argv);
+
+/* Copies all flags of the command, the shared ones too, sorted by name. Returns their number. */
 #define BR_COMMAND_FLAGS_MAX 64
 size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_COMMAND_FLAGS_MAX]);
 
-/* One line and newline on stdout. */
-void br_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void br_command_help(const struct br_command *command, struct br_blob *out);
+void br_command_print_help(const struct br_command *command, FILE *file);
 
-/* A buffer and a newline on stdout. */
-void br_say_buffer(struct br_blob *text);
-
-/* The same, of what was written as JSON; releases it. */
-void br_say_json(struct br_json *json);
+/* Connects to the agent, unless that is done already. On failure it prints the error and returns false. */
+bool br_cli_connect(struct br_cli *cli);
 
 /*
- * Says what went wrong: a line, or {"error": ...} on one line of stdout when the command was asked for JSON. Returns 1,
- * the exit code.
+ * Connects, sends `cli->request` as the body of `command`, and reads the body of the reply unless `reply` is NULL.
+ * On failure it prints the error and returns false.
  */
-int br_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply);
 
-/* Whether the command that runs was given -format=json. */
-bool br_wants_json(void);
+/* Connects for a command that prints results until Ctrl-C, or until nobody reads them. JSON has one a line. */
+bool br_cli_begin_stream(struct br_cli *cli);
 
-/* The flag of a command whose options have a member `format`. */
-#define BR_FORMAT_FLAG(options)                                                 \
-    {                                                                           \
-        "format", BR_FLAG_TEXT, offsetof(options, format), "text|json", "text", \
-            "The output format. Default: text."                                 \
-    }
+/* From now on Ctrl-C ends the program with this exit code. */
+void br_cli_exit_on_interrupt(int code);
 
-/* False, with the sentence said, for a format that is none. */
-bool br_check_format(const char *format);
+/* ------------------------------------------------------------------ output (output.c) */
 
-/* Where the agent is: every command that asks one begins its target with these. */
-struct br_agent_flags {
-    const char *rpc_addr;
-    const char *rpc_auth;
-};
+/* Appends a line to the text. */
+void br_cli_line(struct br_cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-#define BR_AGENT_FLAGS                                                                         \
-    {"rpc-addr",                                                                               \
-     BR_FLAG_TEXT,                                                                             \
-     offsetof(struct br_agent_flags, rpc_addr),                                                \
-     "127.0.0.1:7373",                                                                         \
-     NULL,                                                                                     \
-     "The agent's RPC address. Default: $SERF_RPC_ADDR, $BRUIT_RPC_ADDR, or 127.0.0.1:7373."}, \
-    {                                                                                          \
-        "rpc-auth", BR_FLAG_TEXT, offsetof(struct br_agent_flags, rpc_auth), "token", NULL,    \
-            "The agent's RPC token. Default: $SERF_RPC_AUTH."                                  \
-    }
+/* Prints the text so far, so that the user sees progress. JSON is not printed yet. */
+void br_cli_print_progress(struct br_cli *cli);
 
-/*
- * Parses a command's flags. Returns -1 to go on, else the exit code: help was asked for and given, or a
- * flag was wrong and one sentence said so.
- */
-int br_parse_flags(const struct br_command *command, const struct br_flag *flags, size_t count, void *target,
-                   int argc, char **argv, int *rest);
+/* Prints the result and starts an empty one. Returns false if the reply was invalid or the output failed. */
+bool br_cli_print_result(struct br_cli *cli);
 
-/* Removes the subcommand at `at`, so that the flags before it and behind it can be parsed as one list. */
-void br_take_word(int *argc, char ***argv, int at);
+/* These print an error instead of the result, as a line or as {"error": ...}. They return 1, the exit code. */
+int br_cli_error(struct br_cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+int br_cli_session_error(struct br_cli *cli);
+int br_cli_usage_error(struct br_cli *cli, const char *message);
 
-/* What was typed, else what the environment says, else the defaults. */
-struct br_agent_flags br_agent_flags_filled(const struct br_agent_flags *typed);
+/* ------------------------------------------------------------------ all commands (dispatch.c) */
 
-/* Connects to the agent; false with the sentence said. */
-bool br_connect(struct br_session *session, const struct br_agent_flags *where);
+/* The whole program: finds the command that `argv` names and runs it. Returns the exit code. */
+int br_cli_main(int argc, char **argv);
 
-/* Says `prefix` and why the session failed, and closes it. Returns 1, the exit code. */
-int br_failed(struct br_session *session, const char *prefix);
+/* Sorted by name. */
+extern const struct br_command *const br_commands[];
+extern const size_t br_command_count;
 
-/*
- * Says a message, an empty line and the usage; of a command that has data the first lines of it, and which flag stands
- * where it is none. In JSON the message alone. Returns 1.
- */
-int br_misused(const struct br_command *command, const char *message);
+/* A group such as "kv" only lists the commands whose names begin with its own. */
+bool br_command_is_group(const struct br_command *command);
 
-/* Whether what looks like a flag stands behind other words, where it is none, and no "--" says that it is meant so. */
-bool br_has_late_flag(void);
+/* Returns "get" for "kv get" in the group "kv", or NULL for a command outside it. A NULL group is the top level. */
+const char *br_command_name_in(const struct br_command *command, const struct br_command *group);
+
+/* Appends name and synopsis of each command in the group. */
+void br_command_list(const struct br_command *group, struct br_blob *out);
 
 extern const struct br_command br_command_agent;
 extern const struct br_command br_command_agg;

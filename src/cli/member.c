@@ -1,90 +1,120 @@
-/* The description of a member from an agent; see member.h. */
+/* The members in an agent's reply; see member.h. */
 #include "cli/member.h"
 
+#include "base/check.h"
 #include "codec/addr.h"
 
-static const struct br_mp_field member_fields[] = {
-    BR_MP_FIELD(struct br_member, addr, "Addr", BR_MP_BYTES, 1, 0),
-    BR_MP_FIELD(struct br_member, delegate_current, "DelegateCur", BR_MP_U8, 10, 0),
-    BR_MP_FIELD(struct br_member, delegate_max, "DelegateMax", BR_MP_U8, 9, 0),
-    BR_MP_FIELD(struct br_member, delegate_min, "DelegateMin", BR_MP_U8, 8, 0),
-    BR_MP_FIELD(struct br_member, name, "Name", BR_MP_TEXT, 0, 0),
-    BR_MP_FIELD(struct br_member, port, "Port", BR_MP_U16, 2, 0),
-    BR_MP_FIELD(struct br_member, status, "Status", BR_MP_TEXT, 4, 0),
-    BR_MP_FIELD(struct br_member, tags, "Tags", BR_MP_PAIRS, 3, 0),
-};
+#include <stdlib.h>
 
-bool br_members_open(struct bruit_bytes answer, struct br_reader *r, uint32_t *count)
+/* Lists have thousands of members, so a table reads all fields in one pass. */
+struct br_member br_member_decode(struct br_reply item)
 {
-    br_reader_init(r, answer);
-    uint32_t pairs = br_mp_read_map(r);
-    for (uint32_t i = 0; i < pairs && !r->failed; i++) {
-        if (br_bytes_equal(br_mp_read_bytes(r), br_bytes_text("Members"))) {
-            *count = br_mp_read_array(r);
-            return !r->failed;
-        }
-        br_mp_skip(r);
-    }
-    return false;
-}
-
-bool br_member_read(struct br_reader *r, struct br_member *member, struct br_tag_set *tags)
-{
-    br_mp_read_struct(r, member_fields, sizeof member_fields / sizeof member_fields[0], member);
-    tags->count = 0;
-    struct br_reader pairs;
-    br_reader_init(&pairs, member->tags.items);
-    for (uint32_t i = 0; i < member->tags.count && !pairs.failed; i++) {
-        struct bruit_bytes key = br_mp_read_bytes(&pairs);
-        struct bruit_bytes value = br_mp_read_bytes(&pairs);
-        if (!pairs.failed)
-            (void)br_tag_set_put(tags, key, value); /* beyond 256 tags, which no metadata has room for */
-    }
-    return !r->failed && !pairs.failed;
-}
-
-void br_member_address(const struct br_member *member, char out[BRUIT_ADDR_TEXT_MAX])
-{
+    static const struct br_mp_field fields[] = {
+        BR_MP_FIELD(struct br_member, ip, "Addr", BR_MP_BYTES, 1, 0),
+        BR_MP_FIELD(struct br_member, protocol, "DelegateCur", BR_MP_U8, 10, 0),
+        BR_MP_FIELD(struct br_member, protocol_max, "DelegateMax", BR_MP_U8, 9, 0),
+        BR_MP_FIELD(struct br_member, protocol_min, "DelegateMin", BR_MP_U8, 8, 0),
+        BR_MP_FIELD(struct br_member, name, "Name", BR_MP_TEXT, 0, 0),
+        BR_MP_FIELD(struct br_member, port, "Port", BR_MP_U16, 2, 0),
+        BR_MP_FIELD(struct br_member, status, "Status", BR_MP_TEXT, 4, 0),
+    };
+    struct br_member member = {.address = "?"};
     struct bruit_addr addr;
-    if (br_addr_make(&addr, member->addr, member->port) == 0) {
-        struct bruit_addr shown = br_addr_unmapped(&addr);
-        br_addr_format(&shown, out);
-    } else {
-        (void)memcpy(out, "?", 2);
+    item.decoder->is_invalid |=
+        br_mp_decode(item.encoded, fields, sizeof fields / sizeof fields[0], &member) != 0;
+    if (br_addr_make(&addr, member.ip, member.port) == 0) {
+        addr = br_addr_unmapped(&addr);
+        br_addr_format(&addr, member.address);
     }
+    return member;
 }
 
-static void write_number(struct br_json *json, const char *key, uint64_t number)
+struct br_replies br_member_tags(struct br_reply item)
 {
-    br_json_name(json, key);
-    br_json_number(json, number);
+    return br_replies_sort(br_reply_pairs(item, "Tags"), NULL, NULL);
 }
 
-void br_member_write(struct br_json *json, const struct br_member *member, const struct br_tag_set *tags)
+void br_member_write_json(struct br_json *json, struct br_reply item)
 {
-    char address[BRUIT_ADDR_TEXT_MAX];
-    br_member_address(member, address);
-    br_json_item(json);
-    br_json_open(json, '{');
-    br_json_name(json, "name");
-    br_json_text(json, member->name);
-    br_json_name(json, "addr");
-    br_json_text(json, br_bytes_string(address));
-    write_number(json, "port", member->port);
-    br_json_name(json, "tags");
-    br_json_open(json, '{');
-    for (size_t i = 0; i < tags->count; i++) {
-        br_json_key(json, tags->tags[i].key);
-        br_json_text(json, tags->tags[i].value);
+    struct br_member member = br_member_decode(item);
+    struct br_replies tags = br_member_tags(item);
+    br_json_object(json, NULL);
+    br_json_text(json, "name", member.name);
+    br_json_string(json, "addr", member.address);
+    br_json_uint(json, "port", member.port);
+    br_json_object(json, "tags");
+    for (size_t i = 0; i < tags.count; i++) {
+        br_json_key(json, tags.items[i].key);
+        br_json_text(json, NULL, br_reply_text(tags.items[i], NULL));
     }
-    br_json_close(json, '}');
-    br_json_name(json, "status");
-    br_json_text(json, member->status);
-    br_json_name(json, "protocol");
-    br_json_open(json, '{');
-    write_number(json, "max", member->delegate_max);
-    write_number(json, "min", member->delegate_min);
-    write_number(json, "version", member->delegate_current);
-    br_json_close(json, '}');
-    br_json_close(json, '}');
+    br_json_close(json);
+    br_json_text(json, "status", member.status);
+    br_json_object(json, "protocol");
+    br_json_uint(json, "max", member.protocol_max);
+    br_json_uint(json, "min", member.protocol_min);
+    br_json_uint(json, "version", member.protocol);
+    br_json_close(json);
+    br_json_close(json);
+}
+
+bool br_member_is(const struct br_member *member, const char *status)
+{
+    BR_ASSERT(status != NULL);
+    return br_bytes_equal(member->status, br_bytes_string(status));
+}
+
+static int compare_member_names(const void *a, const void *b)
+{
+    return br_bytes_compare(((const struct br_member *)a)->name, ((const struct br_member *)b)->name);
+}
+
+int br_members_check_reply(struct br_session *session)
+{
+    if (!session->decoder.is_invalid)
+        return 0;
+    return br_session_fail(session, BRUIT_EFORMAT, "the agent sent an invalid list of members");
+}
+
+int br_members_fetch(struct br_session *session, struct br_members *members)
+{
+    struct br_reply reply;
+    int error = br_session_request(session, "members", NULL, &reply);
+    if (error != 0)
+        return error;
+    br_members_release(members);
+    br_blob_add(&members->reply, reply.encoded);
+    reply.encoded = br_blob_bytes(&members->reply);
+    struct br_replies list = br_reply_list(reply, "Members");
+    members->items = calloc(list.count + 1, sizeof *members->items);
+    if (members->items == NULL || members->reply.failed)
+        return br_session_fail(session, BRUIT_ENOMEM, "out of memory");
+    for (; members->count < list.count; members->count++)
+        members->items[members->count] = br_member_decode(list.items[members->count]);
+    qsort(members->items, members->count, sizeof *members->items, compare_member_names);
+    return br_members_check_reply(session);
+}
+
+void br_members_release(struct br_members *members)
+{
+    br_blob_release(&members->reply);
+    free(members->items);
+    *members = (struct br_members){.count = 0};
+}
+
+struct br_member *br_members_find(const struct br_members *members, struct bruit_bytes name,
+                                  const char *status)
+{
+    BR_ASSERT(members->items != NULL);
+    struct br_member wanted = {.name = name};
+    struct br_member *found =
+        bsearch(&wanted, members->items, members->count, sizeof wanted, compare_member_names);
+    return found != NULL && (status == NULL || br_member_is(found, status)) ? found : NULL;
+}
+
+size_t br_members_count(const struct br_members *members, const char *status)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++)
+        count += br_member_is(&members->items[i], status);
+    return count;
 }

@@ -1,32 +1,46 @@
-/*
- * The description of a member from an agent, in the answer to "members" and in stream records (docs/wire/serf-rpc.md
- * section 4.5), and its output as JSON in Serf's form.
- */
+/* The members in an agent's reply or in a stream record (docs/wire/serf-rpc.md section 4.5). */
 #ifndef BR_CLI_MEMBER_H
 #define BR_CLI_MEMBER_H
 
-#include "agent/config/tags.h"
+#include "cli/session.h"
 #include "text/json.h"
-#include "codec/msgpack.h"
 
-/* Slices are borrowed from what was read. */
+/* The bytes are borrowed from the reply. */
 struct br_member {
-    struct bruit_bytes addr, name, status;
+    struct bruit_bytes name, status, ip;
     uint16_t port;
-    uint8_t delegate_current, delegate_max, delegate_min;
-    struct br_mp_list tags;
+    uint8_t protocol, protocol_max, protocol_min;
+    char address[BRUIT_ADDR_TEXT_MAX]; /* "ip:port", or "?" */
+    bool has_acked;                    /* for callers that ping the members */
 };
 
-/* The list inside of {Members: [...]}, ready for br_member_read; false when it is none. */
-bool br_members_open(struct bruit_bytes answer, struct br_reader *r, uint32_t *count);
+/* A list that outlives the reply. */
+struct br_members {
+    struct br_blob reply;
+    struct br_member *items;
+    size_t count;
+};
 
-/* The next of them; false when it is none. `tags` gets its tags, sorted. */
-bool br_member_read(struct br_reader *r, struct br_member *member, struct br_tag_set *tags);
+struct br_member br_member_decode(struct br_reply item);
 
-/* "addr:port", or "?". */
-void br_member_address(const struct br_member *member, char out[BRUIT_ADDR_TEXT_MAX]);
+/* The member's tags, sorted by key. */
+struct br_replies br_member_tags(struct br_reply item);
 
-/* As one item of a list. */
-void br_member_write(struct br_json *json, const struct br_member *member, const struct br_tag_set *tags);
+/* Writes the member as an item of an array, in Serf's form. */
+void br_member_write_json(struct br_json *json, struct br_reply item);
+
+bool br_member_is(const struct br_member *member, const char *status);
+
+/* Replaces `members` with the agent's list, sorted by name. Returns 0, or an error of the session. */
+int br_members_fetch(struct br_session *session, struct br_members *members);
+void br_members_release(struct br_members *members);
+
+/* Like br_session_check_replies(), with an error that names the list of members. */
+int br_members_check_reply(struct br_session *session);
+
+/* Returns the member of this name if it has `status`, or any status for NULL. Otherwise returns NULL. */
+struct br_member *br_members_find(const struct br_members *members, struct bruit_bytes name,
+                                  const char *status);
+size_t br_members_count(const struct br_members *members, const char *status);
 
 #endif

@@ -3,33 +3,34 @@
 #define BR_CLI_QUERY_H
 
 #include "cli/session.h"
-
 #include "text/flags.h"
 
-struct br_asking {
+/* Every member acknowledges this query without running a handler. */
+#define BR_QUERY_PING "_serf_ping"
+
+struct br_cli_query {
     const char *name;
-    const char *payload;           /* NULL: none */
-    const struct br_values *nodes; /* only these; NULL or empty: all */
-    const struct br_values *tags;  /* key=expression, already checked; NULL: nothing is said about tags */
-    bool ack;
+    const char *payload;          /* may be NULL */
+    struct br_values nodes;       /* empty: all members */
+    const struct br_values *tags; /* valid pairs key=expression, or NULL */
+    bool wants_acks;
     uint8_t relay_factor;
-    bool is_direct;     /* to each member alone, which only bruit's agents can: one of Serf's asks as ever */
     bruit_time timeout; /* 0: the agent's default */
-    const char *
-        until; /* NULL, or when to end before that: "acked", "responded". An agent of Serf's waits all the same */
+    /* Serf agents ignore these two. */
+    bool is_direct;    /* send one datagram to each member instead of gossiping */
+    const char *until; /* end early when all have "acked" or "responded"; may be NULL */
 };
 
-/* One record. Slices are borrowed until the next is read. */
-struct br_answer {
-    struct bruit_bytes from; /* empty: that was all */
-    struct bruit_bytes payload;
+/* An acknowledgement or a response, borrowed until the next read. */
+struct br_cli_answer {
+    struct bruit_bytes from, payload;
     bool is_ack;
 };
 
-/* Sends the query. 0, or an error with the session's `why`. */
-int br_ask(struct br_session *session, const struct br_asking *asking);
+/* Returns 0, or an error of the session. */
+int br_cli_query_send(struct br_session *session, const struct br_cli_query *query);
 
-/* The next record of the query sent last. False at its end, also when the agent has gone. */
-bool br_next_answer(struct br_session *session, struct br_answer *out);
+/* Reads the next answer to the last query. Returns false at the end of the query, or when the session breaks. */
+bool br_cli_query_next(struct br_session *session, struct br_cli_answer *out);
 
 #endif

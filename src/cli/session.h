@@ -1,62 +1,67 @@
 /*
- * The client side of a connection to a bruit or Serf agent (docs/wire/serf-rpc.md).
+ * The client side of an RPC connection to a bruit or Serf agent (docs/wire/serf-rpc.md). All calls block.
  *
- * It blocks: a command sends a request, waits for the answer and prints it. Connecting and writing have a timeout of
- * 10 s, as in Serf's command line, and so has the handshake. Any other answer may take as long as the agent needs.
+ *     from     event                                                     to
+ *     CLOSED   br_session_open() connects                                OPEN
+ *     OPEN     the agent answers, also with an error (BRUIT_EREMOTE)     OPEN
+ *     OPEN     the connection ends or times out, or a reply is invalid   BROKEN: all calls fail, and `why` remains
+ *     any      br_session_close()                                        CLOSED
+ *
+ * Functions return 0, or an error that `why` explains. Replies are borrowed until the next call.
  */
 #ifndef BR_CLI_SESSION_H
 #define BR_CLI_SESSION_H
 
-#include "text/blob.h"
+#include "cli/reply.h"
 #include "text/value.h"
-#include "codec/msgpack.h"
 
-/* An answer larger than this comes from nobody we want to talk to. */
-#define BR_SESSION_OBJECT_MAX ((size_t)256 << 20)
+enum br_session_state { BR_SESSION_CLOSED, BR_SESSION_OPEN, BR_SESSION_BROKEN };
 
 struct br_session {
-    int fd;              /* -1: not open */
-    bruit_time deadline; /* on the monotonic clock, when the last answer must have come; 0: when it comes */
-    uint64_t seq;
-    bool is_printed; /* all that comes goes to stdout: without a reader there ("| head -1") the program ends */
-    void (*on_record)(
-        struct bruit_bytes object); /* of an earlier command, while an answer is awaited; NULL: an error */
+    enum br_session_state state;
+    int fd;
+    bruit_time deadline; /* no read waits beyond this time of br_clock_now(); may be BRUIT_NEVER */
+    uint64_t seq;        /* the sequence number of the last request */
+    bool watches_stdout; /* a read fails when stdout loses its reader, as in "bruit monitor | head -1" */
+    /* Receives records of earlier requests that arrive before a reply. With NULL they are an error. */
+    void (*on_record)(void *context, struct br_reply record);
+    void *context;
     struct br_blob input;
-    size_t done;    /* bytes of it that were handed out */
-    char why[1024]; /* the sentence about the last failure */
+    size_t input_used; /* bytes of `input` that were returned already */
+    struct br_decoder decoder;
+    char why[BR_WHY_MAX];
 };
 
-/*
- * Connects to "host:port", shakes hands and, unless `auth` is empty, authenticates. 0, or an error with
- * `why`.
- */
+/* Connects to "host:port", shakes hands and, unless `auth` is NULL or empty, authenticates. */
 int br_session_open(struct br_session *session, const char *address, const char *auth);
-void br_session_close(struct br_session *session);
-
-/* The same, and from connecting on nothing waits beyond `deadline`: BRUIT_ETIMEOUT then. */
 int br_session_open_until(struct br_session *session, const char *address, const char *auth,
                           bruit_time deadline);
 
-/*
- * Sends a command with its encoded body (empty: it has none) and reads the header of the answer. Returns 0,
- * BRUIT_EREMOTE when the agent answered with an error, or another error; `why` says what. The sequence number
- * it went out with is session->seq.
- */
-int br_session_call(struct br_session *session, const char *command, struct bruit_bytes body);
+/* Needed after a failed open too. */
+void br_session_close(struct br_session *session);
 
-/*
- * The same for a command that only bruit's agents have (agent/rpc/feature.h): to any other agent's "no" `why` says
- * so.
- */
-int br_session_call_own(struct br_session *session, const char *command, struct bruit_bytes body);
+/* Breaks the session with this reason, unless it is broken already. Returns `error`. */
+int br_session_fail(struct br_session *session, int error, const char *why);
+
+/* Fails if a value of a reply was read with the wrong type. */
+int br_session_check_replies(struct br_session *session);
+
+/* Sends a command with its encoded body, which may be empty, and reads the header of the reply. */
+int br_session_call(struct br_session *session, const char *command, struct bruit_bytes body);
 
 /* The same with the body {key: value}. */
 int br_session_call_text(struct br_session *session, const char *command, const char *key, const char *value);
 
-/* The next object that the agent sent, borrowed until the next call. 0, or an error with `why`. */
-int br_session_read(struct br_session *session, struct bruit_bytes *object);
+/* The same with a `body` that it releases, or NULL. Unless `reply` is NULL, it also reads the body of the reply. */
+int br_session_request(struct br_session *session, const char *command, struct br_blob *body,
+                       struct br_reply *reply);
 
-/* Reads a header alone: of a record, or of an answer. `error` is borrowed as above. */
+/* Read the next object: encoded, as a reply, or as the header of a reply or record. */
+int br_session_read(struct br_session *session, struct bruit_bytes *object);
+int br_session_read_reply(struct br_session *session, struct br_reply *reply);
 int br_session_read_header(struct br_session *session, uint64_t *seq, struct bruit_bytes *error);
+
+/* Reads the next record of a stream, with the sequence number of the request that started the stream. */
+int br_session_read_record(struct br_session *session, uint64_t *seq, struct br_reply *record);
 
 #endif

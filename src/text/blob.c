@@ -76,10 +76,7 @@ void br_blob_vprintf(struct br_blob *blob, const char *format, va_list arguments
 
 void br_blob_printf(struct br_blob *blob, const char *format, ...)
 {
-    va_list arguments;
-    va_start(arguments, format);
-    br_blob_vprintf(blob, format, arguments);
-    va_end(arguments);
+    BR_BLOB_FORMAT(blob, format);
 }
 
 void br_blob_flush(struct br_blob *blob, FILE *file)

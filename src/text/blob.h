@@ -34,6 +34,18 @@ void br_blob_printf(struct br_blob *blob, const char *format, ...) __attribute__
 void br_blob_vprintf(struct br_blob *blob, const char *format, va_list arguments)
     __attribute__((format(printf, 2, 0)));
 
+/* In a function whose parameters end with `format, ...`: appends the formatted arguments. */
+#define BR_BLOB_FORMAT(blob, format)              \
+    do {                                          \
+        va_list arguments;                        \
+        va_start(arguments, format);              \
+        br_blob_vprintf(blob, format, arguments); \
+        va_end(arguments);                        \
+    } while (0)
+
+/* The two arguments that "%.*s" needs for a struct bruit_bytes. */
+#define BR_PRINT_BYTES(bytes) (int)(bytes).size, (bytes).size == 0 ? "" : (const char *)(bytes).data
+
 /* Writes the bytes to `file` and releases the blob. The stream remembers a write error. */
 void br_blob_flush(struct br_blob *blob, FILE *file);
 

@@ -1,52 +1,13 @@
 /* Writing JSON; see json.h. */
 #include "text/json.h"
 
+#include "base/check.h"
 #include "text/value.h"
 
-#include <stdio.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
-static void new_line(struct br_json *json)
-{
-    if (!json->is_compact)
-        br_blob_printf(&json->out, "\n%*s", (int)(2 * json->depth), "");
-}
-
-void br_json_open(struct br_json *json, char bracket)
-{
-    br_blob_add(&json->out, br_bytes(&bracket, 1));
-    json->depth++;
-    json->has_items = false;
-}
-
-void br_json_close(struct br_json *json, char bracket)
-{
-    json->depth--;
-    if (json->has_items)
-        new_line(json);
-    br_blob_add(&json->out, br_bytes(&bracket, 1));
-    json->has_items = true; /* of whatever this was an item of */
-}
-
-void br_json_item(struct br_json *json)
-{
-    if (json->has_items)
-        br_blob_text(&json->out, ",");
-    json->has_items = true;
-    new_line(json);
-}
-
-void br_json_key(struct br_json *json, struct bruit_bytes key)
-{
-    br_json_item(json);
-    br_json_text(json, key);
-    br_blob_text(&json->out, json->is_compact ? ":" : ": ");
-}
-
-void br_json_name(struct br_json *json, const char *key)
-{
-    br_json_key(json, br_bytes_string(key));
-}
+/* ------------------------------------------------------------------ strings */
 
 size_t br_rune_size(struct bruit_bytes text)
 {
@@ -96,7 +57,7 @@ static void write_ascii(struct br_json *json, uint8_t c)
     }
 }
 
-void br_json_text(struct br_json *json, struct bruit_bytes text)
+static void write_string(struct br_json *json, struct bruit_bytes text)
 {
     br_blob_text(&json->out, "\"");
     while (text.size > 0) {
@@ -122,47 +83,131 @@ static void write_base64(struct br_json *json, struct bruit_bytes bytes)
     size_t size = 4 * ((bytes.size + 2) / 3);
     uint8_t *place = br_blob_reserve(&json->out, size + 3);
     if (place == NULL)
-        return; /* and the blob knows */
+        return; /* the blob has failed */
     place[0] = '"';
     br_base64_encode(bytes, (char *)place + 1);
     place[size + 1] = '"';
     json->out.size += size + 2;
 }
 
-void br_json_bytes(struct br_json *json, const char *name, struct bruit_bytes bytes)
+/* ------------------------------------------------------------------ structure */
+
+static void write_indented_line(struct br_json *json)
 {
-    char base64_name[64];
+    if (json->layout == BR_JSON_INDENTED)
+        br_blob_printf(&json->out, "\n%*s", (int)(2 * json->depth), "");
+}
+
+/* Writes the comma and the white space before a member or an item. */
+static void write_separator(struct br_json *json)
+{
+    bool has_comma = json->position == BR_JSON_AFTER_VALUE;
+    const char *blank = has_comma && json->layout == BR_JSON_SPACED ? " " : "";
+    br_blob_text(&json->out, has_comma ? "," : "");
+    br_blob_text(&json->out, json->next_break != NULL ? json->next_break : blank);
+    json->next_break = NULL;
+    write_indented_line(json);
+}
+
+void br_json_key(struct br_json *json, struct bruit_bytes key)
+{
+    BR_ASSERT(json->depth > 0 && json->closers[json->depth - 1] == '}');
+    BR_ASSERT(json->position != BR_JSON_AFTER_KEY);
+    write_separator(json);
+    write_string(json, key);
+    br_blob_text(&json->out, json->layout == BR_JSON_COMPACT ? ":" : ": ");
+    json->position = BR_JSON_AFTER_KEY;
+}
+
+static void begin_value(struct br_json *json, const char *key)
+{
+    if (key != NULL)
+        br_json_key(json, br_bytes_string(key));
+    if (json->depth > 0 && json->position != BR_JSON_AFTER_KEY) {
+        BR_ASSERT(json->closers[json->depth - 1] == ']');
+        write_separator(json);
+    }
+    json->position = BR_JSON_AFTER_VALUE;
+}
+
+static void open_level(struct br_json *json, const char *key, const char *brackets)
+{
+    BR_ASSERT(json->depth < BR_JSON_DEPTH_MAX);
+    begin_value(json, key);
+    br_blob_add(&json->out, br_bytes(brackets, 1));
+    json->closers[json->depth++] = brackets[1];
+    json->position = BR_JSON_AT_START;
+}
+
+void br_json_object(struct br_json *json, const char *key)
+{
+    open_level(json, key, "{}");
+}
+
+void br_json_array(struct br_json *json, const char *key)
+{
+    open_level(json, key, "[]");
+}
+
+void br_json_close(struct br_json *json)
+{
+    BR_ASSERT(json->depth > 0);
+    json->depth--;
+    if (json->position == BR_JSON_AFTER_VALUE)
+        write_indented_line(json);
+    br_blob_add(&json->out, br_bytes(&json->closers[json->depth], 1));
+    json->position = BR_JSON_AFTER_VALUE;
+}
+
+void br_json_close_all(struct br_json *json)
+{
+    while (json->depth > 0)
+        br_json_close(json);
+}
+
+/* ------------------------------------------------------------------ values */
+
+void br_json_text(struct br_json *json, const char *key, struct bruit_bytes text)
+{
+    begin_value(json, key);
+    write_string(json, text);
+}
+
+void br_json_string(struct br_json *json, const char *key, const char *text)
+{
+    br_json_text(json, key, br_bytes_string(text));
+}
+
+void br_json_bytes(struct br_json *json, const char *key, struct bruit_bytes bytes)
+{
+    char base64_key[64];
+    BR_ASSERT(key != NULL);
     if (br_json_is_text(bytes)) {
-        br_json_name(json, name);
-        br_json_text(json, bytes);
+        br_json_text(json, key, bytes);
         return;
     }
-    (void)snprintf(base64_name, sizeof base64_name, "%s_base64", name);
-    br_json_name(json, base64_name);
+    (void)snprintf(base64_key, sizeof base64_key, "%s_base64", key);
+    begin_value(json, base64_key);
     write_base64(json, bytes);
 }
 
-void br_json_number(struct br_json *json, uint64_t number)
+void br_json_printf(struct br_json *json, const char *key, const char *format, ...)
 {
-    br_blob_printf(&json->out, "%llu", (unsigned long long)number);
+    begin_value(json, key);
+    BR_BLOB_FORMAT(&json->out, format);
 }
 
-void br_json_null(struct br_json *json)
+void br_json_uint(struct br_json *json, const char *key, uint64_t number)
 {
-    br_blob_text(&json->out, "null");
+    br_json_printf(json, key, "%" PRIu64, number);
 }
 
-void br_json_bool(struct br_json *json, bool value)
+void br_json_bool(struct br_json *json, const char *key, bool value)
 {
-    br_blob_text(&json->out, value ? "true" : "false");
+    br_json_printf(json, key, "%s", value ? "true" : "false");
 }
 
-void br_json_real(struct br_json *json, double number)
-{
-    br_blob_printf(&json->out, "%.3f", number);
-}
-
-void br_json_exact(struct br_json *json, double number)
+void br_json_double(struct br_json *json, const char *key, double number)
 {
     char text[32];
     for (int digits = 15; digits <= 17; digits++) { /* 17 are always enough */
@@ -170,5 +215,5 @@ void br_json_exact(struct br_json *json, double number)
         if (strtod(text, NULL) == number)
             break;
     }
-    br_blob_text(&json->out, text);
+    br_json_printf(json, key, "%s", text);
 }

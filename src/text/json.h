@@ -1,49 +1,61 @@
 /*
- * Writes JSON in the form of Go's libraries: indented by two blanks, with <, > and & escaped, and an empty map as {}.
- * Or compact, with one object a line.
+ * Writes JSON in the form of Go's libraries: with <, > and & escaped, and an empty map as {}. The output must equal
+ * Serf's byte for byte, so no library is used.
  *
- * These few functions replace a library, because the output must be identical to Serf's, and nothing needs to be read
- * back.
+ * Each function writes one value: a member of an object if it gets a `key`, and an item of an array if `key` is NULL.
  */
 #ifndef BR_TEXT_JSON_H
 #define BR_TEXT_JSON_H
 
 #include "text/blob.h"
 
-struct br_json {
-    struct br_blob out;
-    unsigned depth;
-    bool has_items; /* the innermost map or list is not empty */
-    bool is_compact;
+#define BR_JSON_DEPTH_MAX 8
+
+enum br_json_layout {
+    BR_JSON_INDENTED, /* one value a line, two blanks a level */
+    BR_JSON_COMPACT,  /* no white space */
+    BR_JSON_SPACED,   /* a blank after ',' and ':', and line breaks where `next_break` asks for them */
 };
 
-/* Opens a map or list, closes it: '{' and '}', '[' and ']'. */
-void br_json_open(struct br_json *json, char bracket);
-void br_json_close(struct br_json *json, char bracket);
+struct br_json {
+    struct br_blob out;
+    enum br_json_layout layout;
+    const char *next_break; /* if set, this white space comes before the next value */
+    enum { BR_JSON_AT_START, BR_JSON_AFTER_KEY, BR_JSON_AFTER_VALUE } position;
+    unsigned depth;
+    char closers[BR_JSON_DEPTH_MAX]; /* '}' or ']' for each open level */
+};
 
-/* What comes next in a map; what comes next in a list begins with br_json_item. */
+/* Open an object or array, and close the innermost one or all. */
+void br_json_object(struct br_json *json, const char *key);
+void br_json_array(struct br_json *json, const char *key);
+void br_json_close(struct br_json *json);
+void br_json_close_all(struct br_json *json);
+
+/* Writes a key that is no C string. Its value follows with a `key` of NULL. */
 void br_json_key(struct br_json *json, struct bruit_bytes key);
-void br_json_name(struct br_json *json, const char *key);
-void br_json_item(struct br_json *json);
 
-void br_json_text(struct br_json *json, struct bruit_bytes text);
-void br_json_number(struct br_json *json, uint64_t number);
-void br_json_null(struct br_json *json);
-void br_json_bool(struct br_json *json, bool value);
-void br_json_real(struct br_json *json, double number); /* with three decimals: milliseconds are enough */
-void br_json_exact(struct br_json *json,
-                   double number); /* finite; as many digits as it takes to read it back */
+/* Bytes that are not UTF-8 become U+FFFD. */
+void br_json_text(struct br_json *json, const char *key, struct bruit_bytes text);
+void br_json_string(struct br_json *json, const char *key, const char *text);
 
-/*
- * The pair `name` and bytes that may be no text, which JSON would change: those are written in base64, under the name
- * with "_base64" behind it.
- */
-void br_json_bytes(struct br_json *json, const char *name, struct bruit_bytes bytes);
+/* Loses nothing: if the bytes are not UTF-8, it writes them in base64, and appends "_base64" to the key. */
+void br_json_bytes(struct br_json *json, const char *key, struct bruit_bytes bytes);
 
-/* Whether all of it is UTF-8, so that br_json_text loses nothing. */
+void br_json_uint(struct br_json *json, const char *key, uint64_t number);
+void br_json_bool(struct br_json *json, const char *key, bool value);
+
+/* Writes a number with as many digits as a reader needs to get the same double. */
+void br_json_double(struct br_json *json, const char *key, double number);
+
+/* Writes a value without escaping it, such as "null" or "%.3f". */
+void br_json_printf(struct br_json *json, const char *key, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Whether all of `text` is UTF-8. */
 bool br_json_is_text(struct bruit_bytes text);
 
-/* How many bytes make up the character that `text`, which is not empty, begins with; 0 for a byte that is not UTF-8. */
+/* The size of the first character of `text`, which is not empty; 0 for a byte that is not UTF-8. */
 size_t br_rune_size(struct bruit_bytes text);
 
 #endif

@@ -7,11 +7,10 @@
 
 #include "text/blob.h"
 
-/* What does not print is escaped, of characters beyond ASCII those of C1 alone; bytes that are no UTF-8 as \x00. */
+/* Escapes control characters, and writes bytes that are not UTF-8 as \x00. */
 void br_quote(struct br_blob *out, struct bruit_bytes text);
 
-/* The text itself. Whoever chose a name could move the cursor with it and write over other lines: all that a terminal
- * obeys becomes a blank, but for tabs. */
+/* Replaces control characters except tabs by blanks, because a name could otherwise overwrite lines on a terminal. */
 void br_quote_plain(struct br_blob *out, struct bruit_bytes text);
 
 #endif

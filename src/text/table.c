@@ -1,11 +1,10 @@
 /* Columns of text; see table.h. */
 #include "text/table.h"
 
+#include "base/check.h"
 #include "text/quote.h"
 
-#include <stdlib.h>
-
-/* Fields of one row. More would be somebody's joke, and go unaligned. */
+/* Further cells of a row are printed without alignment. */
 #define COLUMNS_MAX 64
 
 /* Stands for a '|' that separates nothing, until the rows are laid out. */
@@ -25,8 +24,8 @@ static struct bruit_bytes trim(struct bruit_bytes text)
     return text;
 }
 
-/* Takes what stands before `separator`; false when nothing is left. */
-static bool take(struct bruit_bytes *text, uint8_t separator, struct bruit_bytes *field)
+/* Moves the text before the next `separator` into `field`. Returns false when nothing is left. */
+static bool split_off(struct bruit_bytes *text, uint8_t separator, struct bruit_bytes *field)
 {
     if (text->data == NULL)
         return false;
@@ -39,8 +38,7 @@ static bool take(struct bruit_bytes *text, uint8_t separator, struct bruit_bytes
     return true;
 }
 
-/* In characters: bytes that go on a UTF-8 sequence do not count. */
-static size_t width_of(struct bruit_bytes text)
+size_t br_columns_width(struct bruit_bytes text)
 {
     size_t width = 0;
     for (size_t i = 0; i < text.size; i++)
@@ -48,76 +46,61 @@ static size_t width_of(struct bruit_bytes text)
     return width;
 }
 
-void br_columns_end_row(struct br_columns *columns)
-{
-    br_blob_text(&columns->rows, "\n");
-}
-
-static void replace(struct br_blob *text, size_t start, uint8_t old, uint8_t new)
+static void replace_byte(struct br_blob *text, size_t start, uint8_t old, uint8_t new)
 {
     for (size_t i = start; i < text->size; i++)
         if (text->data[i] == old)
             text->data[i] = new;
 }
 
-void br_columns_add(struct br_columns *columns, struct bruit_bytes text)
-{
-    br_quote_plain(&columns->rows, text);
-}
-
-void br_columns_add_whole(struct br_columns *columns, struct bruit_bytes text)
+void br_columns_add(struct br_columns *columns, struct bruit_bytes text, const char *format, ...)
 {
     size_t start = columns->rows.size;
-    br_columns_add(columns, text);
-    replace(&columns->rows, start, '|', BAR);
+    br_quote_plain(&columns->rows, text);
+    if (!columns->splits_at_bars)
+        replace_byte(&columns->rows, start, '|', BAR);
+    BR_BLOB_FORMAT(&columns->rows, format);
 }
 
-static struct bruit_bytes all_rows(const struct br_columns *columns)
+static void measure_columns(struct bruit_bytes rows, size_t widths[COLUMNS_MAX])
 {
-    struct bruit_bytes rows = br_blob_bytes(&columns->rows);
-    if (rows.size > 0)
-        rows.size--; /* the newline of the last */
-    return rows;
-}
-
-static void measure(struct bruit_bytes rows, size_t widths[COLUMNS_MAX])
-{
-    struct bruit_bytes row, field;
-    while (take(&rows, '\n', &row)) {
-        for (size_t i = 0; i < COLUMNS_MAX && take(&row, '|', &field); i++) {
-            size_t width = width_of(trim(field));
+    struct bruit_bytes row, cell;
+    while (split_off(&rows, '\n', &row)) {
+        for (size_t i = 0; i < COLUMNS_MAX && split_off(&row, '|', &cell); i++) {
+            size_t width = br_columns_width(trim(cell));
             widths[i] = width > widths[i] ? width : widths[i];
         }
     }
 }
 
-static void lay_out(struct bruit_bytes row, const size_t widths[COLUMNS_MAX], struct br_blob *out)
+static void align_row(const struct br_columns *columns, struct bruit_bytes row,
+                      const size_t widths[COLUMNS_MAX], struct br_blob *out)
 {
-    struct bruit_bytes field;
-    for (size_t i = 0; take(&row, '|', &field); i++) {
-        struct bruit_bytes text = trim(field);
-        size_t width = width_of(text);
-        br_blob_add(out, text);
-        if (row.data != NULL)
-            br_blob_printf(out, "%*s",
-                           (int)(2 + (i < COLUMNS_MAX && widths[i] > width ? widths[i] - width : 0)), "");
+    struct bruit_bytes cell;
+    int blanks = columns->indent;
+    for (size_t i = 0; split_off(&row, '|', &cell); i++) {
+        int padding = i < COLUMNS_MAX ? (int)(widths[i] - br_columns_width(trim(cell))) : 0;
+        bool is_right = i < COLUMNS_MAX && (columns->right_aligned >> i & 1) != 0;
+        BR_ASSERT(padding >= 0);
+        br_blob_printf(out, "%*s", blanks + (is_right ? padding : 0), "");
+        br_blob_add(out, trim(cell));
+        blanks = 2 + (is_right ? 0 : padding);
     }
+    br_blob_text(out, "\n");
 }
 
 void br_columns_format(struct br_columns *columns, struct br_blob *out)
 {
     size_t widths[COLUMNS_MAX] = {0};
     struct br_blob text = BR_BLOB_EMPTY;
-    struct bruit_bytes rows = all_rows(columns), row;
-    measure(rows, widths);
-    for (bool is_first = true; take(&rows, '\n', &row); is_first = false) {
-        if (!is_first)
-            br_blob_text(&text, "\n");
-        lay_out(row, widths, &text);
-    }
-    size_t start = out->size;
-    br_blob_add(out, trim(br_blob_bytes(&text)));
-    replace(out, start, BAR, '|');
+    struct bruit_bytes rows = br_blob_bytes(&columns->rows), row;
+    measure_columns(rows, widths);
+    while (rows.size > 0 && split_off(&rows, '\n', &row))
+        align_row(columns, row, widths, &text);
+    replace_byte(&text, 0, BAR, '|');
+    bool is_trimmed = columns->indent == 0 && text.size > 0;
+    br_blob_add(out, is_trimmed ? trim(br_blob_bytes(&text)) : br_blob_bytes(&text));
+    br_blob_text(out, is_trimmed ? "\n" : "");
     out->failed |= text.failed || columns->rows.failed;
     br_blob_release(&text);
     br_blob_release(&columns->rows);

@@ -24,7 +24,7 @@ static void expect(const char *address, const char *why)
 }
 
 /* Each recorded with the real one. Nobody listens at port 1. */
-static void test_bad_addresses_are_told_in_gos_words(void **state)
+static void test_bad_addresses_get_gos_errors(void **state)
 {
     (void)state;
     expect("", "dial tcp: missing address");
@@ -61,7 +61,7 @@ static void test_an_endless_address_is_refused(void **state)
     br_session_close(&session);
 }
 
-/* Whoever waits for an answer here has waited long enough at once. */
+/* Every wait for a reply times out at once. */
 static int waits;
 
 int __real_poll(struct pollfd *fds, nfds_t count, int timeout);
@@ -71,7 +71,7 @@ int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout)
 {
     if (fds[0].events != POLLIN || fds[1].fd >= 0)
         return __real_poll(fds, count, timeout);
-    assert_in_range(timeout, 1, 10000);
+    assert_in_range(timeout, 0, 10000);
     waits++;
     return 0;
 }
@@ -80,7 +80,7 @@ int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout)
  * The agent is stopped, or its disk hangs: the kernel takes the connection, and nobody answers. A script that asks
  * every minute must not leave a process each time.
  */
-static void test_an_agent_that_is_stuck_is_told(void **state)
+static void test_handshake_with_a_stuck_agent_times_out(void **state)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
@@ -102,9 +102,9 @@ static void test_an_agent_that_is_stuck_is_told(void **state)
  * "bruit monitor | grep -m1 ..." in a service, where SIGPIPE is ignored: the command ends when grep has its line. It
  * must not say that the agent has crashed, so stdout has the error, as after a write.
  */
-static void test_without_a_reader_the_output_has_failed(void **state)
+static void test_read_fails_when_stdout_has_no_reader(void **state)
 {
-    struct br_session session = {.is_printed = true};
+    struct br_session session = {.state = BR_SESSION_OPEN, .deadline = BRUIT_NEVER, .watches_stdout = true};
     struct bruit_bytes object;
     int agent[2], pipes[2], output = dup(STDOUT_FILENO);
     (void)state;
@@ -130,10 +130,10 @@ static void test_without_a_reader_the_output_has_failed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_bad_addresses_are_told_in_gos_words),
+        cmocka_unit_test(test_bad_addresses_get_gos_errors),
         cmocka_unit_test(test_an_endless_address_is_refused),
-        cmocka_unit_test(test_an_agent_that_is_stuck_is_told),
-        cmocka_unit_test(test_without_a_reader_the_output_has_failed),
+        cmocka_unit_test(test_handshake_with_a_stuck_agent_times_out),
+        cmocka_unit_test(test_read_fails_when_stdout_has_no_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

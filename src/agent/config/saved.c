@@ -145,12 +145,12 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
 int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[BR_WHY_MAX])
 {
     struct br_json json = {.depth = 0};
-    br_json_open(&json, '{');
+    br_json_object(&json, NULL);
     for (size_t i = 0; i < set->count; i++) {
         br_json_key(&json, set->tags[i].key);
-        br_json_text(&json, set->tags[i].value);
+        br_json_text(&json, NULL, set->tags[i].value);
     }
-    br_json_close(&json, '}');
+    br_json_close(&json);
     int error = write_file(path, &json.out, "tags", why);
     br_blob_release(&json.out);
     return error;

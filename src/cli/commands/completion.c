@@ -1,136 +1,85 @@
 /*
  * bruit completion: prints completion scripts for bash, zsh and fish, made from the tables of the commands.
  *
- * The help text of a flag determines its possible values: "text|json" is a choice, "member" is the name of a member,
- * which the agent provides, and "path" is a file. Other values cannot be completed. Arguments after the flags are
- * described in the same way (struct br_command). Names come from `bruit members` at the address on the command line,
- * with a timeout of two seconds.
+ * The name of a flag's value, and `completes` for the words of a command, say what the shell offers: "text|json" is a
+ * choice, "path" is a file, and "member" is a name from `bruit members`. The shell asks the agent that the command
+ * line names, and waits two seconds at most. Other values cannot be completed.
  */
 #include "cli/command.h"
 
-#include <stdio.h>
+enum shell { BASH, ZSH, FISH };
 
-static void write_bash(struct br_blob *out);
-static void write_zsh(struct br_blob *out);
-static void write_fish(struct br_blob *out);
-
-static void help(struct br_blob *out)
-{
-    br_blob_text(out, "Usage: bruit completion bash|zsh|fish\n\n"
-                      "  Prints a script that lets your shell complete the commands, flags and values\n"
-                      "  of bruit, such as member names. To try it:\n\n"
-                      "    bash:  source <(bruit completion bash)\n"
-                      "    zsh:   source <(bruit completion zsh)      after compinit\n"
-                      "    fish:  bruit completion fish | source\n");
-}
-
-static int run(int argc, char **argv)
+/* Writes, in the shell's syntax, what to offer for a value of this name, which may be NULL. */
+static void write_offer(struct br_blob *out, enum shell shell, const char *name)
 {
     static const struct {
-        const char *name;
-        void (*write)(struct br_blob *out);
-    } shells[] = {{"bash", write_bash}, {"zsh", write_zsh}, {"fish", write_fish}};
-    int rest;
-    int code = br_parse_flags(&br_command_completion, NULL, 0, NULL, argc, argv, &rest);
-    if (code >= 0)
-        return code;
-    if (argc - rest != 1)
-        return br_misused(&br_command_completion, "One shell must be specified: bash, zsh or fish.");
-    for (size_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
-        struct br_blob out = BR_BLOB_EMPTY;
-        if (strcmp(argv[rest], shells[i].name) != 0)
-            continue;
-        shells[i].write(&out);
-        code = out.failed || fwrite(out.data, 1, out.size, stdout) != out.size;
-        br_blob_release(&out);
-        return code;
+        const char *choices_start, *choices_end, *member, *path, *other;
+    } syntax[] = {
+        [BASH] = {"'", "'", "member", "path", "anything"},
+        [ZSH] = {"(", ")", "_bruit_members", "_files", " "},
+        [FISH] = {" -f -a '", "'", " -f -a '(__bruit_members)'", " -F", " -f"},
+    };
+    BR_ASSERT(shell <= FISH);
+    name = name == NULL ? "" : name;
+    if (strchr(name, '|') == NULL) {
+        br_blob_text(out, strcmp(name, "member") == 0 ? syntax[shell].member
+                          : strcmp(name, "path") == 0 ? syntax[shell].path
+                                                      : syntax[shell].other);
+        return;
     }
-    return br_error("There is no completion for \"%s\": choose bash, zsh or fish.", argv[rest]);
+    br_blob_text(out, syntax[shell].choices_start);
+    for (; *name != 0; name++)
+        br_blob_add(out, br_bytes(*name == '|' ? " " : name, 1));
+    br_blob_text(out, syntax[shell].choices_end);
 }
 
-const struct br_command br_command_completion = {
-    .name = "completion",
-    .synopsis = "Prints completions for your shell",
-    .run = run,
-    .help = help,
-    .words = "bash|zsh|fish",
+/* Writes the first sentence of a help text, escaped for single quotes in the shell, and then `end`. */
+static void write_summary(struct br_blob *out, enum shell shell, const char *text, const char *end)
+{
+    BR_ASSERT(shell != BASH); /* bash shows no descriptions */
+    for (; *text != 0 && !(text[0] == '.' && (text[1] == ' ' || text[1] == 0)); text++) {
+        if (strchr(shell == ZSH ? "'[]:\\" : "'\\", *text) != NULL)
+            br_blob_text(out, shell == ZSH && *text == '\'' ? "'\\'" : "\\");
+        br_blob_add(out, br_bytes(text, 1));
+    }
+    br_blob_text(out, end);
+}
+
+static void write_group_names(struct br_blob *out, const char *separator)
+{
+    for (size_t i = 0, count = 0; i < br_command_count; i++)
+        if (br_command_is_group(br_commands[i]))
+            br_blob_printf(out, "%s%s", count++ == 0 ? "" : separator, br_commands[i]->name);
+}
+
+/* A command that is not hidden, with all its flags. */
+struct listed_command {
+    const struct br_command *command;
+    size_t next; /* index in br_commands */
+    bool is_top_level;
+    struct br_flag flags[BR_COMMAND_FLAGS_MAX];
+    size_t flag_count;
 };
 
-/* ------------------------------------------------------------------ what the tables say */
-
-static bool is_switch(const struct br_flag *flag)
+/* Advances `at`, which starts zeroed, to the next listed command. Returns false after the last one. */
+static bool next_command(struct listed_command *at)
 {
-    return flag->kind == BR_FLAG_SWITCH;
-}
-
-static bool is_member(const char *argument)
-{
-    return argument != NULL && strcmp(argument, "member") == 0;
-}
-
-static bool is_path(const char *argument)
-{
-    return argument != NULL && strcmp(argument, "path") == 0;
-}
-
-static bool has_choices(const char *argument)
-{
-    return argument != NULL && strchr(argument, '|') != NULL;
-}
-
-/* "text|json" with blanks between. */
-static void write_choices(struct br_blob *out, const char *argument)
-{
-    for (; *argument != 0; argument++)
-        br_blob_add(out, br_bytes(*argument == '|' ? " " : argument, 1));
-}
-
-/* The first sentence of a help text, without its dot; each character gets in front what `escape` says. */
-static void write_summary(struct br_blob *out, const char *text, const char *(*escape)(char character))
-{
-    const char *end = strstr(text, ". ");
-    size_t size = end == NULL ? strlen(text) : (size_t)(end - text);
-    size -= size > 0 && text[size - 1] == '.';
-    for (size_t i = 0; i < size; i++) {
-        br_blob_text(out, escape(text[i]));
-        br_blob_add(out, br_bytes(text + i, 1));
-    }
-}
-
-static bool is_of_group(const struct br_command *command)
-{
-    return strchr(command->name, ' ') != NULL;
-}
-
-/* The names of the groups, each once: those of the commands that others are part of. */
-static void write_groups(struct br_blob *out, const char *between)
-{
-    bool is_first = true;
-    for (size_t i = 0; i + 1 < br_command_count; i++) {
-        if (!br_is_in_group(br_commands[i + 1], br_commands[i]->name))
-            continue;
-        br_blob_printf(out, "%s%s", is_first ? "" : between, br_commands[i]->name);
-        is_first = false;
-    }
-}
-
-/* Calls `write` for each flag of each command that is listed. */
-static void each_flag(struct br_blob *out,
-                      void (*write)(struct br_blob *, const struct br_command *, const struct br_flag *))
-{
-    struct br_flag found[BR_COMMAND_FLAGS_MAX];
-    for (size_t i = 0; i < br_command_count; i++) {
-        const struct br_command *command = br_commands[i];
-        size_t count = command->synopsis == NULL ? 0 : br_command_flags(command, found);
-        for (size_t j = 0; j < count; j++)
-            write(out, command, &found[j]);
-    }
+    do {
+        if (at->next == br_command_count)
+            return false;
+        at->command = br_commands[at->next++];
+    } while (at->command->synopsis == NULL);
+    at->is_top_level = br_command_name_in(at->command, NULL) != NULL;
+    at->flag_count = br_command_flags(at->command, at->flags);
+    return true;
 }
 
 /* ------------------------------------------------------------------ bash */
 
-/* bash cuts words at '=' and ':' (COMP_WORDBREAKS): they are put together first, and what it offers begins where bash
- * thinks that the word begins. Written for bash 4.0, which has no negative indices. */
+/*
+ * bash splits words at '=' and ':' (COMP_WORDBREAKS). The script joins them again, and offers only the part behind
+ * the last split. It works with bash 4.0, which has no negative indices.
+ */
 static const char bash_head[] =
     "# bash completion of bruit, made by \"bruit completion bash\".\n"
     "\n"
@@ -231,65 +180,41 @@ static const char bash_main[] =
     "\n"
     "complete -F _bruit bruit\n";
 
-static void write_bash_kind(struct br_blob *out, const char *argument)
+/* Writes one case of _bruit_kind: the offer for a flag's value, or with an empty `flag` for the command's words. */
+static void write_bash_case(struct br_blob *out, const char *command, const char *flag,
+                            const char *value_name)
 {
-    br_blob_text(out, " kind=");
-    if (has_choices(argument)) {
-        br_blob_text(out, "'");
-        write_choices(out, argument);
-        br_blob_text(out, "'");
-    } else {
-        br_blob_text(out, is_member(argument) || is_path(argument) ? argument : "anything");
-    }
+    br_blob_printf(out, "    '%s:%s') kind=", command, flag);
+    write_offer(out, BASH, value_name);
     br_blob_text(out, " ;;\n");
 }
 
-static void write_bash_value(struct br_blob *out, const struct br_command *command,
-                             const struct br_flag *flag)
+static void write_bash_script(struct br_blob *out)
 {
-    if (is_switch(flag))
-        return;
-    br_blob_printf(out, "    '%s:%s')", command->name, flag->name);
-    write_bash_kind(out, flag->argument);
-}
-
-static void write_bash(struct br_blob *out)
-{
-    struct br_flag found[BR_COMMAND_FLAGS_MAX];
-    struct br_blob names = BR_BLOB_EMPTY, lists = BR_BLOB_EMPTY;
     br_blob_text(out, bash_head);
-    each_flag(out, write_bash_value);
-    for (size_t i = 0; i < br_command_count; i++) {
-        const struct br_command *command = br_commands[i];
-        if (command->synopsis == NULL)
-            continue;
-        if (command->words != NULL) {
-            br_blob_printf(out, "    '%s:')", command->name);
-            write_bash_kind(out, command->words);
-        }
-        size_t count = br_command_flags(command, found);
-        if (!is_of_group(command))
-            br_blob_printf(&names, " %s", command->name);
-        br_blob_printf(&lists, "    '%s') printf '%%s\\n' -help", command->name);
-        for (size_t j = 0; j < count; j++)
-            br_blob_printf(&lists, " -%s", found[j].name);
-        br_blob_text(&lists, " ;;\n");
+    for (struct listed_command at = {.next = 0}; next_command(&at);) {
+        write_bash_case(out, at.command->name, "", at.command->completes);
+        for (size_t i = 0; i < at.flag_count; i++)
+            if (at.flags[i].kind != BR_FLAG_SWITCH)
+                write_bash_case(out, at.command->name, at.flags[i].name, at.flags[i].argument);
     }
-    br_blob_text(out, bash_members);
-    br_blob_text(out, "_bruit_is_group()\n{\n    [[ $1 == @(");
-    write_groups(out, "|");
-    br_blob_text(out, ") ]]\n}\n\n_bruit_flags()\n{\n    case $1 in\n");
-    br_blob_printf(out, "    '') printf '%%s\\n'%s ;;\n", br_blob_string(&names));
-    br_blob_add(out, br_blob_bytes(&lists));
-    br_blob_text(out, bash_main);
-    br_blob_release(&names);
-    br_blob_release(&lists);
+    br_blob_printf(out, "%s_bruit_is_group()\n{\n    [[ $1 == @(", bash_members);
+    write_group_names(out, "|");
+    br_blob_text(out, ") ]]\n}\n\n_bruit_flags()\n{\n    case $1 in\n    '') printf '%s\\n'");
+    for (struct listed_command at = {.next = 0}; next_command(&at);)
+        if (at.is_top_level)
+            br_blob_printf(out, " %s", at.command->name);
+    for (struct listed_command at = {.next = 0}; next_command(&at);) {
+        br_blob_printf(out, " ;;\n    '%s') printf '%%s\\n' -help", at.command->name);
+        for (size_t i = 0; i < at.flag_count; i++)
+            br_blob_printf(out, " -%s", at.flags[i].name);
+    }
+    br_blob_printf(out, " ;;\n%s", bash_main);
 }
 
 /* ------------------------------------------------------------------ zsh */
 
-/* _arguments knows one way of writing a flag: the line is given the number of dashes that the word at the cursor
- * has. */
+/* _arguments knows one spelling of a flag. So the script gives all flags as many dashes as the current word has. */
 static const char zsh_head[] =
     "#compdef bruit\n"
     "# zsh completion of bruit, made by \"bruit completion zsh\".\n"
@@ -340,74 +265,47 @@ static const char zsh_tail[] = "    esac\n"
                                "    compdef _bruit bruit\n"
                                "fi\n";
 
-/* Within single quotes, as part of what _arguments takes apart. */
-static const char *zsh_escape(char character)
+/* Writes ":message:action", with which _arguments describes and completes a value. */
+static void write_zsh_action(struct br_blob *out, const char *value_name)
 {
-    return character == '\'' ? "'\\'" : strchr("[]:\\", character) != NULL ? "\\" : "";
+    br_blob_text(out, ":");
+    write_summary(out, ZSH, value_name == NULL || strchr(value_name, '|') != NULL ? "value" : value_name,
+                  ":");
+    write_offer(out, ZSH, value_name);
 }
 
-/* ":message:action" of a value. */
-static void write_zsh_action(struct br_blob *out, const char *argument)
+static void write_zsh_command(struct br_blob *out, const struct listed_command *at)
 {
-    const char *message = argument == NULL ? "value" : has_choices(argument) ? "value" : argument;
-    br_blob_text(out, ":");
-    write_summary(out, message, zsh_escape);
-    br_blob_text(out, ":");
-    if (has_choices(argument)) {
-        br_blob_text(out, "(");
-        write_choices(out, argument);
-        br_blob_text(out, ")");
-    } else if (is_member(argument)) {
-        br_blob_text(out, "_bruit_members");
-    } else if (is_path(argument)) {
-        br_blob_text(out, "_files");
-    } else {
-        br_blob_text(out, " ");
+    br_blob_printf(out, "    (\"%s\")\n        _arguments $d'help[Show the usage]", at->command->name);
+    for (const struct br_flag *flag = at->flags; flag < at->flags + at->flag_count; flag++) {
+        br_blob_printf(out, "' \\\n            %s$d'%s%s[", flag->kind == BR_FLAG_LIST ? "'*'" : "",
+                       flag->name, flag->kind == BR_FLAG_SWITCH ? "" : "=");
+        write_summary(out, ZSH, flag->help, "]");
+        if (flag->kind != BR_FLAG_SWITCH)
+            write_zsh_action(out, flag->argument);
     }
+    /* Words without an offer get no action, because its message would keep zsh from offering flags. */
+    if (at->command->completes != NULL) {
+        br_blob_text(out, "' \\\n            '*");
+        write_zsh_action(out, at->command->completes);
+    }
+    br_blob_text(out, "'\n        ;;\n");
 }
 
-static void write_zsh_flag(struct br_blob *out, const struct br_flag *flag)
+static void write_zsh_script(struct br_blob *out)
 {
-    br_blob_printf(out, " \\\n            %s$d'%s%s[", flag->kind == BR_FLAG_LIST ? "'*'" : "", flag->name,
-                   is_switch(flag) ? "" : "=");
-    write_summary(out, flag->help, zsh_escape);
-    br_blob_text(out, "]");
-    if (!is_switch(flag))
-        write_zsh_action(out, flag->argument);
-    br_blob_text(out, "'");
-}
-
-static void write_zsh(struct br_blob *out)
-{
-    struct br_flag found[BR_COMMAND_FLAGS_MAX];
-    br_blob_text(out, zsh_head);
-    br_blob_text(out, "    local groups='");
-    write_groups(out, "|");
+    br_blob_printf(out, "%s    local groups='", zsh_head);
+    write_group_names(out, "|");
     br_blob_text(out, "'\n    commands=(\n");
-    for (size_t i = 0; i < br_command_count; i++) {
-        if (br_commands[i]->synopsis == NULL || is_of_group(br_commands[i]))
-            continue;
-        br_blob_printf(out, "        '%s:", br_commands[i]->name);
-        write_summary(out, br_commands[i]->synopsis, zsh_escape);
-        br_blob_text(out, "'\n");
+    for (struct listed_command at = {.next = 0}; next_command(&at);) {
+        if (at.is_top_level) {
+            br_blob_printf(out, "        '%s:", at.command->name);
+            write_summary(out, ZSH, at.command->synopsis, "'\n");
+        }
     }
     br_blob_text(out, zsh_main);
-    for (size_t i = 0; i < br_command_count; i++) {
-        const struct br_command *command = br_commands[i];
-        if (command->synopsis == NULL)
-            continue;
-        size_t count = br_command_flags(command, found);
-        br_blob_printf(out, "    (\"%s\")\n        _arguments $d'help[Show the usage]'", command->name);
-        for (size_t j = 0; j < count; j++)
-            write_zsh_flag(out, &found[j]);
-        /* Nothing about words that nobody can guess: a message about them would keep flags from being offered. */
-        if (command->words != NULL) {
-            br_blob_text(out, " \\\n            '*");
-            write_zsh_action(out, command->words);
-            br_blob_text(out, "'");
-        }
-        br_blob_text(out, "\n        ;;\n");
-    }
+    for (struct listed_command at = {.next = 0}; next_command(&at);)
+        write_zsh_command(out, &at);
     br_blob_text(out, zsh_tail);
 }
 
@@ -454,62 +352,63 @@ static const char fish_head[] =
     "complete -c bruit -n '__bruit_is \"\"' -o help -l help -d 'Show what there is'\n"
     "complete -c bruit -n '__bruit_is \"\"' -o version -l version -d 'Print the version'\n";
 
-static const char *fish_escape(char character)
+static void write_fish_command(struct br_blob *out, const struct listed_command *at)
 {
-    return character == '\'' || character == '\\' ? "\\" : "";
-}
-
-static void write_fish_summary(struct br_blob *out, const char *text)
-{
-    br_blob_text(out, " -d '");
-    write_summary(out, text, fish_escape);
-    br_blob_text(out, "'\n");
-}
-
-/* The values of a flag, or the words of a command. */
-static void write_fish_values(struct br_blob *out, const char *argument)
-{
-    if (is_member(argument)) {
-        br_blob_text(out, " -a '(__bruit_members)'");
-    } else if (has_choices(argument)) {
-        br_blob_text(out, " -a '");
-        write_choices(out, argument);
-        br_blob_text(out, "'");
+    const char *name = at->command->name;
+    if (at->is_top_level) {
+        br_blob_printf(out, "complete -c bruit -n '__bruit_is \"\"' -a %s -d '", name);
+        write_summary(out, FISH, at->command->synopsis, "'\n");
     }
-}
-
-static void write_fish_flag(struct br_blob *out, const struct br_command *command, const struct br_flag *flag)
-{
-    br_blob_printf(out, "complete -c bruit -n '__bruit_is %s' -o %s -l %s", command->name, flag->name,
-                   flag->name);
-    if (!is_switch(flag)) {
-        br_blob_text(out, is_path(flag->argument) ? " -r -F" : " -x");
-        write_fish_values(out, flag->argument);
-    }
-    write_fish_summary(out, flag->help);
-}
-
-static void write_fish(struct br_blob *out)
-{
-    br_blob_text(out, fish_head);
-    br_blob_text(out, "set -g __bruit_groups ");
-    write_groups(out, " ");
-    br_blob_text(out, "\n");
-    for (size_t i = 0; i < br_command_count; i++) {
-        const struct br_command *command = br_commands[i];
-        if (command->synopsis == NULL)
-            continue;
-        if (!is_of_group(command)) {
-            br_blob_printf(out, "complete -c bruit -n '__bruit_is \"\"' -a %s", command->name);
-            write_fish_summary(out, command->synopsis);
+    br_blob_printf(out, "complete -c bruit -n '__bruit_is %s'", name);
+    write_offer(out, FISH, at->command->completes);
+    br_blob_printf(out, "\ncomplete -c bruit -n '__bruit_is %s' -o help -l help -d 'Show the usage'\n", name);
+    for (const struct br_flag *flag = at->flags; flag < at->flags + at->flag_count; flag++) {
+        br_blob_printf(out, "complete -c bruit -n '__bruit_is %s' -o %s -l %s", name, flag->name, flag->name);
+        if (flag->kind != BR_FLAG_SWITCH) {
+            br_blob_text(out, " -r");
+            write_offer(out, FISH, flag->argument);
         }
-        br_blob_printf(out, "complete -c bruit -n '__bruit_is %s' -o help -l help -d 'Show the usage'\n",
-                       command->name);
-        if (command->words == NULL)
-            continue;
-        br_blob_printf(out, "complete -c bruit -n '__bruit_is %s'", command->name);
-        write_fish_values(out, command->words);
-        br_blob_text(out, "\n");
+        br_blob_text(out, " -d '");
+        write_summary(out, FISH, flag->help, "'\n");
     }
-    each_flag(out, write_fish_flag);
 }
+
+static void write_fish_script(struct br_blob *out)
+{
+    br_blob_printf(out, "%sset -g __bruit_groups ", fish_head);
+    write_group_names(out, " ");
+    br_blob_text(out, "\n");
+    for (struct listed_command at = {.next = 0}; next_command(&at);)
+        write_fish_command(out, &at);
+}
+
+/* ------------------------------------------------------------------ the command */
+
+static int write_completion_script(struct br_cli *cli)
+{
+    const char *shell = cli->words[0];
+    if (strcmp(shell, "bash") == 0)
+        write_bash_script(&cli->text);
+    else if (strcmp(shell, "zsh") == 0)
+        write_zsh_script(&cli->text);
+    else if (strcmp(shell, "fish") == 0)
+        write_fish_script(&cli->text);
+    else
+        return br_cli_error(cli, "There is no completion for \"%s\": choose bash, zsh or fish.", shell);
+    return 0;
+}
+
+const struct br_command br_command_completion = {
+    .name = "completion",
+    .synopsis = "Prints completions for your shell",
+    .usage = "Usage: bruit completion bash|zsh|fish\n\n"
+             "  Prints a script that lets your shell complete the commands, flags and values\n"
+             "  of bruit, such as member names. To try it:\n\n"
+             "    bash:  source <(bruit completion bash)\n"
+             "    zsh:   source <(bruit completion zsh)      after compinit\n"
+             "    fish:  bruit completion fish | source\n",
+    .arity = {1, 1, "One shell must be specified: bash, zsh or fish.",
+              "One shell must be specified: bash, zsh or fish."},
+    .completes = "bash|zsh|fish",
+    .run = write_completion_script,
+};

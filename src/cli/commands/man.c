@@ -7,124 +7,6 @@
  */
 #include "cli/command.h"
 
-#include <stdio.h>
-
-static void help(struct br_blob *out)
-{
-    br_blob_text(out, "Usage: bruit man\n\n"
-                      "  Prints the manual page of bruit, for man(1).\n");
-}
-
-static void write_page(struct br_blob *out);
-
-static int run(int argc, char **argv)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    int rest;
-    int code = br_parse_flags(&br_command_man, NULL, 0, NULL, argc, argv, &rest);
-    if (code >= 0)
-        return code;
-    write_page(&out);
-    code = out.failed || fwrite(out.data, 1, out.size, stdout) != out.size;
-    br_blob_release(&out);
-    return code;
-}
-
-const struct br_command br_command_man = {
-    .name = "man",
-    .run = run,
-    .help = help,
-};
-
-/* ------------------------------------------------------------------ roff */
-
-/* Text as it is: a dash is a dash that can be searched for, and nothing is taken for a request. */
-static void write_text(struct br_blob *out, struct bruit_bytes text)
-{
-    if (text.size > 0 && (text.data[0] == '.' || text.data[0] == '\''))
-        br_blob_text(out, "\\&");
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == '-')
-            br_blob_text(out, "\\-");
-        else if (text.data[i] == '\\')
-            br_blob_text(out, "\\e");
-        else
-            br_blob_add(out, br_bytes(text.data + i, 1));
-    }
-}
-
-static void write_string(struct br_blob *out, const char *text)
-{
-    write_text(out, br_bytes_string(text));
-}
-
-static bool begins_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
-/* ------------------------------------------------------------------ a command */
-
-/* The paragraphs of a usage. Returns nothing of it twice: `text` is behind the synopsis. */
-static void write_paragraphs(struct br_blob *out, const char *text)
-{
-    bool is_example = false, is_first = true, was_empty = true;
-    while (*text != 0 && !begins_with(text, "Options:")) {
-        size_t size = strcspn(text, "\n"), indent = strspn(text, " ");
-        bool is_deep = indent > 2 && indent < size;
-        if (size == 0) {
-            was_empty = true;
-        } else {
-            if (is_deep != is_example)
-                br_blob_text(out, is_deep ? ".PP\n.nf\n" : ".fi\n");
-            if (was_empty && !is_first && !is_deep)
-                br_blob_text(out, ".PP\n");
-            write_text(out, br_bytes(text + (is_deep ? 2 : indent), size - (is_deep ? 2 : indent)));
-            br_blob_text(out, "\n");
-            is_example = is_deep;
-            is_first = was_empty = false;
-        }
-        text += size + (text[size] == '\n');
-    }
-    if (is_example)
-        br_blob_text(out, ".fi\n");
-}
-
-static void write_flag(struct br_blob *out, const struct br_flag *flag)
-{
-    br_blob_text(out, ".TP\n\\fB\\-");
-    write_string(out, flag->name);
-    br_blob_text(out, "\\fR");
-    if (flag->argument != NULL) {
-        br_blob_text(out, "=\\fI");
-        write_string(out, flag->argument);
-        br_blob_text(out, "\\fR");
-    }
-    br_blob_text(out, "\n");
-    write_string(out, flag->help);
-    br_blob_text(out, "\n");
-}
-
-static void write_command(struct br_blob *out, const struct br_command *command)
-{
-    struct br_flag flags[BR_COMMAND_FLAGS_MAX];
-    struct br_blob usage = BR_BLOB_EMPTY;
-    size_t count = br_command_flags(command, flags);
-    command->help(&usage);
-    const char *text = br_blob_string(&usage);
-    text += begins_with(text, "Usage: ") ? strlen("Usage: ") : 0;
-    size_t size = strcspn(text, "\n");
-    br_blob_text(out, ".SS \"");
-    write_text(out, br_bytes(text, size));
-    br_blob_text(out, "\"\n");
-    write_paragraphs(out, text + size);
-    for (size_t i = 0; i < count; i++)
-        write_flag(out, &flags[i]);
-    br_blob_release(&usage);
-}
-
-/* ------------------------------------------------------------------ the page */
-
 static const char page_head[] =
     ".\\\" Made by \"bruit man\" from the tables of the commands; do not edit.\n"
     ".TH BRUIT 1 \"\" \"bruit " BRUIT_VERSION "\" \"User Commands\"\n"
@@ -183,11 +65,81 @@ static const char page_tail[] =
     "bruit wait \\-members=3 \\-converged && bruit event deploy v2\n"
     ".fi\n";
 
-static void write_page(struct br_blob *out)
+/* Writes `markup` and then one line of `text`, escaped so that dashes can be searched for and no dot is a request. */
+static void write_roff(struct br_blob *out, const char *markup, const char *text)
 {
-    br_blob_text(out, page_head);
+    br_blob_printf(out, "%s%s", markup, *text == '.' || *text == '\'' ? "\\&" : "");
+    for (; *text != 0 && *text != '\n'; text++) {
+        if (*text == '-' || *text == '\\')
+            br_blob_text(out, *text == '-' ? "\\-" : "\\e");
+        else
+            br_blob_add(out, br_bytes(text, 1));
+    }
+}
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* Converts the help text between the first line and the flags. */
+static void write_paragraphs(struct br_blob *out, const char *text)
+{
+    bool is_example = false, is_first = true, was_empty = true;
+    while (*text != 0 && !begins_with(text, "Options:")) {
+        size_t size = strcspn(text, "\n"), indent = strspn(text, " ");
+        bool is_deep = indent > 2 && indent < size;
+        if (size == 0) {
+            was_empty = true;
+        } else {
+            if (is_deep != is_example)
+                br_blob_text(out, is_deep ? ".PP\n.nf\n" : ".fi\n");
+            if (was_empty && !is_first && !is_deep)
+                br_blob_text(out, ".PP\n");
+            write_roff(out, "", text + (is_deep ? 2 : indent));
+            br_blob_text(out, "\n");
+            is_example = is_deep;
+            is_first = was_empty = false;
+        }
+        text += size + (text[size] == '\n');
+    }
+    if (is_example)
+        br_blob_text(out, ".fi\n");
+}
+
+static void write_command_section(struct br_blob *out, const struct br_command *command)
+{
+    struct br_flag flags[BR_COMMAND_FLAGS_MAX];
+    struct br_blob help = BR_BLOB_EMPTY;
+    br_command_help(command, &help);
+    const char *text = br_blob_string(&help);
+    BR_ASSERT(help.failed || begins_with(text, "Usage: "));
+    write_roff(out, ".SS \"", help.failed ? "" : text + strlen("Usage: "));
+    br_blob_text(out, "\"\n");
+    write_paragraphs(out, text + strcspn(text, "\n"));
+    br_blob_release(&help);
+    for (size_t i = 0, count = br_command_flags(command, flags); i < count; i++) {
+        write_roff(out, ".TP\n\\fB\\-", flags[i].name);
+        if (flags[i].argument != NULL)
+            write_roff(out, "\\fR=\\fI", flags[i].argument);
+        write_roff(out, "\\fR\n", flags[i].help);
+        br_blob_text(out, "\n");
+    }
+}
+
+static int write_manual_page(struct br_cli *cli)
+{
+    br_blob_text(&cli->text, page_head);
     for (size_t i = 0; i < br_command_count; i++)
         if (br_commands[i]->synopsis != NULL)
-            write_command(out, br_commands[i]);
-    br_blob_text(out, page_tail);
+            write_command_section(&cli->text, br_commands[i]);
+    br_blob_text(&cli->text, page_tail);
+    return 0;
 }
+
+const struct br_command br_command_man = {
+    .name = "man",
+    .usage = "Usage: bruit man\n\n"
+             "  Prints the manual page of bruit, for man(1).\n",
+    .run = write_manual_page,
+};

@@ -6,353 +6,127 @@
  */
 #include "cli/command.h"
 
-#include "text/table.h"
-
 #include <bruit/owner.h>
 
-#include <stdlib.h>
-
-/* Keys of one request: as many as an agent takes. */
-#define KEYS_MAX 256
+/* An agent accepts this many keys in one request. */
+#define BATCH_MAX 256
 
 struct options {
-    struct br_agent_flags agent;
-    const char *format;
     int64_t count;
     bool share;
 };
 
 static const struct br_flag flags[] = {
-    BR_FORMAT_FLAG(struct options),
     {"n", BR_FLAG_INT, offsetof(struct options, count), "count", "1",
      "The number of owners to show for each key, 1 to 32. Default: 1."},
-    BR_AGENT_FLAGS,
     {"share", BR_FLAG_SWITCH, offsetof(struct options, share), NULL, NULL,
      "Show the share of all keys that each live member is the first owner of. Only these keys move when it "
      "leaves."},
 };
-static const size_t flag_count = sizeof flags / sizeof flags[0];
 
-static void help(struct br_blob *out)
+/* Writes a member's name, address and zone, and with `has_share` its share and weight. */
+static void write_owner(struct br_cli *cli, struct br_reply owner, bool has_share)
 {
-    br_blob_text(out, "Usage: bruit owner [options] key...\n"
-                      "       bruit owner -share [options]\n\n"
-                      "  Shows which live members own a key. The tag \"weight\" of a member sets its\n"
-                      "  share of all keys: a whole number, by default 1; a member with 0 owns nothing.\n"
-                      "  The tag \"zone\" sets its zone: several owners of a key are in as many zones as\n"
-                      "  possible. Needs a bruit agent.\n\n"
-                      "Options:\n\n");
-    br_flags_help(flags, flag_count, out);
+    struct bruit_bytes name = br_reply_text(owner, "Name"), address = br_reply_text(owner, "Addr");
+    struct bruit_bytes zone = br_reply_text(owner, "Zone");
+    br_columns_add(&cli->table, name, "|");
+    br_columns_add(&cli->table, address, "|");
+    br_json_object(&cli->json, NULL);
+    br_json_text(&cli->json, "name", name);
+    br_json_text(&cli->json, "addr", address);
+    br_json_text(&cli->json, "zone", zone);
+    if (has_share) {
+        double percent = 100 * br_reply_double(owner, "Share");
+        uint64_t weight = br_reply_uint(owner, "Weight");
+        br_blob_printf(&cli->table.rows, "%.3f %%|weight=%" PRIu64 "|", percent, weight);
+        br_json_uint(&cli->json, "weight", weight);
+        br_json_printf(&cli->json, "share_percent", "%.3f", percent);
+    }
+    br_json_close(&cli->json);
+    br_blob_text(&cli->table.rows, "zone=");
+    br_columns_add(&cli->table, zone, "\n");
 }
 
-/* ------------------------------------------------------------------ what the agent says */
-
-/* One member of an answer; borrowed from it. */
-struct owner {
-    struct bruit_bytes addr, name, zone;
-    double share;
-    uint32_t weight;
-};
-
-static const struct br_mp_field owner_fields[] = {
-    BR_MP_FIELD(struct owner, addr, "Addr", BR_MP_TEXT, 0, 0),
-    BR_MP_FIELD(struct owner, name, "Name", BR_MP_TEXT, 1, 0),
-    BR_MP_FIELD(struct owner, share, "Share", BR_MP_F64, 2, 0),
-    BR_MP_FIELD(struct owner, weight, "Weight", BR_MP_U32, 3, 0),
-    BR_MP_FIELD(struct owner, zone, "Zone", BR_MP_TEXT, 4, 0),
-};
-
-static bool read_owner(struct br_reader *r, struct owner *out)
+/* Each key has its own view in JSON, because the view may change between two requests. */
+static void write_key_owners(struct br_cli *cli, const char *key, struct br_replies owners,
+                             struct bruit_bytes view)
 {
-    br_mp_read_struct(r, owner_fields, sizeof owner_fields / sizeof owner_fields[0], out);
-    return !r->failed;
+    br_json_object(&cli->json, NULL);
+    br_json_string(&cli->json, "key", key);
+    br_json_text(&cli->json, "view", view);
+    br_json_array(&cli->json, "owners");
+    for (size_t i = 0; i < owners.count; i++) {
+        br_columns_add(&cli->table, br_bytes_string(key), "|");
+        write_owner(cli, owners.items[i], false);
+    }
+    br_json_close(&cli->json);
+    br_json_close(&cli->json);
 }
 
-/* What both answers have: a list, and the view that was asked. */
-struct answer {
-    struct br_mp_list list;
-    struct bruit_bytes view;
-};
-
-static bool read_answer(struct bruit_bytes object, const char *list, struct answer *out)
+/* Looks up the owners of the keys in one request, and writes them. Returns false after printing an error. */
+static bool look_up_batch(struct br_cli *cli, char **keys, size_t count)
 {
-    struct bruit_bytes raw;
-    struct br_reader r;
-    if (!br_mp_find(object, br_bytes_string(list), &raw))
+    const struct options *options = cli->options;
+    struct br_reply reply;
+    BR_ASSERT(count > 0 && count <= BATCH_MAX);
+    br_pack_map(&cli->request, NULL, 2);
+    br_pack_uint(&cli->request, "Count", (uint64_t)options->count);
+    br_pack_strings(&cli->request, "Keys", (const char *const *)keys, count);
+    if (!br_cli_call(cli, "owner", &reply))
         return false;
-    out->list = br_mp_list_of(raw);
-    if (!br_mp_find(object, br_bytes_text("View"), &raw))
-        return false;
-    br_reader_init(&r, raw);
-    out->view = br_mp_read_bytes(&r);
-    return !r.failed;
+    struct br_replies lists = br_reply_list(reply, "Owners");
+    struct bruit_bytes view = br_reply_text(reply, "View");
+    reply.decoder->is_invalid |= lists.count != count || view.size == 0;
+    for (size_t i = 0; i < count && i < lists.count; i++)
+        write_key_owners(cli, keys[i], br_reply_list(lists.items[i], NULL), view);
+    return true;
 }
 
-/* Sends a command, and reads the answer with its list called `list`. 0, or 1 with the sentence said. */
-static int ask(struct br_session *session, const char *command, struct bruit_bytes body, const char *list,
-               struct answer *out)
+static int show_shares(struct br_cli *cli)
 {
-    struct bruit_bytes object;
-    int error = br_session_call_own(session, command, body);
-    if (error == 0)
-        error = br_session_read(session, &object);
-    if (error != 0)
-        return br_error("Error asking for owners: %s", session->why);
-    if (!read_answer(object, list, out))
-        return br_error("Error asking for owners: the agent sent an invalid answer");
-    return 0;
-}
-
-/* ------------------------------------------------------------------ owners of keys */
-
-/* What is printed at the end: rows, or JSON that is not closed yet. */
-struct output {
-    struct br_columns columns;
-    struct br_json json;
-};
-
-static void add_cell(struct br_columns *columns, struct bruit_bytes text)
-{
-    br_columns_add_whole(columns, text);
-    br_blob_text(&columns->rows, "|");
-}
-
-static void add_zone(struct br_columns *columns, struct bruit_bytes zone)
-{
-    br_blob_text(&columns->rows, "zone=");
-    br_columns_add_whole(columns, zone);
-    br_columns_end_row(columns);
-}
-
-static void add_text(struct br_json *json, const char *name, struct bruit_bytes text)
-{
-    br_json_name(json, name);
-    br_json_text(json, text);
-}
-
-static void write_owner(struct output *out, const char *key, const struct owner *owner)
-{
-    if (br_wants_json()) {
-        br_json_item(&out->json);
-        br_json_open(&out->json, '{');
-        add_text(&out->json, "name", owner->name);
-        add_text(&out->json, "addr", owner->addr);
-        add_text(&out->json, "zone", owner->zone);
-        br_json_close(&out->json, '}');
-        return;
-    }
-    add_cell(&out->columns, br_bytes_string(key));
-    add_cell(&out->columns, owner->name);
-    add_cell(&out->columns, owner->addr);
-    add_zone(&out->columns, owner->zone);
-}
-
-/* All owners of one key; in JSON with the view, which may have changed since the request before. */
-static bool write_key(struct output *out, const char *key, struct br_reader *r, struct bruit_bytes view)
-{
-    struct owner owner;
-    uint32_t count = br_mp_read_array(r);
-    if (br_wants_json()) {
-        br_json_item(&out->json);
-        br_json_open(&out->json, '{');
-        add_text(&out->json, "key", br_bytes_string(key));
-        add_text(&out->json, "view", view);
-        br_json_name(&out->json, "owners");
-        br_json_open(&out->json, '[');
-    }
-    for (uint32_t i = 0; i < count && read_owner(r, &owner); i++)
-        write_owner(out, key, &owner);
-    if (br_wants_json()) {
-        br_json_close(&out->json, ']');
-        br_json_close(&out->json, '}');
-    }
-    return !r->failed;
-}
-
-static size_t size_of(char **keys, int count)
-{
-    size_t size = 64;
-    for (int i = 0; i < count; i++)
-        size += 5 + strlen(keys[i]);
-    return size;
-}
-
-static int find_some(struct br_session *session, uint32_t owners, char **keys, int count, struct output *out)
-{
-    struct br_blob body = BR_BLOB_EMPTY;
-    struct answer answer;
-    struct br_reader r;
-    struct br_writer w = br_blob_writer(&body, size_of(keys, count));
-    br_mp_write_map(&w, 2);
-    br_mp_write_key(&w, "Count");
-    br_mp_write_uint(&w, owners);
-    br_mp_write_key(&w, "Keys");
-    br_mp_write_array(&w, (uint32_t)count);
-    for (int i = 0; i < count; i++)
-        br_mp_write_str8(&w, br_bytes_string(keys[i]));
-    br_blob_written(&body, &w);
-    int code = ask(session, "owner", br_blob_bytes(&body), "Owners", &answer);
-    br_blob_release(&body);
-    if (code != 0)
-        return code;
-    br_reader_init(&r, answer.list.items);
-    bool is_whole = answer.list.count == (uint32_t)count;
-    for (int i = 0; i < count && is_whole; i++)
-        is_whole = write_key(out, keys[i], &r, answer.view);
-    return is_whole ? 0 : br_error("Error asking for owners: the agent sent an invalid answer");
-}
-
-static void say_rows(struct br_columns *columns)
-{
-    struct br_blob text = BR_BLOB_EMPTY;
-    br_columns_format(columns, &text);
-    if (text.size > 0)
-        br_say_buffer(&text);
-    br_blob_release(&text);
-}
-
-static int find(struct br_session *session, uint32_t owners, char **keys, int count)
-{
-    struct output out = {.json = {.depth = 0}};
-    int code = 0;
-    if (br_wants_json()) {
-        br_json_open(&out.json, '{');
-        br_json_name(&out.json, "keys");
-        br_json_open(&out.json, '[');
-    }
-    for (int i = 0; i < count && code == 0; i += KEYS_MAX)
-        code = find_some(session, owners, keys + i, count - i < KEYS_MAX ? count - i : KEYS_MAX, &out);
-    if (code == 0 && br_wants_json()) {
-        br_json_close(&out.json, ']');
-        br_json_close(&out.json, '}');
-        br_say_json(&out.json);
-    } else if (code == 0) {
-        say_rows(&out.columns);
-    }
-    br_blob_release(&out.columns.rows);
-    br_blob_release(&out.json.out);
-    return code;
-}
-
-/* ------------------------------------------------------------------ shares */
-
-static int by_name(const void *a, const void *b)
-{
-    return br_bytes_compare(((const struct owner *)a)->name, ((const struct owner *)b)->name);
-}
-
-/* The members sorted by name, to be freed; NULL when memory ran out or the answer is none. */
-static struct owner *read_owners(const struct br_mp_list *list)
-{
-    struct owner *owners = calloc((size_t)list->count + 1, sizeof *owners);
-    struct br_reader r;
-    bool is_whole = owners != NULL;
-    br_reader_init(&r, list->items);
-    for (uint32_t i = 0; i < list->count && is_whole; i++)
-        is_whole = read_owner(&r, &owners[i]);
-    if (!is_whole) {
-        free(owners);
-        return NULL;
-    }
-    qsort(owners, list->count, sizeof *owners, by_name);
-    return owners;
-}
-
-static void say_shares(const struct owner *owners, uint32_t count)
-{
-    struct br_columns columns = {.rows = BR_BLOB_EMPTY};
-    for (uint32_t i = 0; i < count; i++) {
-        add_cell(&columns, owners[i].name);
-        add_cell(&columns, owners[i].addr);
-        br_blob_printf(&columns.rows, "%.3f %%|weight=%u|", 100 * owners[i].share, owners[i].weight);
-        add_zone(&columns, owners[i].zone);
-    }
-    say_rows(&columns);
-}
-
-static void say_shares_json(const struct owner *owners, uint32_t count, struct bruit_bytes view)
-{
-    struct br_json json = {.depth = 0};
-    br_json_open(&json, '{');
-    add_text(&json, "view", view);
-    br_json_name(&json, "members");
-    br_json_open(&json, '[');
-    for (uint32_t i = 0; i < count; i++) {
-        br_json_item(&json);
-        br_json_open(&json, '{');
-        add_text(&json, "name", owners[i].name);
-        add_text(&json, "addr", owners[i].addr);
-        add_text(&json, "zone", owners[i].zone);
-        br_json_name(&json, "weight");
-        br_json_number(&json, owners[i].weight);
-        br_json_name(&json, "share_percent");
-        br_json_real(&json, 100 * owners[i].share);
-        br_json_close(&json, '}');
-    }
-    br_json_close(&json, ']');
-    br_json_close(&json, '}');
-    br_say_json(&json);
-}
-
-static int tell_shares(struct br_session *session)
-{
-    struct answer answer;
-    int code = ask(session, "owner-shares", br_bytes(NULL, 0), "Members", &answer);
-    if (code != 0)
-        return code;
-    struct owner *owners = read_owners(&answer.list);
-    if (owners == NULL)
-        return br_error("Error asking for owners: the agent sent an invalid answer");
-    if (br_wants_json())
-        say_shares_json(owners, answer.list.count, answer.view);
-    else
-        say_shares(owners, answer.list.count);
-    free(owners);
-    return 0;
-}
-
-/* ------------------------------------------------------------------ the command */
-
-/* -1, or the exit code with the sentence said. */
-static int check(const struct options *options, int count)
-{
-    if (!br_check_format(options->format))
+    struct br_reply reply;
+    if (!br_cli_call(cli, "owner-shares", &reply))
         return 1;
+    struct br_replies members = br_replies_sort(br_reply_list(reply, "Members"), "Name", NULL);
+    br_json_text(&cli->json, "view", br_reply_text(reply, "View"));
+    br_json_array(&cli->json, "members");
+    for (size_t i = 0; i < members.count; i++)
+        write_owner(cli, members.items[i], true);
+    return 0;
+}
+
+static int show_owners(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    size_t count = (size_t)cli->word_count;
     if (options->share && count > 0)
-        return br_misused(&br_command_owner, "Too many command line arguments: -share takes no keys.");
+        return br_cli_usage_error(cli, "Too many command line arguments: -share takes no keys.");
     if (!options->share && count == 0)
-        return br_misused(&br_command_owner, "At least one key must be specified, or -share.");
-    if (br_has_late_flag())
-        return br_misused(&br_command_owner, "");
+        return br_cli_usage_error(cli, "At least one key must be specified, or -share.");
+    if (cli->late_flag != NULL)
+        return br_cli_usage_error(cli, "");
     if (options->count < 1 || options->count > BRUIT_OWNERS_MAX)
-        return br_error("Invalid number of owners: write -n=1 to -n=%d", BRUIT_OWNERS_MAX);
-    return -1;
-}
-
-static int run(int argc, char **argv)
-{
-    struct options options = {.count = 1};
-    struct br_session session;
-    int rest;
-    int code = br_parse_flags(&br_command_owner, flags, flag_count, &options, argc, argv, &rest);
-    if (code < 0)
-        code = check(&options, argc - rest);
-    if (code >= 0)
-        return code;
-    if (!br_connect(&session, &options.agent))
-        return 1;
-    code = options.share ? tell_shares(&session)
-                         : find(&session, (uint32_t)options.count, argv + rest, argc - rest);
-    br_session_close(&session);
-    return code;
+        return br_cli_error(cli, "Invalid number of owners: write -n=1 to -n=%d", BRUIT_OWNERS_MAX);
+    if (options->share)
+        return show_shares(cli);
+    br_json_array(&cli->json, "keys");
+    for (size_t i = 0; i < count; i += BATCH_MAX)
+        if (!look_up_batch(cli, cli->words + i, count - i < BATCH_MAX ? count - i : BATCH_MAX))
+            return 1;
+    return 0;
 }
 
 const struct br_command br_command_owner = {
     .name = "owner",
     .synopsis = "Shows which members own a key",
-    .run = run,
-    .help = help,
-    .flags = flags,
-    .flag_count = sizeof flags / sizeof flags[0],
-    .has_data = true,
+    .usage = "Usage: bruit owner [options] key...\n"
+             "       bruit owner -share [options]\n\n"
+             "  Shows which live members own a key. The tag \"weight\" of a member sets its\n"
+             "  share of all keys: a whole number, by default 1; a member with 0 owns nothing.\n"
+             "  The tag \"zone\" sets its zone: several owners of a key are in as many zones as\n"
+             "  possible. Needs a bruit agent.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    BR_COMMAND_FLAGS(flags),
+    .failure = "Error asking for owners",
+    .run = show_owners,
 };

@@ -14,8 +14,8 @@
 
 #define PROGRAM "bruit-sim"
 
-/* `path` becomes the file of this name in the folder of this very program; false when that is not known. */
-static bool beside_us(char *path, size_t size)
+/* Builds the path of bruit-sim in the folder of the running program. Returns false if that folder is unknown. */
+static bool find_beside_program(char *path, size_t size)
 {
     ssize_t length = readlink("/proc/self/exe", path, size - 1);
     if (length <= 0)
@@ -28,47 +28,32 @@ static bool beside_us(char *path, size_t size)
     return true;
 }
 
-/*
- * Thousands of engines lie far apart: with pages of 2 MiB a quarter less time goes into finding them. Read by the GNU C
- * library's malloc; others pass over it.
- */
-static void ask_for_huge_pages(void)
+/* Replaces this process by bruit-sim. Returns only if that fails. */
+static int exec_simulator(int argc, char **argv)
 {
-    (void)setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1", 0); /* no memory: then without */
-}
-
-static int run(int argc, char **argv)
-{
+    static char name[] = PROGRAM;
     char path[PATH_MAX];
     char **words = calloc((size_t)argc + 2, sizeof *words);
-    if (words == NULL) {
-        br_say("bruit sim: out of memory: free some.");
-        return 1;
+    if (words != NULL) {
+        words[0] = name;
+        memcpy(words + 1, argv, (size_t)argc * sizeof *words);
+        /* Thousands of engines are spread over much memory. With glibc, huge pages save a quarter of the time. */
+        (void)setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1", 0);
+        if (find_beside_program(path, sizeof path))
+            (void)execv(path, words);
+        (void)execvp(PROGRAM, words);
     }
-    static char name[] = PROGRAM;
-    words[0] = name;
-    for (int i = 0; i < argc; i++)
-        words[i + 1] = argv[i];
-    ask_for_huge_pages();
-    if (beside_us(path, sizeof path))
-        (void)execv(path, words); /* returns only when it failed */
-    (void)execvp(PROGRAM, words);
-    br_say("bruit sim: " PROGRAM " could not be started (%s): install it beside bruit, or on the PATH.",
-           strerror(errno));
+    (void)printf("bruit sim: " PROGRAM
+                 " could not be started (%s): install it beside bruit, or on the PATH.\n",
+                 strerror(errno));
     free(words);
     return 127;
-}
-
-static void help(struct br_blob *out)
-{
-    br_blob_text(out, "Usage: bruit sim COMMAND [FLAGS]\n\n"
-                      "  Simulates clusters with the program " PROGRAM ". See \"bruit sim --help\".\n");
 }
 
 const struct br_command br_command_sim = {
     .name = "sim",
     .synopsis = "Simulates clusters",
-    .run = run,
-    .help = help,
-    .words = "COMMAND",
+    .usage = "Usage: bruit sim COMMAND [FLAGS]\n\n"
+             "  Simulates clusters with the program " PROGRAM ". See \"bruit sim --help\".\n",
+    .run_unparsed = exec_simulator,
 };

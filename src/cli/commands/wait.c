@@ -1,7 +1,7 @@
 /*
  * bruit wait: waits until the cluster has a given state, or until a timeout.
  *
- * It reads the agent's list of members, and again after each signal. The signals come from two more connections: a
+ * It reads the agent's list of members, and reads it again when data arrives on one of two more connections: a
  * stream of member events, and the log. The log is needed because events are delayed for seconds to be combined, and
  * log lines are not (docs/wire/serf-agent.md section 5). The data of both is ignored, so the wording of the log does
  * not matter. Changes without a log line, such as a member that begins to leave, are found by one check a second.
@@ -11,40 +11,37 @@
  */
 #include "cli/command.h"
 
-#include "cli/query.h"
 #include "cli/member.h"
+#include "cli/query.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/socket.h>
-#include <time.h>
 
-/* Between two looks when no bell rings, and between two attempts to connect. */
-#define LOOK_INTERVAL BRUIT_SECOND
+/* The time between two checks if no stream wakes us, and between two attempts to connect. */
+#define CHECK_INTERVAL BRUIT_SECOND
 #define CONNECT_INTERVAL (200 * BRUIT_MILLISECOND)
 
-/* News come in bursts: so many milliseconds pass after the first ring, and then one look serves for all. */
-#define BURST_MS 30
+/* Changes come in bursts. After this pause, one check covers the whole burst. */
+#define BURST_TIME (30 * BRUIT_MILLISECOND)
 
-/* How long the list must stay the same for -converged. A probe interval of the LAN profile: who has just died stays
- * in the list for longer than that, but does not answer. */
-#define STILL_TIME BRUIT_SECOND
+/* For -converged, the list must stay the same for one probe interval of the LAN profile. */
+#define STABLE_TIME BRUIT_SECOND
 
-/* What an agent may need to answer the last look, the only one with -timeout=0s. */
+/* The agent's time to answer the last check, which is the only one with -timeout=0s. */
 #define GRACE_TIME (500 * BRUIT_MILLISECOND)
 
-/* How long an agent may take to hang up. */
-#define HANG_UP_MS 200
+/* The agent's time to close a stream. */
+#define CLOSE_TIMEOUT_MS 200
 
-/* So many names are told of those that are waited for. */
+/* The maximum number of members listed by name. */
 #define NAMES_MAX 10
 
+#define STREAM_COUNT 2
+
 struct options {
-    struct br_agent_flags agent;
     bool converged;
-    const char *format, *node, *status;
+    const char *node, *status;
     int64_t members; /* -1: not given */
     bruit_time timeout;
 };
@@ -53,117 +50,270 @@ static const struct br_flag flags[] = {
     {"converged", BR_FLAG_SWITCH, offsetof(struct options, converged), NULL, NULL,
      "Wait until every alive member answers a ping query, nobody else does, and the list of members stays the same "
      "for a second."},
-    BR_FORMAT_FLAG(struct options),
-    {"members", BR_FLAG_INT, offsetof(struct options, members), "count", NULL,
+    {"members", BR_FLAG_INT, offsetof(struct options, members), "count", "-1",
      "Wait until exactly this many members have the status."},
     {"node", BR_FLAG_TEXT, offsetof(struct options, node), "member", NULL,
      "Wait until this member has the status."},
-    BR_AGENT_FLAGS,
     {"status", BR_FLAG_TEXT, offsetof(struct options, status), "alive|leaving|left|failed|absent", "alive",
      "The status that -members and -node wait for; absent means not in the list. Default: alive."},
     {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "30s", "30s",
      "Give up after this time; 0s checks only once. Default: 30s."},
 };
-static const size_t flag_count = sizeof flags / sizeof flags[0];
 
-/* Who is there as the agent sees it, sorted by name. */
-struct row {
-    struct bruit_bytes name, status;
-    bool has_answered;
-};
-
-struct view {
-    struct br_blob answer; /* what the rows point into */
-    struct row *rows;
-    size_t count;
-};
-
-struct waiting {
+struct waiter {
+    struct br_cli *cli;
     const struct options *options;
-    struct br_agent_flags where;
     bruit_time start, deadline;
-    struct br_session agent, bells[2];
-    struct view view;
-    struct br_blob seen; /* what the last look found wrong, or right */
+    struct br_session streams[STREAM_COUNT];
+    struct br_members members;
+    struct br_blob seen; /* what the last check found, as clauses that each begin with "; " */
 };
 
-static int wait_for(struct waiting *w);
-static bool holds(struct waiting *w);
-static bool members_hold(struct waiting *w);
-static bool node_holds(struct waiting *w);
-static bool converged_holds(struct waiting *w);
-static int look(struct waiting *w);
-static int connect_all(struct waiting *w);
-static void disconnect(struct waiting *w);
-static void await_bell(struct waiting *w);
-static int report(struct waiting *w, bool is_reached);
+/* ------------------------------------------------------------------ connections */
 
-static void help(struct br_blob *out)
+static int open_session(const struct waiter *w, struct br_session *session)
 {
-    br_blob_text(out, "Usage: bruit wait [options]\n\n"
-                      "  Waits until a running agent sees the cluster as -members, -node or -converged\n"
-                      "  describes it; if several are given, all must be true at once. It also waits\n"
-                      "  for an agent that does not answer yet. Exit code 0: it is so; 1: the time is\n"
-                      "  up, and a sentence says what was seen instead.\n\n"
-                      "Options:\n\n");
-    br_flags_help(flags, flag_count, out);
+    return br_session_open_until(session, w->cli->rpc_addr, w->cli->rpc_auth, w->deadline + GRACE_TIME);
 }
 
-static bruit_time now(void)
+/* Opens the main session and both streams. This precedes the first check, so that every later change wakes us. */
+static int connect_all(struct waiter *w)
 {
-    struct timespec time;
-    (void)clock_gettime(CLOCK_MONOTONIC, &time);
-    return (bruit_time)time.tv_sec * BRUIT_SECOND + (bruit_time)time.tv_nsec;
+    static const char *const requests[STREAM_COUNT][3] = {
+        {"stream", "Type", "member-join,member-leave,member-failed,member-update,member-reap"},
+        {"monitor", "LogLevel", "INFO"},
+    };
+    BR_ASSERT(w->cli->session.state == BR_SESSION_CLOSED);
+    int error = open_session(w, &w->cli->session);
+    for (size_t i = 0; i < STREAM_COUNT && error == 0; i++) {
+        error = open_session(w, &w->streams[i]);
+        if (error == 0)
+            error = br_session_call_text(&w->streams[i], requests[i][0], requests[i][1], requests[i][2]);
+        if (error != 0)
+            return br_session_fail(&w->cli->session, error, w->streams[i].why);
+    }
+    return error;
 }
 
-static bool is_status(const char *text)
+/* Discards what a stream has received. Returns false if the agent has closed it. */
+static bool drain_stream(const struct br_session *stream)
 {
-    static const char *const known[] = {"alive", "leaving", "left", "failed", "absent"};
-    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
-        if (strcmp(text, known[i]) == 0)
-            return true;
+    char discarded[4096];
+    ssize_t size;
+    BR_ASSERT(stream->state == BR_SESSION_OPEN);
+    do
+        size = recv(stream->fd, discarded, sizeof discarded, MSG_DONTWAIT);
+    while (size > 0 || (size < 0 && errno == EINTR));
+    return size < 0 && errno == EAGAIN;
+}
+
+/* Reads each stream to its end first: closing with unread data resets the connection, which the agent would log. */
+static void disconnect_all(struct waiter *w)
+{
+    br_session_close(&w->cli->session);
+    for (struct br_session *stream = w->streams; stream < w->streams + STREAM_COUNT; stream++) {
+        struct pollfd ready = {.fd = stream->fd, .events = POLLIN};
+        if (stream->state == BR_SESSION_OPEN && shutdown(stream->fd, SHUT_WR) == 0)
+            while (poll(&ready, 1, CLOSE_TIMEOUT_MS) == 1 && drain_stream(stream))
+                continue;
+        br_session_close(stream);
+    }
+}
+
+/* Sleeps until a stream has data, or until the next check or attempt to connect is due. */
+static void await_change(struct waiter *w)
+{
+    bool is_connected = w->cli->session.state != BR_SESSION_CLOSED;
+    struct pollfd ready[] = {{.fd = is_connected ? w->streams[0].fd : -1, .events = POLLIN},
+                             {.fd = is_connected ? w->streams[1].fd : -1, .events = POLLIN}};
+    bruit_time due =
+        br_time_min(w->deadline, br_clock_now() + (is_connected ? CHECK_INTERVAL : CONNECT_INTERVAL));
+    if (poll(ready, STREAM_COUNT, br_clock_poll_timeout(due)) <= 0)
+        return;
+    br_clock_sleep(BURST_TIME);
+    if (!drain_stream(&w->streams[0]) || !drain_stream(&w->streams[1]))
+        disconnect_all(w);
+}
+
+/* ------------------------------------------------------------------ conditions */
+
+/* Adds to `seen` the names of the members with this status, except those that have acknowledged a ping. */
+static void write_names(struct waiter *w, const char *status)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < w->members.count; i++) {
+        const struct br_member *member = &w->members.items[i];
+        if (br_member_is(member, status) && !member->has_acked && count++ < NAMES_MAX)
+            br_blob_printf(&w->seen, "%s%.*s", count == 1 ? "" : ", ", BR_PRINT_BYTES(member->name));
+    }
+    if (count > NAMES_MAX)
+        br_blob_printf(&w->seen, " and %zu more", count - NAMES_MAX);
+}
+
+/* The condition of -members: exactly so many members have the status. */
+static bool check_member_count(struct waiter *w)
+{
+    const char *status = w->options->status;
+    size_t count = br_members_count(&w->members, status);
+    BR_ASSERT(w->options->members >= 0);
+    br_blob_printf(&w->seen, "; %zu %s %s", count, count == 1 ? "member is" : "members are", status);
+    if (count == (size_t)w->options->members)
+        return true;
+    br_blob_printf(&w->seen, ", not %" PRId64 "%s", w->options->members, count == 0 ? "" : ": ");
+    write_names(w, status);
     return false;
 }
 
-/* -1, or the exit code with the sentence said. */
-static int check(const struct options *options, int count)
+/* The condition of -node: this member has the status. */
+static bool check_node_status(struct waiter *w)
 {
-    bool is_absent = strcmp(options->status, "absent") == 0;
-    if (!br_check_format(options->format))
-        return 1;
-    if (count > 0)
-        return br_misused(&br_command_wait, "Too many command line arguments: wait takes flags only.");
-    if (options->members == -1 && options->node == NULL && !options->converged)
-        return br_misused(&br_command_wait,
-                          "What to wait for must be specified: -members, -node or -converged.");
-    if (options->members < -1)
-        return br_error("Invalid number of members: write -members=0 or more");
-    if (!is_status(options->status))
-        return br_error("Invalid status \"%s\": write alive, leaving, left, failed or absent",
-                        options->status);
-    if (is_absent && options->members != -1)
-        return br_error("Nobody can count absent members: write -status=absent with -node");
-    return -1;
+    const struct br_member *member = br_members_find(&w->members, br_bytes_string(w->options->node), NULL);
+    struct bruit_bytes status = member == NULL ? br_bytes_text("absent") : member->status;
+    br_blob_printf(&w->seen, "; %s is %.*s", w->options->node, BR_PRINT_BYTES(status));
+    if (br_bytes_equal(status, br_bytes_string(w->options->status)))
+        return true;
+    br_blob_printf(&w->seen, ", not %s", w->options->status);
+    return false;
 }
 
-static int run(int argc, char **argv)
+/* Whether exactly the alive members acknowledge the ping. After the last of them, it listens until `stable_at`. */
+static bool check_acks(struct waiter *w, struct br_session *ping, bruit_time stable_at)
 {
-    struct options options = {.members = -1};
-    struct waiting w = {
-        .options = &options, .start = now(), .agent = {.fd = -1}, .bells = {{.fd = -1}, {.fd = -1}}};
-    int rest;
-    int code = br_parse_flags(&br_command_wait, flags, flag_count, &options, argc, argv, &rest);
-    if (code < 0)
-        code = check(&options, argc - rest);
-    if (code >= 0)
-        return code;
-    w.where = br_agent_flags_filled(&options.agent);
-    w.deadline = options.timeout < BRUIT_NEVER - w.start - BRUIT_SECOND ? w.start + options.timeout
-                                                                        : BRUIT_NEVER - BRUIT_SECOND;
-    code = wait_for(&w);
-    disconnect(&w);
-    br_blob_release(&w.view.answer);
-    free(w.view.rows);
+    size_t alive = br_members_count(&w->members, "alive"), acked = 0;
+    char unexpected[BRUIT_NAME_MAX + 1] = "";
+    struct br_cli_answer answer;
+    while (br_cli_query_next(ping, &answer)) {
+        struct br_member *member = br_members_find(&w->members, answer.from, "alive");
+        if (answer.is_ack && member != NULL) {
+            acked += !member->has_acked;
+            member->has_acked = true;
+        } else if (answer.is_ack && unexpected[0] == 0) {
+            (void)snprintf(unexpected, sizeof unexpected, "%.*s", BR_PRINT_BYTES(answer.from));
+        }
+        if (acked == alive)
+            ping->deadline = br_time_min(ping->deadline, stable_at);
+    }
+    BR_ASSERT(acked <= alive);
+    if (acked < alive) {
+        br_blob_text(&w->seen, "; no answer from ");
+        write_names(w, "alive");
+        br_blob_printf(&w->seen, " (%zu of %zu alive members answered)", acked, alive);
+    } else if (unexpected[0] != 0) {
+        br_blob_printf(&w->seen, "; %s answers, and is not alive as this agent sees it", unexpected);
+    }
+    return acked == alive && unexpected[0] == 0;
+}
+
+/* Reads the member list again, and returns whether all names and statuses are as before. */
+static bool check_list_unchanged(struct waiter *w)
+{
+    struct br_members before = w->members;
+    w->members = (struct br_members){.count = 0};
+    int error = br_members_fetch(&w->cli->session, &w->members);
+    bool is_same = error == 0 && before.count == w->members.count;
+    for (size_t i = 0; i < before.count && is_same; i++)
+        is_same = br_bytes_equal(before.items[i].name, w->members.items[i].name) &&
+                  br_bytes_equal(before.items[i].status, w->members.items[i].status);
+    if (error != 0)
+        br_blob_printf(&w->seen, "; the agent did not answer: %s", w->cli->session.why);
+    else if (!is_same)
+        br_blob_text(&w->seen, "; the list of members still changes");
+    br_members_release(&before);
+    return is_same;
+}
+
+/* The condition of -converged. The ping has its own session, because we stop listening before the query ends. */
+static bool check_converged(struct waiter *w)
+{
+    struct br_cli_query query = {.name = BR_QUERY_PING, .wants_acks = true};
+    struct br_session ping;
+    bruit_time stable_at = br_clock_now() + STABLE_TIME;
+    bool is_sent = open_session(w, &ping) == 0 && br_cli_query_send(&ping, &query) == 0;
+    bool all_acked = is_sent && check_acks(w, &ping, stable_at);
+    br_session_close(&ping);
+    if (is_sent)
+        br_clock_sleep(br_time_since(br_clock_now(), stable_at));
+    else
+        br_blob_printf(&w->seen, "; no ping could be sent: %s", ping.why);
+    if (!all_acked || !check_list_unchanged(w))
+        return false;
+    size_t alive = br_members_count(&w->members, "alive");
+    br_blob_printf(&w->seen, "; %s%zu alive member%s, and nothing changed for a second",
+                   alive == 1 ? "" : "all ", alive, alive == 1 ? " answers" : "s answer");
+    return true;
+}
+
+/* Stops at the first condition that is not met: a ping is useful only when the right members are there. */
+static bool check_conditions(struct waiter *w)
+{
+    return (w->options->members == -1 || check_member_count(w)) &&
+           (w->options->node == NULL || check_node_status(w)) &&
+           (!w->options->converged || check_converged(w));
+}
+
+/* ------------------------------------------------------------------ the command */
+
+/* Writes what the last check saw. Returns the exit code. */
+static int write_outcome(struct waiter *w, bool is_reached)
+{
+    static const char *const statuses[] = {"alive", "failed", "leaving", "left"};
+    struct br_cli *cli = w->cli;
+    char timeout[32];
+    br_duration_format(w->options->timeout, timeout);
+    if (!is_reached)
+        br_blob_printf(&cli->text, "Not within %s: ", timeout);
+    const char *clauses = br_blob_string(&w->seen);
+    br_blob_printf(&cli->text, "%s.", clauses[0] == 0 ? clauses : clauses + strlen("; "));
+    br_json_bool(&cli->json, "reached", is_reached);
+    br_json_text(&cli->json, is_reached ? "seen" : "error", br_blob_bytes(&cli->text));
+    br_blob_text(&cli->text, "\n");
+    br_json_printf(&cli->json, "seconds", "%.3f", br_clock_seconds(br_clock_now() - w->start));
+    br_json_object(&cli->json, "members");
+    for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++)
+        br_json_uint(&cli->json, statuses[i], br_members_count(&w->members, statuses[i]));
+    return is_reached ? 0 : 1;
+}
+
+/* Checks the conditions after each change, until they are met or the time is up. Returns the exit code. */
+static int check_until_deadline(struct waiter *w)
+{
+    struct br_session *session = &w->cli->session;
+    for (;;) {
+        int error = session->state == BR_SESSION_CLOSED ? connect_all(w) : 0;
+        /* A wrong token, address or protocol does not heal with time. */
+        if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL || error == BRUIT_EFORMAT)
+            return br_cli_session_error(w->cli);
+        br_blob_release(&w->seen);
+        if (error != 0 || br_members_fetch(session, &w->members) != 0) {
+            br_blob_printf(&w->seen, "; no agent answers: %s", session->why);
+            disconnect_all(w);
+        } else if (check_conditions(w)) {
+            return write_outcome(w, true);
+        }
+        if (br_clock_now() >= w->deadline)
+            return write_outcome(w, false);
+        await_change(w);
+    }
+}
+
+static int wait_for_cluster(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    if (options->members == -1 && options->node == NULL && !options->converged)
+        return br_cli_usage_error(cli, "What to wait for must be specified: -members, -node or -converged.");
+    if (options->members < -1)
+        return br_cli_error(cli, "Invalid number of members: write -members=0 or more");
+    if (!br_word_is_one_of(options->status, "alive|leaving|left|failed|absent"))
+        return br_cli_error(cli, "Invalid status \"%s\": write alive, leaving, left, failed or absent",
+                            options->status);
+    if (strcmp(options->status, "absent") == 0 && options->members != -1)
+        return br_cli_error(cli, "Nobody can count absent members: write -status=absent with -node");
+    BR_ASSERT(options->timeout <= INT64_MAX); /* so the deadline cannot overflow */
+    struct waiter w = {.cli = cli, .options = options, .start = br_clock_now()};
+    w.deadline = w.start + options->timeout;
+    int code = check_until_deadline(&w);
+    disconnect_all(&w);
+    br_members_release(&w.members);
     br_blob_release(&w.seen);
     return code;
 }
@@ -171,387 +321,14 @@ static int run(int argc, char **argv)
 const struct br_command br_command_wait = {
     .name = "wait",
     .synopsis = "Waits until the cluster is in the given state",
-    .run = run,
-    .help = help,
-    .flags = flags,
-    .flag_count = sizeof flags / sizeof flags[0],
+    .usage = "Usage: bruit wait [options]\n\n"
+             "  Waits until a running agent sees the cluster as -members, -node or -converged\n"
+             "  describes it; if several are given, all must be true at once. It also waits\n"
+             "  for an agent that does not answer yet. Exit code 0: it is so; 1: the time is\n"
+             "  up, and a sentence says what was seen instead.\n",
+    .traits = BR_COMMAND_RPC,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {.too_many = "Too many command line arguments: wait takes flags only."},
+    .failure = "Error connecting to Serf agent",
+    .run = wait_for_cluster,
 };
-
-static int wait_for(struct waiting *w)
-{
-    for (;;) {
-        int error = connect_all(w);
-        if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL || error == BRUIT_EFORMAT)
-            return br_error("Error connecting to Serf agent: %s", w->agent.why);
-        if (error == 0)
-            error = look(w);
-        br_blob_release(&w->seen);
-        if (error != 0) {
-            br_blob_printf(&w->seen, "no agent answers: %s", w->agent.why);
-            disconnect(w);
-        } else if (holds(w)) {
-            return report(w, true);
-        }
-        if (now() >= w->deadline)
-            return report(w, false);
-        await_bell(w);
-    }
-}
-
-/* ------------------------------------------------------------------ what must hold */
-
-static bool has_status(const struct row *row, const char *status)
-{
-    return br_bytes_equal(row->status, br_bytes_string(status));
-}
-
-static size_t count_of(const struct view *view, const char *status)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < view->count; i++)
-        count += has_status(&view->rows[i], status);
-    return count;
-}
-
-/* Stops at the first that does not hold: a ping makes sense only once the right members are there. */
-static bool holds(struct waiting *w)
-{
-    const struct options *options = w->options;
-    return (options->members == -1 || members_hold(w)) && (options->node == NULL || node_holds(w)) &&
-           (!options->converged || converged_holds(w));
-}
-
-/* Begins the next sentence about what was seen. */
-static struct br_blob *next_sentence(struct waiting *w)
-{
-    if (w->seen.size > 0)
-        br_blob_text(&w->seen, "; ");
-    return &w->seen;
-}
-
-static void add_name(struct br_blob *out, size_t index, struct bruit_bytes name)
-{
-    if (index < NAMES_MAX) {
-        br_blob_text(out, index == 0 ? "" : ", ");
-        br_blob_add(out, name);
-    }
-}
-
-static void end_names(struct br_blob *out, size_t count)
-{
-    if (count > NAMES_MAX)
-        br_blob_printf(out, " and %zu more", count - NAMES_MAX);
-}
-
-static bool members_hold(struct waiting *w)
-{
-    const char *status = w->options->status;
-    size_t count = count_of(&w->view, status), told = 0;
-    struct br_blob *out = next_sentence(w);
-    br_blob_printf(out, "%zu %s %s", count, count == 1 ? "member is" : "members are", status);
-    if (count == (size_t)w->options->members)
-        return true;
-    br_blob_printf(out, ", not %lld%s", (long long)w->options->members, count == 0 ? "" : ": ");
-    for (size_t i = 0; i < w->view.count; i++)
-        if (has_status(&w->view.rows[i], status))
-            add_name(out, told++, w->view.rows[i].name);
-    end_names(out, told);
-    return false;
-}
-
-static int compare_rows(const void *a, const void *b)
-{
-    return br_bytes_compare(((const struct row *)a)->name, ((const struct row *)b)->name);
-}
-
-static struct row *find_row(const struct view *view, struct bruit_bytes name)
-{
-    struct row wanted = {.name = name};
-    return view->count == 0 ? NULL : bsearch(&wanted, view->rows, view->count, sizeof wanted, compare_rows);
-}
-
-static bool node_holds(struct waiting *w)
-{
-    const char *node = w->options->node, *status = w->options->status;
-    const struct row *row = find_row(&w->view, br_bytes_string(node));
-    struct bruit_bytes seen = row == NULL ? br_bytes_text("absent") : row->status;
-    struct br_blob *out = next_sentence(w);
-    br_blob_printf(out, "%s is ", node);
-    br_blob_add(out, seen);
-    if (br_bytes_equal(seen, br_bytes_string(status)))
-        return true;
-    br_blob_printf(out, ", not %s", status);
-    return false;
-}
-
-/* ------------------------------------------------------------------ converged */
-
-/* What a ping query brought to light. */
-struct echo {
-    size_t alive, answers;
-    struct br_blob stranger; /* the first one who answered and is not alive in the list */
-};
-
-static void take_answer(struct waiting *w, struct echo *echo, struct bruit_bytes from)
-{
-    struct row *row = find_row(&w->view, from);
-    if (row == NULL || !has_status(row, "alive")) {
-        if (echo->stranger.size == 0)
-            br_blob_add(&echo->stranger, from);
-    } else if (!row->has_answered) {
-        row->has_answered = true;
-        echo->answers++;
-    }
-}
-
-/* Until all have answered and the time of standing still has passed, or the query's own time is up. */
-static int ping(struct waiting *w, struct echo *echo)
-{
-    struct br_session session;
-    struct br_asking asking = {.name = "_serf_ping", .ack = true};
-    struct br_answer answer;
-    bruit_time still = now() + STILL_TIME, end = w->deadline + GRACE_TIME;
-    int error = br_session_open_until(&session, w->where.rpc_addr, w->where.rpc_auth, end);
-    if (error == 0)
-        error = br_ask(&session, &asking);
-    if (error != 0)
-        (void)snprintf(w->agent.why, sizeof w->agent.why, "%s", session.why);
-    while (error == 0 && (echo->answers < echo->alive || now() < still)) {
-        session.deadline = echo->answers < echo->alive || end < still ? end : still;
-        if (!br_next_answer(&session, &answer))
-            break;
-        if (answer.is_ack)
-            take_answer(w, echo, answer.from);
-    }
-    br_session_close(&session);
-    if (error == 0 && now() < still)
-        (void)poll(NULL, 0, (int)((still - now()) / BRUIT_MILLISECOND) + 1);
-    return error;
-}
-
-static void name_silent(struct waiting *w, const struct echo *echo)
-{
-    struct br_blob *out = next_sentence(w);
-    size_t told = 0;
-    br_blob_text(out, "no answer from ");
-    for (size_t i = 0; i < w->view.count; i++)
-        if (has_status(&w->view.rows[i], "alive") && !w->view.rows[i].has_answered)
-            add_name(out, told++, w->view.rows[i].name);
-    end_names(out, told);
-    br_blob_printf(out, " (%zu of %zu alive members answered)", echo->answers, echo->alive);
-}
-
-static bool is_echo_good(struct waiting *w, const struct echo *echo)
-{
-    if (echo->answers < echo->alive) {
-        name_silent(w, echo);
-    } else if (echo->stranger.size > 0) {
-        struct br_blob *out = next_sentence(w);
-        br_blob_add(out, br_blob_bytes(&echo->stranger));
-        br_blob_text(out, " answers, and is not alive as this agent sees it");
-    } else {
-        return true;
-    }
-    return false;
-}
-
-static bool is_same(const struct view *a, const struct view *b)
-{
-    if (a->count != b->count)
-        return false;
-    for (size_t i = 0; i < a->count; i++)
-        if (!br_bytes_equal(a->rows[i].name, b->rows[i].name) ||
-            !br_bytes_equal(a->rows[i].status, b->rows[i].status))
-            return false;
-    return true;
-}
-
-/* The list before the ping and after it, a second later at least, must be the same. */
-static bool is_still(struct waiting *w)
-{
-    struct view before = w->view;
-    w->view = (struct view){.count = 0};
-    bool is_good = look(w) == 0;
-    if (!is_good)
-        br_blob_printf(next_sentence(w), "the agent did not answer: %s", w->agent.why);
-    else if (!is_same(&before, &w->view))
-        br_blob_text(next_sentence(w), "the list of members still changes");
-    is_good = is_good && is_same(&before, &w->view);
-    br_blob_release(&before.answer);
-    free(before.rows);
-    return is_good;
-}
-
-static bool converged_holds(struct waiting *w)
-{
-    struct echo echo = {.alive = count_of(&w->view, "alive")};
-    if (ping(w, &echo) != 0) {
-        br_blob_printf(next_sentence(w), "no ping could be sent: %s", w->agent.why);
-        return false;
-    }
-    bool is_good = is_echo_good(w, &echo) && is_still(w);
-    if (is_good)
-        br_blob_printf(next_sentence(w), "%s%zu alive member%s, and nothing changed for a second",
-                       echo.alive == 1 ? "" : "all ", echo.alive, echo.alive == 1 ? " answers" : "s answer");
-    br_blob_release(&echo.stranger);
-    return is_good;
-}
-
-/* ------------------------------------------------------------------ the list of members */
-
-static const struct br_mp_field row_fields[] = {
-    BR_MP_FIELD(struct row, name, "Name", BR_MP_TEXT, 0, 0),
-    BR_MP_FIELD(struct row, status, "Status", BR_MP_TEXT, 4, 0),
-};
-
-static bool read_rows(struct view *view)
-{
-    struct br_reader r;
-    uint32_t count = 0;
-    if (view->answer.failed || !br_members_open(br_blob_bytes(&view->answer), &r, &count))
-        return false;
-    view->rows = count == 0 ? NULL : calloc(count, sizeof view->rows[0]);
-    if (view->rows == NULL)
-        return count == 0;
-    for (; view->count < count && !r.failed; view->count++)
-        br_mp_read_struct(&r, row_fields, 2, &view->rows[view->count]);
-    if (view->count > 0)
-        qsort(view->rows, view->count, sizeof view->rows[0], compare_rows);
-    return !r.failed;
-}
-
-static int look(struct waiting *w)
-{
-    struct bruit_bytes object;
-    int error = br_session_call(&w->agent, "members", br_bytes(NULL, 0));
-    if (error == 0)
-        error = br_session_read(&w->agent, &object);
-    if (error != 0)
-        return error;
-    br_blob_release(&w->view.answer);
-    free(w->view.rows);
-    w->view = (struct view){.answer = BR_BLOB_EMPTY};
-    br_blob_add(&w->view.answer, object);
-    if (read_rows(&w->view))
-        return 0;
-    (void)snprintf(w->agent.why, sizeof w->agent.why, "the agent sent an invalid list of members");
-    return BRUIT_EFORMAT;
-}
-
-/* ------------------------------------------------------------------ connections */
-
-/* The bells first: what happens after the first look must ring. */
-static int connect_all(struct waiting *w)
-{
-    static const char *const commands[][3] = {
-        {"stream", "Type", "member-join,member-leave,member-failed,member-update,member-reap"},
-        {"monitor", "LogLevel", "INFO"},
-    };
-    if (w->agent.fd >= 0)
-        return 0;
-    bruit_time end = w->deadline + GRACE_TIME;
-    int error = br_session_open_until(&w->agent, w->where.rpc_addr, w->where.rpc_auth, end);
-    for (size_t i = 0; i < 2 && error == 0; i++) {
-        struct br_session *bell = &w->bells[i];
-        error = br_session_open_until(bell, w->where.rpc_addr, w->where.rpc_auth, end);
-        if (error == 0)
-            error = br_session_call_text(bell, commands[i][0], commands[i][1], commands[i][2]);
-        if (error != 0)
-            (void)snprintf(w->agent.why, sizeof w->agent.why, "%s", bell->why);
-    }
-    return error;
-}
-
-/* Says that no more will be asked, and takes what comes until the agent hangs up: closed with something unread, a
- * connection would be reset, and a real agent would log errors about it. */
-static void hang_up(struct br_session *bell)
-{
-    struct pollfd ready = {.fd = bell->fd, .events = POLLIN};
-    char scrap[4096];
-    if (bell->fd >= 0 && shutdown(bell->fd, SHUT_WR) == 0)
-        while (poll(&ready, 1, HANG_UP_MS) == 1 && recv(bell->fd, scrap, sizeof scrap, MSG_DONTWAIT) > 0)
-            continue;
-    br_session_close(bell);
-}
-
-static void disconnect(struct waiting *w)
-{
-    br_session_close(&w->agent);
-    hang_up(&w->bells[0]);
-    hang_up(&w->bells[1]);
-}
-
-/* False when the agent has closed the connection. */
-static bool silence(struct br_session *bell)
-{
-    char scrap[4096];
-    ssize_t size;
-    do
-        size = recv(bell->fd, scrap, sizeof scrap, MSG_DONTWAIT);
-    while (size > 0 || (size < 0 && errno == EINTR));
-    return size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
-}
-
-/* Without an agent there is no bell, and this is the pause before the next attempt. */
-static void await_bell(struct waiting *w)
-{
-    struct pollfd ready[2] = {{.fd = w->bells[0].fd, .events = POLLIN},
-                              {.fd = w->bells[1].fd, .events = POLLIN}};
-    bruit_time pause = w->agent.fd >= 0 ? LOOK_INTERVAL : CONNECT_INTERVAL, left = w->deadline - now();
-    pause = now() >= w->deadline ? 0 : pause < left ? pause : left;
-    if (poll(ready, 2, (int)(pause / BRUIT_MILLISECOND) + 1) <= 0)
-        return;
-    (void)poll(NULL, 0, BURST_MS);
-    for (size_t i = 0; i < 2; i++) {
-        if (!silence(&w->bells[i])) {
-            disconnect(w);
-            return;
-        }
-    }
-}
-
-/* ------------------------------------------------------------------ the end */
-
-static void write_counts(struct br_json *json, const struct view *view)
-{
-    static const char *const known[] = {"alive", "failed", "leaving", "left"};
-    br_json_name(json, "members");
-    br_json_open(json, '{');
-    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
-        br_json_name(json, known[i]);
-        br_json_number(json, count_of(view, known[i]));
-    }
-    br_json_close(json, '}');
-}
-
-static void report_json(struct waiting *w, bool is_reached, const char *sentence)
-{
-    struct br_json json = {.depth = 0};
-    br_json_open(&json, '{');
-    br_json_name(&json, "reached");
-    br_json_bool(&json, is_reached);
-    br_json_name(&json, is_reached ? "seen" : "error");
-    br_json_text(&json, br_bytes_string(sentence));
-    br_json_name(&json, "seconds");
-    br_json_real(&json, (double)(now() - w->start) / (double)BRUIT_SECOND);
-    write_counts(&json, &w->view);
-    br_json_close(&json, '}');
-    br_say_json(&json);
-}
-
-static int report(struct waiting *w, bool is_reached)
-{
-    struct br_blob sentence = BR_BLOB_EMPTY;
-    char timeout[32];
-    br_duration_format(w->options->timeout, timeout);
-    if (!is_reached)
-        br_blob_printf(&sentence, "Not within %s: ", timeout);
-    br_blob_add(&sentence, br_blob_bytes(&w->seen));
-    br_blob_text(&sentence, ".");
-    if (br_wants_json())
-        report_json(w, is_reached, br_blob_string(&sentence));
-    else
-        br_say_buffer(&sentence);
-    br_blob_release(&sentence);
-    return is_reached ? 0 : 1;
-}

@@ -1,45 +1,38 @@
-/*
- * Functions shared by the commands for replicated state: prints an entry from an agent (agent/features/kv.c) as text or
- * JSON.
- */
+/* An entry of the key-value store in an agent's reply (agent/features/kv.c), and its forms as text and JSON. */
 #ifndef BR_CLI_KV_ENTRY_H
 #define BR_CLI_KV_ENTRY_H
 
-#include "text/json.h"
-#include "cli/session.h"
+#include "cli/command.h"
 
-/* One value of a key; borrowed from the answer. */
+/* One value of a key, borrowed from the reply. */
 struct br_kv_entry {
     struct bruit_bytes key, value, owner, lifetime;
     uint64_t actor, counter, stamp, ttl, version, size;
     uint32_t count; /* values of this key */
 };
 
-/* False when it is none. */
-bool br_kv_entry_read(struct br_reader *r, struct br_kv_entry *out);
+struct br_kv_entry br_kv_entry_decode(struct br_reply item);
 
-/* Reads "Entries" of an answer; false when there is none. */
-bool br_kv_entries(struct bruit_bytes answer, struct br_mp_list *out);
+/* Writes the entry's fields into the open object. Without `has_value` it has only the value's size. */
+void br_kv_entry_write_json(struct br_json *json, const struct br_kv_entry *entry, bool has_value);
 
-/* The pairs of an object; with the value, or with its size alone. */
-void br_kv_entry_json(struct br_json *json, const struct br_kv_entry *entry, bool has_value);
+/* Writes the value as a line shows it, and how many values the key has if there are several. */
+void br_kv_entry_write_value(struct br_blob *out, const struct br_kv_entry *entry);
 
-/* A key as it is typed if it can be, else in quotes. */
-void br_kv_key_text(struct br_blob *out, struct bruit_bytes key);
+/* Writes "  expires in 5s", "  dies with web1", or nothing. */
+void br_kv_entry_write_lifetime(struct br_blob *out, const struct br_kv_entry *entry);
 
-/* A value in quotes; of a long one the beginning, and how long it is. */
-void br_kv_value_text(struct br_blob *out, struct bruit_bytes value);
+/* Writes a key; in quotes if it has blanks, quotes or control characters. */
+void br_kv_quote_key(struct br_blob *out, struct bruit_bytes key);
 
-/* "expires in 5s", "dies with web1", or nothing. */
-void br_kv_lifetime_text(struct br_blob *out, const struct br_kv_entry *entry);
+/* Writes a value in quotes. A long value is cut, and its size is added. */
+void br_kv_quote_value(struct br_blob *out, struct bruit_bytes value);
 
-/* Nanoseconds after 1970 as 2026-11-28T12:00:00.000Z. */
-void br_kv_stamp_text(struct br_blob *out, uint64_t stamp);
+/* Formats nanoseconds after 1970 as 2026-11-28T12:00:00.000Z. Returns `out`. */
+#define BR_KV_STAMP_TEXT_MAX 48
+const char *br_kv_format_stamp(uint64_t stamp, char out[BR_KV_STAMP_TEXT_MAX]);
 
-/* A pair with the 16 hexadecimal digits of a version. */
-void br_kv_version_json(struct br_json *json, uint64_t version);
-
-/* Says "Error ...: ..." for an agent's answer that is none. Returns 1. */
-int br_kv_no_answer(const char *prefix);
+/* The JSON format for versions and actors. They are strings, because most readers keep only 53 bits of a number. */
+#define BR_KV_JSON_HEX "\"%016" PRIx64 "\""
 
 #endif

@@ -1,7 +1,7 @@
 /* Draws each chart of the data above with uPlot. Curves need not share their x: they are joined. */
 "use strict";
 (function () {
-  const charts = JSON.parse(document.getElementById("data").textContent);
+  const charts = JSON.parse(document.getElementById("data").textContent).charts;
   const colours = ["#2563eb", "#e07b00", "#0d9f6e", "#c026d3", "#dc2626", "#0891b2", "#8b5e34", "#64748b"];
   const ink = getComputedStyle(document.body).color;
   const rule = getComputedStyle(document.documentElement).getPropertyValue("--rule");

@@ -8,6 +8,8 @@
  */
 #include "sim/report/parts.h"
 
+#include "text/json.h"
+
 #include <bruit/error.h>
 
 #include <math.h>
@@ -18,142 +20,103 @@ static int finish(FILE *out)
     return fflush(out) != 0 || ferror(out) ? BRUIT_EIO : 0;
 }
 
+/* Whole numbers are written to the last digit, others to 15 digits. */
+static const char *number_format(double number)
+{
+    return fabs(number) < 0x1p53 && number == floor(number) ? "%.0f" : "%.15g";
+}
+
 /* ------------------------------------------------------------------ JSON */
 
-void br_report_number(FILE *out, double number)
+/* Writes the text if there is one, and otherwise the number. */
+static void json_cell(struct br_json *json, const char *key, const char *text, double number)
 {
-    bool is_whole = fabs(number) < 0x1p53 && number == floor(number);
-    (void)fprintf(out, is_whole ? "%.0f" : "%.15g", number);
-}
-
-void br_report_json_number(FILE *out, double number)
-{
-    if (isfinite(number))
-        br_report_number(out, number);
+    if (text != NULL)
+        br_json_string(json, key, text);
     else
-        (void)fputs("null", out);
+        br_json_printf(json, key, isfinite(number) ? number_format(number) : "null", number);
 }
 
-void br_report_json_text(FILE *out, const char *text)
+static void json_sheet(struct br_json *json, const struct br_sheet *sheet)
 {
-    (void)fputc('"', out);
-    for (const char *c = text; *c != 0; c++) {
-        unsigned char byte = (unsigned char)*c;
-        if (byte == '"' || byte == '\\')
-            (void)fprintf(out, "\\%c", byte);
-        else if (byte < 0x20 || byte == '<')
-            (void)fprintf(out, "\\u%04x", byte);
-        else
-            (void)fputc(byte, out);
+    br_json_array(json, sheet->name);
+    for (size_t at = 0; at < sheet->cell_count;) {
+        json->next_break = "\n  ";
+        br_json_object(json, NULL);
+        for (size_t c = 0; c < sheet->column_count && at < sheet->cell_count; c++, at++)
+            json_cell(json, sheet->columns[c].name, sheet->cells[at].text, sheet->cells[at].number);
+        br_json_close(json);
     }
-    (void)fputc('"', out);
+    br_json_close(json);
 }
 
-static void json_key(FILE *out, const char *key, bool first)
-{
-    (void)fputs(first ? "" : ", ", out);
-    br_report_json_text(out, key);
-    (void)fputs(": ", out);
-}
-
-static void json_settings(FILE *out, const struct br_report *report)
-{
-    for (size_t i = 0; i < report->setting_count; i++) {
-        const struct br_setting *setting = &report->settings[i];
-        json_key(out, setting->key, i == 0);
-        if (setting->is_number)
-            br_report_json_number(out, setting->number);
-        else
-            br_report_json_text(out, setting->text);
-    }
-}
-
-static void json_row(FILE *out, const struct br_sheet *sheet, size_t first)
-{
-    (void)fputc('{', out);
-    for (size_t c = 0; c < sheet->column_count && first + c < sheet->cell_count; c++) {
-        const struct br_cell *cell = &sheet->cells[first + c];
-        json_key(out, sheet->columns[c].name, c == 0);
-        if (cell->text != NULL)
-            br_report_json_text(out, cell->text);
-        else
-            br_report_json_number(out, cell->number);
-    }
-    (void)fputc('}', out);
-}
-
-static void json_sheets(FILE *out, const struct br_report *report)
-{
-    for (size_t i = 0; i < report->sheet_count; i++) {
-        const struct br_sheet *sheet = report->sheets[i];
-        json_key(out, sheet->name, i == 0);
-        (void)fputc('[', out);
-        for (size_t at = 0; at < sheet->cell_count; at += sheet->column_count) {
-            (void)fputs(at == 0 ? "\n  " : ",\n  ", out);
-            json_row(out, sheet, at);
-        }
-        (void)fputc(']', out);
-    }
-}
-
-static void json_line(FILE *out, const struct br_line *line)
+static void json_line(struct br_json *json, const struct br_line *line)
 {
     static const char *const styles[] = {"solid", "dashed", "dots"};
-    (void)fputs("{\"name\": ", out);
-    br_report_json_text(out, line->name);
-    (void)fprintf(out, ", \"style\": \"%s\", \"points\": [", styles[line->style]);
+    json->next_break = "\n  ";
+    br_json_object(json, NULL);
+    br_json_string(json, "name", line->name);
+    br_json_string(json, "style", styles[line->style]);
+    br_json_array(json, "points");
     for (size_t i = 0; i < line->count; i++) {
-        (void)fputs(i == 0 ? "[" : ", [", out);
-        br_report_json_number(out, line->points[2 * i]);
-        (void)fputs(", ", out);
-        br_report_json_number(out, line->points[2 * i + 1]);
-        (void)fputc(']', out);
+        br_json_array(json, NULL);
+        json_cell(json, NULL, NULL, line->points[2 * i]);
+        json_cell(json, NULL, NULL, line->points[2 * i + 1]);
+        br_json_close(json);
     }
-    (void)fputs("]}", out);
+    br_json_close(json);
+    br_json_close(json);
 }
 
-void br_report_json_charts(FILE *out, const struct br_report *report)
+static void json_chart(struct br_json *json, const struct br_chart *chart)
 {
-    (void)fputc('{', out);
-    for (size_t i = 0; i < report->chart_count; i++) {
-        const struct br_chart *chart = report->charts[i];
-        json_key(out, chart->name, i == 0);
-        (void)fputs("{\"title\": ", out);
-        br_report_json_text(out, chart->title);
-        (void)fputs(", \"x\": ", out);
-        br_report_json_text(out, chart->x_label);
-        (void)fputs(", \"y\": ", out);
-        br_report_json_text(out, chart->y_label);
-        (void)fprintf(out, ", \"log_x\": %s, \"log_y\": %s, \"lines\": [", chart->log_x ? "true" : "false",
-                      chart->log_y ? "true" : "false");
-        for (size_t l = 0; l < chart->line_count; l++) {
-            (void)fputs(l == 0 ? "\n  " : ",\n  ", out);
-            json_line(out, chart->lines[l]);
-        }
-        (void)fputs("]}", out);
-    }
-    (void)fputc('}', out);
+    br_json_object(json, chart->name);
+    br_json_string(json, "title", chart->title);
+    br_json_string(json, "x", chart->x_label);
+    br_json_string(json, "y", chart->y_label);
+    br_json_bool(json, "log_x", chart->log_x);
+    br_json_bool(json, "log_y", chart->log_y);
+    br_json_array(json, "lines");
+    for (size_t i = 0; i < chart->line_count; i++)
+        json_line(json, chart->lines[i]);
+    br_json_close(json);
+    br_json_close(json);
+}
+
+/* Closes the previous member of the report, and puts the next one on a new line. */
+static struct br_json *next_section(struct br_json *json)
+{
+    if (json->depth > 1)
+        br_json_close(json);
+    json->next_break = "\n";
+    return json;
 }
 
 int br_report_print_json(const struct br_report *report, FILE *out)
 {
-    (void)fputs("{\"report\": ", out);
-    br_report_json_text(out, report->name);
-    (void)fputs(",\n\"title\": ", out);
-    br_report_json_text(out, report->title);
-    (void)fputs(",\n\"configuration\": {", out);
-    json_settings(out, report);
-    (void)fputs("},\n\"tables\": {", out);
-    json_sheets(out, report);
-    (void)fputs("},\n\"charts\": ", out);
-    br_report_json_charts(out, report);
-    (void)fputs(",\n\"notes\": [", out);
-    for (size_t i = 0; i < report->note_count; i++) {
-        (void)fputs(i == 0 ? "" : ", ", out);
-        br_report_json_text(out, report->notes[i]);
+    struct br_json json = {.layout = BR_JSON_SPACED};
+    br_json_object(&json, NULL);
+    br_json_string(&json, "report", report->name);
+    br_json_string(next_section(&json), "title", report->title);
+    br_json_object(next_section(&json), "configuration");
+    for (size_t i = 0; i < report->setting_count; i++) {
+        const struct br_setting *setting = &report->settings[i];
+        json_cell(&json, setting->key, setting->is_number ? NULL : setting->text, setting->number);
     }
-    (void)fputs("]}\n", out);
-    return finish(out);
+    br_json_object(next_section(&json), "tables");
+    for (size_t i = 0; i < report->sheet_count; i++)
+        json_sheet(&json, report->sheets[i]);
+    br_json_object(next_section(&json), "charts");
+    for (size_t i = 0; i < report->chart_count; i++)
+        json_chart(&json, report->charts[i]);
+    br_json_array(next_section(&json), "notes");
+    for (size_t i = 0; i < report->note_count; i++)
+        br_json_string(&json, NULL, report->notes[i]);
+    br_json_close_all(&json);
+    br_blob_text(&json.out, "\n");
+    bool is_complete = !json.out.failed;
+    br_blob_flush(&json.out, out);
+    return is_complete ? finish(out) : BRUIT_EIO;
 }
 
 /* ------------------------------------------------------------------ CSV, as RFC 4180 has it, but newlines are '\n' */
@@ -176,7 +139,7 @@ static void csv_text(FILE *out, const char *text)
 static void csv_number(FILE *out, double number)
 {
     if (isfinite(number)) /* else nothing: an empty field */
-        br_report_number(out, number);
+        (void)fprintf(out, number_format(number), number);
 }
 
 static void csv_sheet(FILE *out, const struct br_sheet *sheet)

@@ -95,7 +95,7 @@ int br_report_print_html(const struct br_report *report, FILE *out)
     (void)fputs("</style>\n</head>\n<body>\n", out);
     print_body(report, out);
     (void)fputs("<script type=\"application/json\" id=\"data\">\n", out);
-    br_report_json_charts(out, report);
+    int error = br_report_print_json(report, out); /* it escapes '<', so no text can end the script */
     (void)fputs("</script>\n<script>\n/* uPlot:\n", out);
     embed(out, br_html_uplot_license());
     (void)fputs("\n*/\n", out);
@@ -103,7 +103,7 @@ int br_report_print_html(const struct br_report *report, FILE *out)
     (void)fputs("</script>\n<script>\n", out);
     embed(out, br_html_page_js());
     (void)fputs("</script>\n</body>\n</html>\n", out);
-    return fflush(out) != 0 || ferror(out) ? BRUIT_EIO : 0;
+    return fflush(out) != 0 || ferror(out) ? BRUIT_EIO : error;
 }
 
 int br_report_write_html(const struct br_report *report, const char *path, char *why, size_t why_size)

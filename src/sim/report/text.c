@@ -7,7 +7,9 @@
  */
 #include "sim/report/parts.h"
 
+#include "base/check.h"
 #include "base/num.h"
+#include "text/table.h"
 #include "text/word.h"
 
 #include <bruit/error.h>
@@ -28,80 +30,54 @@ static int finish(FILE *out)
     return fflush(out) != 0 || ferror(out) ? BRUIT_EIO : 0;
 }
 
-/* Columns that UTF-8 text takes: every byte but the continuations. Wide characters do not occur. */
 static int width_of(const char *text)
 {
-    int width = 0;
-    for (; *text != 0; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80;
-    return width;
+    return (int)br_columns_width(br_bytes_string(text));
 }
 
 static void pad(FILE *out, int columns)
 {
-    for (int i = 0; i < columns; i++)
-        (void)fputc(' ', out);
-}
-
-int br_report_print_head(const struct br_report *report, FILE *out)
-{
-    (void)fprintf(out, "%s\n\n", report->title);
-    int widest = 0;
-    for (size_t i = 0; i < report->setting_count; i++)
-        if (width_of(report->settings[i].key) > widest)
-            widest = width_of(report->settings[i].key);
-    for (size_t i = 0; i < report->setting_count; i++) {
-        (void)fprintf(out, "  %s", report->settings[i].key);
-        pad(out, widest - width_of(report->settings[i].key) + 2);
-        (void)fprintf(out, "%s\n", report->settings[i].text);
-    }
-    (void)fputc('\n', out);
-    return finish(out);
+    (void)fprintf(out, "%*s", columns, "");
 }
 
 /* ------------------------------------------------------------------ tables */
 
-static int column_width(const struct br_sheet *sheet, size_t column, bool *is_text)
+static void print_table(const char *caption, struct br_columns *table, FILE *out)
 {
-    char room[BR_CELL_TEXT_MAX];
-    int width = width_of(sheet->columns[column].heading);
-    *is_text = false;
-    for (size_t i = column; i < sheet->cell_count; i += sheet->column_count) {
-        int shown = width_of(br_cell_shown(&sheet->cells[i], &sheet->columns[column], room));
-        width = shown > width ? shown : width;
-        *is_text = *is_text || sheet->cells[i].text != NULL;
-    }
-    return width;
+    struct br_blob rows = BR_BLOB_EMPTY;
+    br_columns_format(table, &rows);
+    (void)fprintf(out, "%s\n\n%s\n", caption, br_blob_string(&rows));
+    br_blob_release(&rows);
 }
 
-/* Row `row` of the sheet, or its headings for SIZE_MAX. Numbers are flush right, texts flush left. */
-static void print_row(const struct br_sheet *sheet, size_t row, FILE *out)
+int br_report_print_head(const struct br_report *report, FILE *out)
 {
-    char room[BR_CELL_TEXT_MAX];
-    for (size_t c = 0; c < sheet->column_count; c++) {
-        bool is_text;
-        int width = column_width(sheet, c, &is_text);
-        size_t at = row * sheet->column_count + c;
-        const char *shown = sheet->columns[c].heading;
-        if (row != SIZE_MAX)
-            shown = at < sheet->cell_count ? br_cell_shown(&sheet->cells[at], &sheet->columns[c], room) : "";
-        pad(out, 2);
-        if (!is_text)
-            pad(out, width - width_of(shown));
-        (void)fputs(shown, out);
-        if (is_text && c + 1 < sheet->column_count)
-            pad(out, width - width_of(shown));
+    struct br_columns table = {.indent = 2};
+    for (size_t i = 0; i < report->setting_count; i++) {
+        br_columns_add(&table, br_bytes_string(report->settings[i].key), "|");
+        br_columns_add(&table, br_bytes_string(report->settings[i].text), "\n");
     }
-    (void)fputc('\n', out);
+    print_table(report->title, &table, out);
+    return finish(out);
 }
 
+/* Columns that have only numbers are aligned right. */
 static void print_sheet(const struct br_sheet *sheet, FILE *out)
 {
-    (void)fprintf(out, "%s\n\n", sheet->caption);
-    print_row(sheet, SIZE_MAX, out);
-    for (size_t row = 0; row * sheet->column_count < sheet->cell_count; row++)
-        print_row(sheet, row, out);
-    (void)fputc('\n', out);
+    struct br_columns table = {.indent = 2, .right_aligned = UINT64_MAX};
+    char room[BR_CELL_TEXT_MAX];
+    size_t width = sheet->column_count;
+    BR_ASSERT(width > 0 && width <= 64);
+    for (size_t c = 0; c < width; c++)
+        br_columns_add(&table, br_bytes_string(sheet->columns[c].heading), c + 1 < width ? "|" : "\n");
+    for (size_t i = 0; i < sheet->cell_count; i++) {
+        size_t c = i % width;
+        const char *shown = br_cell_shown(&sheet->cells[i], &sheet->columns[c], room);
+        br_columns_add(&table, br_bytes_string(shown), c + 1 < width ? "|" : "\n");
+        if (sheet->cells[i].text != NULL)
+            table.right_aligned &= ~(UINT64_C(1) << c);
+    }
+    print_table(sheet->caption, &table, out);
 }
 
 /* ------------------------------------------------------------------ curves */

@@ -1,31 +1,12 @@
 /*
- * bruit agg, against an agent that a thread plays: what is printed, and what is said of words that are wrong.
+ * bruit agg, against a mock agent: what is printed, and what is said of words that are wrong.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "cli/mock_agent.h"
 
-#include <cmocka.h>
-
-#include "cli/played.h"
-
-#define RUN(asks, ...) \
-    run(&br_command_agg, asks, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *), (char *[]){__VA_ARGS__})
+#define RUN(...) run_with_agent(&br_command_agg, WORDS(__VA_ARGS__))
+#define RUN_OFFLINE(...) run_captured(&br_command_agg, WORDS(__VA_ARGS__))
 
 /* ------------------------------------------------------------------ answers */
-
-static void text(const char *key, const char *value)
-{
-    br_pack_text(&server.replies, NULL, br_bytes_string(key));
-    br_pack_text(&server.replies, NULL, br_bytes_string(value));
-}
-
-static void number(const char *key, uint64_t value)
-{
-    br_pack_text(&server.replies, NULL, br_bytes_string(key));
-    br_pack_uint(&server.replies, NULL, value);
-}
 
 static void real(const char *key, double value)
 {
@@ -60,39 +41,39 @@ static void item(const char *value, double count, double error)
     br_pack_map(&server.replies, NULL, 5);
     real("Count", count);
     real("Error", error);
-    text("Node", "");
+    pair("Node", "");
     real("Number", 0);
-    text("Text", value);
+    pair("Text", value);
 }
 
 /* ------------------------------------------------------------------ tests */
 
-static void test_a_figure_is_one_line(void **state)
+static void test_an_aggregate_is_one_line(void **state)
 {
     (void)state;
     answer(6);
-    assert_int_equal(RUN(true, "mean", "load"), 0);
+    assert_int_equal(RUN("mean", "load"), 0);
     assert_string_equal(output, "0.1  error=0.25  nodes=5  members=7  age=1.5s  estimate\n");
     assert_non_null(memmem(server.got.data, server.got.size, "agg-ask", 7));
     assert_non_null(memmem(server.got.data, server.got.size, "mean", 4));
 }
 
-static void test_a_figure_in_json_reads_back_as_it_was(void **state)
+static void test_json_keeps_all_digits(void **state)
 {
     (void)state;
     answer(6);
-    assert_int_equal(RUN(true, "quantile", "-format=json", "load", "0.9"), 0);
+    assert_int_equal(RUN("quantile", "-format=json", "load", "0.9"), 0);
     assert_string_equal(output,
                         "{\n  \"value\": 0.1,\n  \"error\": 0.25,\n  \"nodes\": 5,\n  \"members\": 7,\n"
                         "  \"age_seconds\": 1.5,\n  \"exact\": false\n}\n");
 }
 
 /* Flags before the first word count as much as those behind it. */
-static void test_flags_stand_on_both_sides_of_the_word(void **state)
+static void test_flags_may_surround_the_subcommand(void **state)
 {
     (void)state;
     answer(6);
-    assert_int_equal(RUN(true, "-format=json", "mean", "load"), 0);
+    assert_int_equal(RUN("-format=json", "mean", "load"), 0);
     assert_int_equal(output[0], '{');
 }
 
@@ -104,7 +85,7 @@ static void test_a_top_list_is_a_line_each(void **state)
     br_pack_array(&server.replies, NULL, 2);
     item("1.2.3", 4, 0.5);
     item("1.2", 1, 0);
-    assert_int_equal(RUN(true, "top", "-n=5", "version"), 0);
+    assert_int_equal(RUN("top", "-n=5", "version"), 0);
     assert_string_equal(output, "1.2.3  4  error=0.5\n1.2    1\n");
 }
 
@@ -120,9 +101,9 @@ static void views(uint32_t agreeing)
     br_pack_array(&server.replies, NULL, 1);
     br_pack_map(&server.replies, NULL, 3);
     number("Alive", 0);
-    text("Node", "c");
-    text("View", "");
-    text("View", "0123456789abcdef");
+    pair("Node", "c");
+    pair("View", "");
+    pair("View", "0123456789abcdef");
 }
 
 /* One of three does not answer: that is no agreement, and the exit code says so. */
@@ -130,7 +111,7 @@ static void test_checksum_fails_when_not_all_agree(void **state)
 {
     (void)state;
     views(2);
-    assert_int_equal(RUN(true, "checksum"), 1);
+    assert_int_equal(RUN("checksum"), 1);
     assert_string_equal(output, "0123456789abcdef  agreeing=2  answered=2  asked=3  views=1\n"
                                 "c                 no answer\n");
 }
@@ -140,71 +121,70 @@ static void test_values_are_numbers_or_texts(void **state)
 {
     (void)state;
     reply("");
-    assert_int_equal(RUN(true, "publish", "load", "-0.5"), 0);
+    assert_int_equal(RUN("publish", "load", "-0.5"), 0);
     assert_string_equal(output, "");
     assert_non_null(memmem(server.got.data, server.got.size, "Number", 6));
     teardown(state);
     setup(state);
     reply("");
-    assert_int_equal(RUN(true, "publish", "-format=json", "load", "1"), 0);
+    assert_int_equal(RUN("publish", "-format=json", "load", "1"), 0);
     assert_string_equal(output, "{\n  \"name\": \"load\"\n}\n");
     teardown(state);
     setup(state);
     reply("");
-    assert_int_equal(RUN(true, "publish", "-text", "version", "12"), 0);
+    assert_int_equal(RUN("publish", "-text", "version", "12"), 0);
     assert_non_null(memmem(server.got.data, server.got.size, "Text", 4));
     assert_null(memmem(server.got.data, server.got.size, "Number", 6));
 }
 
 /* A script's division by nothing: as a text it would leave the mean without a word. */
-static void test_no_number_is_published_as_a_text_unasked(void **state)
+static void test_nan_and_inf_need_the_text_flag(void **state)
 {
     static char *const words[] = {"nan", "-inf", "1e999"};
     (void)state;
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(RUN(false, "publish", "--", "load", words[i]), 1);
+        assert_int_equal(RUN_OFFLINE("publish", "--", "load", words[i]), 1);
         assert_non_null(strstr(errors, "is not a finite number: -text publishes it as text"));
     }
 }
 
-static void test_an_agent_of_serfs_is_told_apart(void **state)
+static void test_serf_agent_is_recognised(void **state)
 {
     (void)state;
     reply("Unsupported command");
-    assert_int_equal(RUN(true, "count", "load"), 1);
+    assert_int_equal(RUN("count", "load"), 1);
     assert_non_null(strstr(errors, "this is a Serf agent or an older bruit"));
 }
 
-static void test_wrong_words_are_told(void **state)
+static void test_invalid_arguments_are_explained(void **state)
 {
     (void)state;
-    assert_int_equal(run(&br_command_agg, false, 0, NULL), 1);
+    assert_int_equal(run_captured(&br_command_agg, WORDS(NULL)), 1);
     assert_non_null(strstr(errors, "It takes a word that says what to do."));
-    assert_int_equal(RUN(false, "median", "load"), 1);
+    assert_int_equal(RUN_OFFLINE("median", "load"), 1);
     assert_string_equal(errors,
                         "There is no \"bruit agg median\": \"bruit agg -help\" lists what there is\n");
-    assert_int_equal(RUN(false, "mean"), 1);
+    assert_int_equal(RUN_OFFLINE("mean"), 1);
     assert_non_null(strstr(errors, "Too few command line arguments."));
-    assert_int_equal(RUN(false, "mean", "load", "-format=json"), 1);
+    assert_int_equal(RUN_OFFLINE("mean", "load", "-format=json"), 1);
     assert_non_null(strstr(errors, "-format=json stands too late: flags come before all other words"));
-    assert_int_equal(RUN(false, "size", "load"), 1);
+    assert_int_equal(RUN_OFFLINE("size", "load"), 1);
     assert_non_null(strstr(errors, "Too many command line arguments."));
-    assert_int_equal(RUN(false, "quantile", "load", "1.5"), 1);
+    assert_int_equal(RUN_OFFLINE("quantile", "load", "1.5"), 1);
     assert_string_equal(errors, "Invalid quantile: write a number from 0 to 1, such as 0.99\n");
-    assert_int_equal(RUN(false, "top", "-n=0", "load"), 1);
+    assert_int_equal(RUN_OFFLINE("top", "-n=0", "load"), 1);
     assert_string_equal(errors, "Invalid number of lines: write -n=1 to -n=1000\n");
 }
 
-static void test_answers_that_are_none_are_told(void **state)
+static void test_invalid_replies_are_errors(void **state)
 {
     static char *const words[][3] = {
         {"mean", "x"}, {"top", "x"}, {"list"}, {"size"}, {"checksum"},
     };
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        int count = words[i][1] == NULL ? 1 : 2;
         reply("");
         br_pack_uint(&server.replies, NULL, 5);
-        assert_int_equal(run(&br_command_agg, true, count, (char **)(uintptr_t)words[i]), 1);
+        assert_int_equal(run_with_agent(&br_command_agg, (char **)(uintptr_t)words[i]), 1);
         assert_string_equal(errors, "Error asking for aggregates: the agent sent an invalid answer\n");
         teardown(state);
         setup(state);
@@ -214,16 +194,16 @@ static void test_answers_that_are_none_are_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_figure_is_one_line, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_figure_in_json_reads_back_as_it_was, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_flags_stand_on_both_sides_of_the_word, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_aggregate_is_one_line, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_json_keeps_all_digits, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_flags_may_surround_the_subcommand, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_top_list_is_a_line_each, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checksum_fails_when_not_all_agree, setup, teardown),
         cmocka_unit_test_setup_teardown(test_values_are_numbers_or_texts, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_no_number_is_published_as_a_text_unasked, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_agent_of_serfs_is_told_apart, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_wrong_words_are_told, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_answers_that_are_none_are_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_nan_and_inf_need_the_text_flag, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_serf_agent_is_recognised, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_arguments_are_explained, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_replies_are_errors, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

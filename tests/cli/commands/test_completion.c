@@ -34,7 +34,7 @@ static void print_into(const char *name, const struct br_command *command, int a
     int saved = dup(STDOUT_FILENO), file = open(path_of(name, path), O_CREAT | O_TRUNC | O_WRONLY, 0600);
     fflush(stdout);
     assert_true(file >= 0 && dup2(file, STDOUT_FILENO) >= 0);
-    int code = command->run(argc, argv);
+    int code = br_command_run(command, argc, argv);
     fflush(stdout);
     assert_true(dup2(saved, STDOUT_FILENO) >= 0);
     close(saved);

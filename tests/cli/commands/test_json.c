@@ -2,118 +2,22 @@
  * -format=json of the commands for which Serf has none: the shapes that docs/cli.md promises, from the answers that a
  * real agent gave to Serf's own command line; and what goes wrong, as {"error": ...} with exit code 1.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "cli/mock_agent.h"
 
-#include <cmocka.h>
-
-#include "cli/command.h"
-
-#include <fcntl.h>
-#include <jansson.h>
-#include <netinet/in.h>
-#include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-static struct {
-    int listener;
-    char address[32];
-    struct br_blob replies;
-} server;
-
-/* Answers everything at once, and takes what comes until the client closes. */
-static void *serve(void *context)
+/* Returns the words with -format=json before them. */
+static char **as_json(char **words)
 {
-    uint8_t bytes[4096];
-    int fd = accept(server.listener, NULL, NULL);
-    (void)context;
-    (void)send(fd, server.replies.data, server.replies.size, MSG_NOSIGNAL);
-    (void)shutdown(fd, SHUT_WR);
-    while (recv(fd, bytes, sizeof bytes, 0) > 0)
+    static char *all[16] = {"-format=json"};
+    for (int i = 0; (all[i + 1] = words[i]) != NULL; i++)
         continue;
-    close(fd);
-    return NULL;
+    return all;
 }
 
-static int setup(void **state)
+static int run_recorded(const struct br_command *command, const char *recording, char **words)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET};
-    socklen_t size = sizeof at;
-    (void)state;
-    server.replies = BR_BLOB_EMPTY;
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    server.listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(server.listener, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(listen(server.listener, 4), 0);
-    assert_int_equal(getsockname(server.listener, (struct sockaddr *)&at, &size), 0);
-    snprintf(server.address, sizeof server.address, "-rpc-addr=127.0.0.1:%u", ntohs(at.sin_port));
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    close(server.listener);
-    br_blob_release(&server.replies);
-    return 0;
-}
-
-static void load(const char *name)
-{
-    char path[512];
-    snprintf(path, sizeof path, "%s/serf/%s.json", BRUIT_TEST_VECTORS, name);
-    json_t *vector = json_load_file(path, 0, NULL);
-    assert_non_null(vector);
-    for (const char *text = json_string_value(json_object_get(vector, "hex_reply")); text[0] != 0;
-         text += 2) {
-        char digits[3] = {text[0], text[1], 0};
-        uint8_t byte = (uint8_t)strtoul(digits, NULL, 16);
-        br_blob_add(&server.replies, br_bytes(&byte, 1));
-    }
-    json_decref(vector);
-}
-
-#define WORDS(...) ((char *[]){__VA_ARGS__, NULL})
-
-static char output[65536];
-
-/* With stdout caught; `address`: NULL for a command that asks nobody. */
-static int run(const struct br_command *command, char *address, char **words)
-{
-    char *argv[16];
-    int argc = 0, caught = open("/tmp", O_TMPFILE | O_RDWR, 0600), saved = dup(STDOUT_FILENO);
-    if (address != NULL)
-        argv[argc++] = address;
-    argv[argc++] = "-format=json";
-    for (; *words != NULL; words++)
-        argv[argc++] = *words;
-    argv[argc] = NULL;
-    fflush(stdout);
-    assert_true(caught >= 0 && dup2(caught, STDOUT_FILENO) >= 0);
-    int code = command->run(argc, argv);
-    fflush(stdout);
-    assert_true(dup2(saved, STDOUT_FILENO) >= 0);
-    close(saved);
-    ssize_t size = pread(caught, output, sizeof output - 1, 0);
-    output[size < 0 ? 0 : size] = 0;
-    close(caught);
-    return code;
-}
-
-static int ask(const struct br_command *command, const char *vector, char **words)
-{
-    pthread_t thread;
-    if (vector != NULL)
-        load(vector);
-    assert_int_equal(pthread_create(&thread, NULL, serve, NULL), 0);
-    int code = run(command, server.address, words);
-    pthread_join(thread, NULL);
-    return code;
+    if (recording != NULL)
+        load_recording(recording);
+    return run_with_agent(command, as_json(words));
 }
 
 static void test_every_command_prints_its_shape(void **state)
@@ -181,7 +85,7 @@ static void test_every_command_prints_its_shape(void **state)
          {"-log-level=warn"}},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        int code = ask(rows[i].command, rows[i].vector, (char **)rows[i].words);
+        int code = run_recorded(rows[i].command, rows[i].vector, (char **)rows[i].words);
         if (code != rows[i].code || strncmp(output, rows[i].output, strlen(rows[i].output)) != 0)
             fail_msg("bruit %s: exit code %d, not %d, and\n%sinstead of\n%s", rows[i].command->name, code,
                      rows[i].code, output, rows[i].output);
@@ -194,7 +98,7 @@ static void test_every_command_prints_its_shape(void **state)
 static void test_reachability_lists_who_is_missing(void **state)
 {
     (void)state;
-    assert_int_equal(ask(&br_command_reachability, "rpc-cli-reachability", WORDS("-verbose")), 1);
+    assert_int_equal(run_recorded(&br_command_reachability, "rpc-cli-reachability", WORDS("-verbose")), 1);
     json_t *said = json_loads(output, 0, NULL);
     assert_string_equal(json_string_value(json_object_get(said, "error")),
                         "Received less acks than live nodes!");
@@ -211,10 +115,10 @@ static void test_reachability_lists_who_is_missing(void **state)
 static void test_version_and_keygen_need_no_agent(void **state)
 {
     (void)state;
-    assert_int_equal(run(&br_command_version, NULL, WORDS(NULL)), 0);
+    assert_int_equal(run_captured(&br_command_version, as_json(WORDS(NULL))), 0);
     assert_non_null(strstr(output, "\",\n  \"protocol\": {\n    \"max\": 5,\n    \"min\": 2\n  }\n}\n"));
     assert_memory_equal(output, "{\n  \"version\": \"", 16);
-    assert_int_equal(run(&br_command_keygen, NULL, WORDS(NULL)), 0);
+    assert_int_equal(run_captured(&br_command_keygen, as_json(WORDS(NULL))), 0);
     assert_memory_equal(output, "{\n  \"key\": \"", 12);
     assert_int_equal(strlen(output), 12 + 44 + strlen("\"\n}\n"));
 }
@@ -248,7 +152,7 @@ static void test_monitor_loses_nothing_of_an_event(void **state)
     br_blob_add(&server.replies, br_bytes(monitored, sizeof monitored - 1));
     br_blob_add(&server.replies, br_bytes(record, sizeof record - 1));
     br_blob_add(&server.replies, br_bytes(join, sizeof join - 1));
-    assert_int_equal(ask(&br_command_monitor, NULL, WORDS(NULL)), 1);
+    assert_int_equal(run_recorded(&br_command_monitor, NULL, WORDS(NULL)), 1);
     assert_string_equal(
         output, "{\"event\":\"query\",\"name\":\"q\",\"payload_base64\":\"/wA=\",\"id\":7,\"ltime\":9}\n"
                 "{\"event\":\"member-join\",\"members\":[{\"name\":\"a\",\"addr\":\"127.0.0.1:7946\","
@@ -285,7 +189,7 @@ static void test_errors_are_json_too(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        assert_int_equal(run(rows[i].command, NULL, (char **)rows[i].words), 1);
+        assert_int_equal(run_captured(rows[i].command, as_json((char **)rows[i].words)), 1);
         assert_string_equal(output, rows[i].output);
     }
 }

@@ -1,30 +1,17 @@
 /*
- * bruit owner, against an agent that a thread plays: what is printed, that many keys are asked for in several requests,
+ * bruit owner, against a mock agent: what is printed, that many keys are asked for in several requests,
  * what is said of an agent of Serf's, and of answers that are none.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "cli/mock_agent.h"
 
-#include <cmocka.h>
-
-#include "cli/played.h"
-
-#define RUN(asks, ...) \
-    run(&br_command_owner, asks, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *), (char *[]){__VA_ARGS__})
+#define RUN(...) run_with_agent(&br_command_owner, WORDS(__VA_ARGS__))
+#define RUN_OFFLINE(...) run_captured(&br_command_owner, WORDS(__VA_ARGS__))
 
 /* ------------------------------------------------------------------ answers */
 
 static void text(const char *value)
 {
     br_pack_text(&server.replies, NULL, br_bytes_string(value));
-}
-
-static void pair(const char *key, const char *value)
-{
-    text(key);
-    text(value);
 }
 
 static void begin(const char *list, size_t count)
@@ -84,7 +71,7 @@ static void test_owners_are_printed_a_line_each(void **state)
 {
     (void)state;
     answer_keys(2);
-    assert_int_equal(RUN(true, "-n=2", "user:1", "user:17"), 0);
+    assert_int_equal(RUN("-n=2", "user:1", "user:17"), 0);
     assert_string_equal(output, "user:1   a  127.0.0.1:7946  zone=z1\n"
                                 "user:1   b  127.0.0.1:7946  zone=\n"
                                 "user:17  a  127.0.0.1:7946  zone=z1\n"
@@ -96,7 +83,7 @@ static void test_a_bar_in_a_key_is_no_column(void **state)
 {
     (void)state;
     answer_keys(1);
-    assert_int_equal(RUN(true, "-n=2", "tenant|user"), 0);
+    assert_int_equal(RUN("-n=2", "tenant|user"), 0);
     assert_string_equal(output, "tenant|user  a  127.0.0.1:7946  zone=z1\n"
                                 "tenant|user  b  127.0.0.1:7946  zone=\n");
 }
@@ -105,7 +92,7 @@ static void test_owners_in_json_come_with_the_view(void **state)
 {
     (void)state;
     answer_keys(1);
-    assert_int_equal(RUN(true, "-format=json", "-n", "2", "k"), 0);
+    assert_int_equal(RUN("-format=json", "-n", "2", "k"), 0);
     assert_string_equal(output,
                         "{\n  \"keys\": [\n    {\n      \"key\": \"k\",\n"
                         "      \"view\": \"0123456789abcdef\",\n      \"owners\": [\n"
@@ -122,7 +109,7 @@ static void test_no_owner_is_no_error(void **state)
     begin("Owners", 1);
     br_pack_array(&server.replies, NULL, 0);
     end();
-    assert_int_equal(RUN(true, "k"), 0);
+    assert_int_equal(RUN("k"), 0);
     assert_string_equal(output, "");
 }
 
@@ -130,7 +117,7 @@ static void test_no_owner_is_no_error(void **state)
 static void test_many_keys_are_asked_for_in_several_requests(void **state)
 {
     static char names[600][16];
-    char *words[600];
+    char *words[601] = {NULL};
     size_t lines = 0, requests = 0;
     (void)state;
     for (int i = 0; i < 600; i++) {
@@ -140,7 +127,7 @@ static void test_many_keys_are_asked_for_in_several_requests(void **state)
     answer_keys(256);
     answer_keys(256);
     answer_keys(88);
-    assert_int_equal(run(&br_command_owner, true, 600, words), 0);
+    assert_int_equal(run_with_agent(&br_command_owner, words), 0);
     for (const char *at = output; (at = strchr(at, '\n')) != NULL; at++)
         lines++;
     for (size_t i = 0; i + 5 < server.got.size; i++)
@@ -157,32 +144,32 @@ static void test_shares_are_sorted_by_name(void **state)
     share("b", 0.25, 1);
     share("a", 0.75, 3);
     end();
-    assert_int_equal(RUN(true, "-share"), 0);
+    assert_int_equal(RUN("-share"), 0);
     assert_string_equal(output, "a  127.0.0.1:7946  75.000 %  weight=3  zone=z1\n"
                                 "b  127.0.0.1:7946  25.000 %  weight=1  zone=z1\n");
 }
 
 /* The words of Serf's own agent, after which it hangs up. */
-static void test_agent_of_serfs_is_told_apart(void **state)
+static void test_serf_agent_is_recognised(void **state)
 {
     (void)state;
     reply("Unsupported command");
-    assert_int_equal(RUN(true, "k"), 1);
+    assert_int_equal(RUN("k"), 1);
     assert_string_equal(errors,
                         "Error asking for owners: this is a Serf agent or an older bruit, which has no "
                         "\"owner\": ask another agent with -rpc-addr\n");
 }
 
-static void test_agent_of_serfs_is_told_apart_in_json(void **state)
+static void test_serf_agent_is_recognised_in_json(void **state)
 {
     (void)state;
     reply("Unsupported command");
-    assert_int_equal(RUN(true, "-share", "-format=json"), 1);
+    assert_int_equal(RUN("-share", "-format=json"), 1);
     assert_non_null(strstr(output, "{\"error\":\"Error asking for owners: this is a Serf agent"));
 }
 
 /* An agent that answers what was not asked: a sentence and exit code 1, whatever it is. */
-static void test_answers_that_are_none_are_refused(void **state)
+static void test_invalid_replies_are_errors(void **state)
 {
     for (int kind = 0; kind < 6; kind++) {
         if (kind > 0)
@@ -211,7 +198,7 @@ static void test_answers_that_are_none_are_refused(void **state)
         } else { /* nothing */
             reply("");
         }
-        assert_int_equal(RUN(true, "k", "l"), 1);
+        assert_int_equal(RUN("k", "l"), 1);
         assert_memory_equal(errors, "Error asking for owners: ", 25);
         if (kind < 5) {
             assert_non_null(strstr(errors, "the agent sent an invalid answer\n"));
@@ -220,19 +207,19 @@ static void test_answers_that_are_none_are_refused(void **state)
     }
 }
 
-static void test_misuse_is_told_before_anybody_is_asked(void **state)
+static void test_arguments_are_checked_before_connecting(void **state)
 {
     (void)state;
-    assert_int_equal(RUN(false, "-n=0", "k"), 1);
+    assert_int_equal(RUN_OFFLINE("-n=0", "k"), 1);
     assert_string_equal(errors, "Invalid number of owners: write -n=1 to -n=32\n");
-    assert_int_equal(RUN(false, "-n=33", "k"), 1);
-    assert_int_equal(RUN(false, "-share", "k"), 1);
+    assert_int_equal(RUN_OFFLINE("-n=33", "k"), 1);
+    assert_int_equal(RUN_OFFLINE("-share", "k"), 1);
     assert_non_null(strstr(errors, "-share takes no keys.\n\nUsage: bruit owner"));
-    assert_int_equal(RUN(false, "-n=2"), 1);
+    assert_int_equal(RUN_OFFLINE("-n=2"), 1);
     assert_non_null(strstr(errors, "At least one key must be specified, or -share.\n\nUsage: bruit owner"));
-    assert_int_equal(RUN(false, "k", "-n=2"), 1); /* or it would be a key, and have an owner */
+    assert_int_equal(RUN_OFFLINE("k", "-n=2"), 1); /* or it would be a key, and have an owner */
     assert_non_null(strstr(errors, "-n=2 stands too late: flags come before all other words"));
-    assert_int_equal(RUN(false, "-format=xml", "k"), 1);
+    assert_int_equal(RUN_OFFLINE("-format=xml", "k"), 1);
 }
 
 int main(void)
@@ -244,10 +231,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_owner_is_no_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_keys_are_asked_for_in_several_requests, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shares_are_sorted_by_name, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_agent_of_serfs_is_told_apart, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_agent_of_serfs_is_told_apart_in_json, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_answers_that_are_none_are_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_misuse_is_told_before_anybody_is_asked, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_serf_agent_is_recognised, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_serf_agent_is_recognised_in_json, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_replies_are_errors, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_arguments_are_checked_before_connecting, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,27 +1,8 @@
-/* bruit why, against an agent that a thread plays: what is printed, and answers that are none. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+/* bruit why, against a mock agent: what is printed, and answers that are none. */
+#include "cli/mock_agent.h"
 
-#include <cmocka.h>
-
-#include "cli/played.h"
-
-#define RUN(...) \
-    run(&br_command_why, true, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *), (char *[]){__VA_ARGS__})
-
-static void pair(const char *key, const char *value)
-{
-    br_pack_text(&server.replies, NULL, br_bytes_string(key));
-    br_pack_text(&server.replies, NULL, br_bytes_string(value));
-}
-
-static void number(const char *key, uint64_t value)
-{
-    br_pack_text(&server.replies, NULL, br_bytes_string(key));
-    br_pack_uint(&server.replies, NULL, value);
-}
+#define RUN(...) run_with_agent(&br_command_why, WORDS(__VA_ARGS__))
+#define RUN_OFFLINE(...) run_captured(&br_command_why, WORDS(__VA_ARGS__))
 
 /* `count` lines, of which `told` follow. */
 static void answer(const char *status, size_t count, size_t told)
@@ -42,7 +23,7 @@ static void answer(const char *status, size_t count, size_t told)
     pair("Status", status);
 }
 
-static void test_a_story_has_its_end_first(void **state)
+static void test_status_comes_before_the_history(void **state)
 {
     (void)state;
     answer("suspect", 2, 2);
@@ -52,15 +33,15 @@ static void test_a_story_has_its_end_first(void **state)
     assert_non_null(strstr(output, ".008  b is suspected by c (incarnation 1)\n"));
 }
 
-static void test_no_story_is_no_error(void **state)
+static void test_empty_history_is_no_error(void **state)
 {
     (void)state;
     answer("", 0, 0);
-    assert_int_equal(run(&br_command_why, true, 0, NULL), 0);
+    assert_int_equal(run_with_agent(&br_command_why, WORDS(NULL)), 0);
     assert_string_equal(output, "");
 }
 
-static void test_who_never_was_is_no_member(void **state)
+static void test_unknown_member_is_an_error(void **state)
 {
     (void)state;
     answer("", 0, 0);
@@ -72,12 +53,12 @@ static void test_who_never_was_is_no_member(void **state)
 static void test_an_empty_name_is_refused(void **state)
 {
     (void)state;
-    assert_int_equal(run(&br_command_why, false, 1, (char *[]){""}), 1);
+    assert_int_equal(RUN_OFFLINE(""), 1);
     assert_string_equal(output, "");
     assert_non_null(strstr(errors, "The node's name is empty."));
 }
 
-static void test_lines_that_are_none_are_refused(void **state)
+static void test_invalid_lines_are_an_error(void **state)
 {
     (void)state;
     answer("alive", 2, 1);
@@ -94,11 +75,11 @@ static void test_lines_that_are_none_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_story_has_its_end_first, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_no_story_is_no_error, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_who_never_was_is_no_member, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_status_comes_before_the_history, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_empty_history_is_no_error, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unknown_member_is_an_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_empty_name_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_lines_that_are_none_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_lines_are_an_error, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

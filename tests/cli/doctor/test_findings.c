@@ -1,15 +1,8 @@
 /*
- * bruit doctor, against an agent that a thread plays: what is recent counts and what is over does not.
- * Real troubles are in tests/interop/test_doctor.py.
+ * bruit doctor, against a mock agent: recent faults are findings, and old ones are not.
+ * Real faults are in tests/interop/test_doctor.py.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include "cli/played.h"
+#include "cli/mock_agent.h"
 
 #define NOW UINT64_C(1000000000000)
 #define SECOND 1000
@@ -19,32 +12,31 @@ static void text(const char *text)
     br_pack_text(&server.replies, NULL, br_bytes_string(text));
 }
 
-static void pair(const char *key, const char *value)
+/* The checks wait between their attempts; the mock agent does not need that. */
+int __wrap_nanosleep(const struct timespec *time, struct timespec *left);
+int __wrap_nanosleep(const struct timespec *time, struct timespec *left)
 {
-    text(key);
-    text(value);
+    (void)time;
+    (void)left;
+    return 0;
 }
 
-static void number(const char *key, uint64_t value)
+static void member(const char *name, uint8_t host, const char *status)
 {
-    text(key);
-    br_pack_uint(&server.replies, NULL, value);
+    br_pack_map(&server.replies, NULL, 4);
+    br_pack_bin(&server.replies, "Addr", br_bytes((uint8_t[]){10, 0, 0, host}, 4));
+    pair("Name", name);
+    number("Port", 7946);
+    pair("Status", status);
 }
 
-static void member(const char *name, uint8_t host, enum bruit_status status)
-{
-    struct bruit_status_member member = {.name = br_bytes_string(name),
-                                         .addr = {.ip = {10, 0, 0, host}, .size = 4, .port = 7946},
-                                         .status = status};
-    br_rpc_write_member(&server.replies, &member);
-}
-
-/* "a", which is asked, and "b". */
-static void members(enum bruit_status status_of_b)
+/* The asked agent "a", and "b". */
+static void members(const char *status_of_b)
 {
     reply("");
-    br_rpc_write_members(&server.replies, 2);
-    member("a", 1, BRUIT_STATUS_ALIVE);
+    br_pack_map(&server.replies, NULL, 1);
+    br_pack_array(&server.replies, "Members", 2);
+    member("a", 1, "alive");
     member("b", 2, status_of_b);
 }
 
@@ -82,19 +74,22 @@ static void line(const char *about, const char *kind, const char *what, uint64_t
     number("Time", NOW - seconds_ago * SECOND);
 }
 
-static void record(const struct bruit_query_answer *answer)
+/* An empty name ends the query. */
+static void ack(const char *from)
 {
-    br_rpc_write_header(&server.replies, server.seq, "");
-    br_rpc_write_answer(&server.replies, answer);
+    record_header(server.seq, "");
+    br_pack_map(&server.replies, NULL, 2);
+    pair("From", from);
+    pair("Type", from[0] != 0 ? "ack" : "done");
 }
 
 /* Both answer the ping. */
 static void pings(void)
 {
     reply("");
-    record(&(struct bruit_query_answer){.from = br_bytes_text("a"), .is_ack = true});
-    record(&(struct bruit_query_answer){.from = br_bytes_text("b"), .is_ack = true});
-    record(NULL);
+    ack("a");
+    ack("b");
+    ack("");
 }
 
 /* Most see `most` alive, b sees `other`. */
@@ -111,22 +106,16 @@ static void views(uint32_t most, uint32_t other)
     pair("View", "60f0b8af8e70c115");
 }
 
-static int ask(void)
+static int run_doctor(void)
 {
-    return run(&br_command_doctor, true, 0, NULL);
-}
-
-static void expect_said(const char *part)
-{
-    if (strstr(output, part) == NULL)
-        fail_msg("\"%s\" is not in:\n%s", part, output);
+    return run_with_agent(&br_command_doctor, WORDS(NULL));
 }
 
 /* Troubles that are over, and a member that has another view of the dead, are none. */
-static void test_what_is_over_is_no_finding(void **state)
+static void test_old_faults_are_no_findings(void **state)
 {
     (void)state;
-    members(BRUIT_STATUS_ALIVE);
+    members("alive");
     stats("bruit 0.1.0", "false");
     memory(5);
     line("b", "member_failed", "EventMemberFailed: b 10.0.0.2", 400);
@@ -136,16 +125,16 @@ static void test_what_is_over_is_no_finding(void **state)
     line("a", "refuting", "Refuting a suspect message (from: b)", 100); /* for another reason, then */
     pings();
     views(2, 2);
-    assert_int_equal(ask(), 0);
-    expect_said("ok       agent    a at 10.0.0.1:7946, a bruit agent\n");
-    expect_said("\n\nNo faults found, as far as this agent can tell.\n");
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "ok       agent    a at 10.0.0.1:7946, a bruit agent\n");
+    assert_contains(output, "\n\nNo faults found, as far as this agent can tell.\n");
 }
 
 /* The most serious comes first, each once, whatever their number and order. */
-static void test_what_is_recent_is_found(void **state)
+static void test_recent_faults_are_findings(void **state)
 {
     (void)state;
-    members(BRUIT_STATUS_ALIVE);
+    members("alive");
     stats("bruit 0.1.0", "false");
     memory(5);
     line("a", "stream_dropped", "Closed a stream with 10.0.0.9:7946: no key", 100);
@@ -155,21 +144,22 @@ static void test_what_is_recent_is_found(void **state)
     line("b", "conflict", "Conflicting address for b", 20);
     pings();
     views(2, 2);
-    assert_int_equal(ask(), 2);
-    expect_said(
+    assert_int_equal(run_doctor(), 2);
+    assert_contains(
+        output,
         "\n3 findings, the most serious first:\n\nb (10.0.0.2:7946): two agents have this name\n  means  ");
-    expect_said("\n\na (10.0.0.1:7946): its process stopped for so long");
-    expect_said("\n\nClosed a stream with 10.0.0.9:7946: no key: this agent refuses");
+    assert_contains(output, "\n\na (10.0.0.1:7946): its process stopped for so long");
+    assert_contains(output, "\n\nClosed a stream with 10.0.0.9:7946: no key: this agent refuses");
 }
 
-/* An agent of Serf's is asked less, and its late acks belong to nobody. A key is told by its first characters. */
-static void test_an_agent_of_serfs(void **state)
+/* Late acks of a Serf agent are ignored. Only the first characters of a key are shown. */
+static void test_serf_agent_gets_fewer_checks(void **state)
 {
     (void)state;
-    members(BRUIT_STATUS_ALIVE);
+    members("alive");
     stats("", "true");
     pings();
-    record(&(struct bruit_query_answer){.from = br_bytes_text("b"), .is_ack = true});
+    ack("b");
     reply("");
     br_pack_map(&server.replies, NULL, 2);
     text("Keys");
@@ -178,45 +168,47 @@ static void test_an_agent_of_serfs(void **state)
     number("gXQJloeiZiH04s3XzAOz2s7bP7liJVsar9Azyr6DFTA=", 1);
     number("\x1b[2J", 1); /* what a member calls a key clears no terminal */
     number("NumResp", 2);
-    assert_int_equal(ask(), 2);
-    expect_said("a Serf agent: fewer checks\n");
-    expect_said("skipped  memory ");
-    expect_said("\n1 finding:\n\ngXQJ... (1 of 2 members),  [2J... (1 of 2 members): not every member has ");
+    assert_int_equal(run_doctor(), 2);
+    assert_contains(output, "a Serf agent: fewer checks\n");
+    assert_contains(output, "skipped  memory ");
+    assert_contains(
+        output, "\n1 finding:\n\ngXQJ... (1 of 2 members),  [2J... (1 of 2 members): not every member has ");
     assert_null(strstr(output, "gXQJl"));
 }
 
-/* Who leaves has six seconds for it. */
-static void test_who_leaves_and_does_not_go(void **state)
+/* A member has six seconds to finish its leave. */
+static void test_unfinished_leave_is_a_finding(void **state)
 {
     (void)state;
-    members(BRUIT_STATUS_LEAVING);
+    members("leaving");
     stats("bruit 0.1.0", "false");
     for (int second = 0; second < 6; second++)
-        members(BRUIT_STATUS_LEAVING);
+        members("leaving");
     memory(0);
     pings();
     views(2, 2);
-    assert_int_equal(ask(), 2);
-    expect_said("\n1 finding:\n\nb (10.0.0.2:7946): it has been leaving for some time, but is not gone\n");
+    assert_int_equal(run_doctor(), 2);
+    assert_contains(
+        output, "\n1 finding:\n\nb (10.0.0.2:7946): it has been leaving for some time, but is not gone\n");
 }
 
-static void test_an_answer_that_is_none(void **state)
+static void test_invalid_reply_is_an_error(void **state)
 {
     (void)state;
     reply("");
     text("no list");
-    assert_int_equal(ask(), 1);
-    assert_string_equal(output, "Error asking the agent: the agent sent an invalid answer\n");
+    assert_int_equal(run_doctor(), 1);
+    assert_string_equal(output, "Error asking the agent: the agent sent an invalid list of members\n");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_what_is_over_is_no_finding, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_what_is_recent_is_found, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_agent_of_serfs, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_who_leaves_and_does_not_go, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_answer_that_is_none, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_old_faults_are_no_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_recent_faults_are_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_serf_agent_gets_fewer_checks, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unfinished_leave_is_a_finding, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,64 +1,62 @@
-/* bruit doctor: all faults that it can find, with their meaning and what to do; see exam.h. */
-#include "cli/doctor/exam.h"
+/* bruit doctor: all faults that it can find, with their meaning and what to do; see checks.h. */
+#include "cli/doctor/checks.h"
 
 #define LET_UDP_THROUGH \
     "Allow UDP as well as TCP, in both directions: firewall, security group, port mapping of the container."
 #define ONE_WAY \
     "Datagrams pass in one direction only. Other members must confirm this one at every probe, and news gets lost."
 
-const struct br_trouble_text br_troubles[BR_TROUBLE_COUNT] = {
-    [BR_TROUBLE_OWN_ADDRESS] =
+const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
+    [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",
          "Start it with -advertise=ADDRESS, the address at which other hosts reach this one."},
-    [BR_TROUBLE_CUT_OFF] = {"cut-off", "no other member answers this agent at all",
-                            "The network of this host is down or blocked, or all other agents are stopped.",
-                            "Check the network of this host, and run `bruit doctor` on another one."},
-    [BR_TROUBLE_NO_UDP_HERE] =
+    [BR_FAULT_CUT_OFF] = {"cut-off", "no other member answers this agent at all",
+                          "The network of this host is down or blocked, or all other agents are stopped.",
+                          "Check the network of this host, and run `bruit doctor` on another one."},
+    [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
          "Datagrams from or to this host are dropped. Members seem to fail and return, and events get lost.",
          LET_UDP_THROUGH},
-    [BR_TROUBLE_ADDRESS] =
+    [BR_FAULT_ADDRESS] =
         {"address", "it returns again and again, but nobody answers at this address",
          "It reaches others, but they do not reach it: NAT, a container, or the address of the wrong interface.",
          "Start it with -advertise=ADDRESS, the address at which other hosts reach it."},
-    [BR_TROUBLE_NO_UDP] =
+    [BR_FAULT_NO_UDP] =
         {"no-udp", "no answer by UDP, but TCP works",
          "Datagrams are dropped on the way. The member seems to fail and return, and misses events and queries.",
          LET_UDP_THROUGH},
-    [BR_TROUBLE_SILENT] =
+    [BR_FAULT_SILENT] =
         {"silent", "listed as alive, but does not answer at all",
          "Its process is stopped or starved, its host is off, or its advertised address cannot be reached.",
          "Check on its host that the agent runs, and that others can reach this address."},
-    [BR_TROUBLE_ONE_WAY_OUT] = {"one-way-out",
-                                "UDP from this agent to it gets lost, but UDP back arrives",
-                                ONE_WAY, "Check routes and firewalls for UDP from this host to that one."},
-    [BR_TROUBLE_ONE_WAY_IN] = {"one-way-in",
-                               "UDP from it to this agent gets lost, but others receive its UDP", ONE_WAY,
-                               "Check routes and firewalls for UDP from that host to this one."},
-    [BR_TROUBLE_NAMES] = {"name-conflict", "two agents have this name",
-                          "The second agent is refused, or one of them has to stop.",
-                          "Give each agent its own name with -node. Cloned machines often share one."},
-    [BR_TROUBLE_STARVED] =
+    [BR_FAULT_ONE_WAY_OUT] = {"one-way-out", "UDP from this agent to it gets lost, but UDP back arrives",
+                              ONE_WAY, "Check routes and firewalls for UDP from this host to that one."},
+    [BR_FAULT_ONE_WAY_IN] = {"one-way-in", "UDP from it to this agent gets lost, but others receive its UDP",
+                             ONE_WAY, "Check routes and firewalls for UDP from that host to this one."},
+    [BR_FAULT_NAMES] = {"name-conflict", "two agents have this name",
+                        "The second agent is refused, or one of them has to stop.",
+                        "Give each agent its own name with -node. Cloned machines often share one."},
+    [BR_FAULT_STARVED] =
         {"starved", "its process stopped for so long that others suspected it",
          "It gets too little CPU time or memory, and others may declare it failed although it has not crashed.",
          "Check CPU limits, burst credits, swapping, and what else runs on its host."},
-    [BR_TROUBLE_KEYS] =
+    [BR_FAULT_KEYS] =
         {"keys", "not every member has this key",
          "A key change was not finished. A member without the key in use cannot read what the others send.",
          "`bruit keys -list` shows how many members have each key. Install the missing one, or remove the old one."},
-    [BR_TROUBLE_VIEWS] =
+    [BR_FAULT_VIEWS] =
         {"views", "sees another number of members alive than most",
          "News does not reach all members: parts of the cluster are cut off, or a member often fails and returns.",
          "Ask that agent too: `bruit doctor -rpc-addr=ADDRESS`."},
-    [BR_TROUBLE_STRANGERS] =
+    [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",
          "The sender has another key or label, so it cannot join. It may belong to another cluster.",
          "If it belongs here, give it the same -encrypt and -label. If not, remove this cluster from its -join."},
-    [BR_TROUBLE_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",
-                            "It announced that it leaves and then went on, or its last message was lost.",
-                            "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},
-    [BR_TROUBLE_FAILED] =
+    [BR_FAULT_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",
+                          "It announced that it leaves and then went on, or its last message was lost.",
+                          "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},
+    [BR_FAULT_FAILED] =
         {"failed", "it failed and has not returned",
          "The process or host crashed or was stopped. If several failed together, the network to them may be cut.",
          "Start it again. If it runs, run `bruit doctor` there. To remove it, run `bruit force-leave -prune NAME`."},

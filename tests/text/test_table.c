@@ -7,7 +7,6 @@
 #include <cmocka.h>
 
 #include "text/json.h"
-#include "cli/kv/entry.h"
 #include "text/table.h"
 
 /* Lays out the rows, each a text with '|' between the fields. */
@@ -17,7 +16,7 @@ static struct br_blob lay_out(const char *const *rows)
     struct br_blob out = BR_BLOB_EMPTY;
     for (; *rows != NULL; rows++) {
         br_blob_text(&columns.rows, *rows);
-        br_columns_end_row(&columns);
+        br_blob_text(&columns.rows, "\n");
     }
     br_columns_format(&columns, &out);
     return out;
@@ -26,7 +25,7 @@ static struct br_blob lay_out(const char *const *rows)
 #define EXPECT(expected, ...)                                                   \
     do {                                                                        \
         struct br_blob out = lay_out((const char *const[]){__VA_ARGS__, NULL}); \
-        assert_string_equal(br_blob_string(&out), expected);                    \
+        assert_string_equal(br_blob_string(&out), expected "\n");               \
         br_blob_release(&out);                                                  \
     } while (0)
 
@@ -38,7 +37,7 @@ static void test_columns_are_as_wide_as_their_longest_field(void **state)
            "alpha|127.0.1.1:7946|alive|dc=east one", "rec|127.0.1.9:7946|alive|");
     EXPECT("rec    127.0.1.9:7946  alive  \nalpha  127.0.1.1:7946  alive  dc=east one",
            "rec|127.0.1.9:7946|alive|", "alpha|127.0.1.1:7946|alive|dc=east one");
-    EXPECT("", NULL);
+    assert_int_equal(lay_out((const char *const[]){NULL}).size, 0);
 }
 
 /* Recorded too: a '|' in a name makes another column, and every field is trimmed. */
@@ -63,11 +62,10 @@ static void test_newlines_in_fields_become_blanks(void **state)
     struct br_columns columns = {.rows = BR_BLOB_EMPTY};
     struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
-    br_columns_add(&columns, br_bytes_text("a\nb"));
-    br_blob_text(&columns.rows, "|c");
-    br_columns_end_row(&columns);
+    br_columns_add(&columns, br_bytes_text("a\nb"), "|c");
+    br_blob_text(&columns.rows, "\n");
     br_columns_format(&columns, &out);
-    assert_string_equal(br_blob_string(&out), "a b  c");
+    assert_string_equal(br_blob_string(&out), "a b  c\n");
     br_blob_release(&out);
 }
 
@@ -77,24 +75,12 @@ static void test_a_name_cannot_move_the_cursor(void **state)
     struct br_columns columns = {.rows = BR_BLOB_EMPTY};
     struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
-    br_columns_add(&columns, br_bytes_text("a\x1b[1Ab\rc\x7f"
-                                           "d\xc2\x9b[1Ae\tf\xc3\xa9\x01g"));
-    br_columns_end_row(&columns);
+    br_columns_add(&columns,
+                   br_bytes_text("a\x1b[1Ab\rc\x7f"
+                                 "d\xc2\x9b[1Ae\tf\xc3\xa9\x01g"),
+                   "\n");
     br_columns_format(&columns, &out);
-    assert_string_equal(br_blob_string(&out), "a [1Ab c d  [1Ae\tf\xc3\xa9 g");
-    br_blob_release(&out);
-}
-
-/* Keys stand without quotes where that is safe. U+009B begins an escape sequence, too. */
-static void test_a_key_that_a_terminal_obeys_is_quoted(void **state)
-{
-    struct br_blob out = BR_BLOB_EMPTY;
-    (void)state;
-    br_kv_key_text(&out, br_bytes_text("caf\xc3\xa9 "));
-    br_kv_key_text(&out, br_bytes_text("caf\xc3\xa9"));
-    br_kv_key_text(&out, br_bytes_text("\xc2\x9b"
-                                       "2J"));
-    assert_string_equal(br_blob_string(&out), "\"caf\xc3\xa9 \"caf\xc3\xa9\"\\u009b2J\"");
+    assert_string_equal(br_blob_string(&out), "a [1Ab c d  [1Ae\tf\xc3\xa9 g\n");
     br_blob_release(&out);
 }
 
@@ -104,11 +90,10 @@ static void test_a_bar_may_stay_in_its_column(void **state)
     struct br_columns columns = {.rows = BR_BLOB_EMPTY};
     struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
-    br_columns_add_whole(&columns, br_bytes_text("linux|amd64"));
-    br_blob_text(&columns.rows, "|c");
-    br_columns_end_row(&columns);
+    br_columns_add(&columns, br_bytes_text("linux|amd64"), "|c");
+    br_blob_text(&columns.rows, "\n");
     br_columns_format(&columns, &out);
-    assert_string_equal(br_blob_string(&out), "linux|amd64  c");
+    assert_string_equal(br_blob_string(&out), "linux|amd64  c\n");
     br_blob_release(&out);
 }
 
@@ -126,23 +111,17 @@ static void test_json_is_indented_and_escaped_as_go_does(void **state)
 {
     struct br_json json = {.depth = 0};
     (void)state;
-    br_json_open(&json, '{');
-    br_json_key(&json, br_bytes_text("members"));
-    br_json_open(&json, '[');
-    br_json_item(&json);
-    br_json_open(&json, '{');
-    br_json_key(&json, br_bytes_text("name"));
-    br_json_text(&json, br_bytes_text("<a>&\"\\\n\t\x01\xc3\xa9\xff\xe2\x80\xa8"));
+    br_json_object(&json, NULL);
+    br_json_array(&json, "members");
+    br_json_object(&json, NULL);
+    br_json_string(&json, "name", "<a>&\"\\\n\t\x01\xc3\xa9\xff\xe2\x80\xa8");
     br_json_key(&json, br_bytes_text("port"));
-    br_json_number(&json, 7946);
-    br_json_key(&json, br_bytes_text("tags"));
-    br_json_open(&json, '{');
-    br_json_close(&json, '}');
-    br_json_close(&json, '}');
-    br_json_item(&json);
-    br_json_null(&json);
-    br_json_close(&json, ']');
-    br_json_close(&json, '}');
+    br_json_uint(&json, NULL, 7946);
+    br_json_object(&json, "tags");
+    br_json_close(&json);
+    br_json_close(&json);
+    br_json_printf(&json, NULL, "null");
+    br_json_close_all(&json);
     assert_string_equal(br_blob_string(&json.out),
                         "{\n"
                         "  \"members\": [\n"
@@ -166,7 +145,6 @@ int main(void)
         cmocka_unit_test(test_width_counts_characters),
         cmocka_unit_test(test_newlines_in_fields_become_blanks),
         cmocka_unit_test(test_a_name_cannot_move_the_cursor),
-        cmocka_unit_test(test_a_key_that_a_terminal_obeys_is_quoted),
         cmocka_unit_test(test_a_bar_may_stay_in_its_column),
         cmocka_unit_test(test_a_hundred_columns_do_no_harm),
         cmocka_unit_test(test_json_is_indented_and_escaped_as_go_does),

@@ -1,0 +1,128 @@
+/* The list of all commands, and the choice of one by the command line (docs/wire/serf-agent.md section 1). */
+#include "cli/command.h"
+
+#define EXIT_NO_SUCH_COMMAND 127
+
+const struct br_command *const br_commands[] = {
+    &br_command_agent,  &br_command_agg,          &br_command_completion, &br_command_doctor,
+    &br_command_event,  &br_command_force_leave,  &br_command_heartbeat,  &br_command_info,
+    &br_command_join,   &br_command_keygen,       &br_command_keys,       &br_command_kv,
+    &br_command_kv_cas, &br_command_kv_delete,    &br_command_kv_get,     &br_command_kv_list,
+    &br_command_kv_put, &br_command_kv_stat,      &br_command_kv_watch,   &br_command_leave,
+    &br_command_man,    &br_command_members,      &br_command_monitor,    &br_command_owner,
+    &br_command_query,  &br_command_reachability, &br_command_rtt,        &br_command_sim,
+    &br_command_tags,   &br_command_version,      &br_command_wait,       &br_command_why,
+};
+const size_t br_command_count = sizeof br_commands / sizeof br_commands[0];
+
+bool br_command_is_group(const struct br_command *command)
+{
+    return command->run == NULL && command->run_unparsed == NULL;
+}
+
+const char *br_command_name_in(const struct br_command *command, const struct br_command *group)
+{
+    if (group == NULL)
+        return strchr(command->name, ' ') == NULL ? command->name : NULL;
+    size_t size = strlen(group->name);
+    bool is_inside = strncmp(command->name, group->name, size) == 0 && command->name[size] == ' ';
+    return is_inside ? command->name + size + 1 : NULL;
+}
+
+void br_command_list(const struct br_command *group, struct br_blob *out)
+{
+    BR_ASSERT(group == NULL || br_command_is_group(group));
+    for (size_t i = 0; i < br_command_count; i++)
+        if (br_commands[i]->synopsis != NULL && br_command_name_in(br_commands[i], group) != NULL)
+            br_blob_printf(out, "    %-15s %s\n", br_commands[i]->name, br_commands[i]->synopsis);
+}
+
+/* Prints the help of a command, or with NULL that of the program. */
+static void print_help(const struct br_command *command, FILE *file)
+{
+    struct br_blob help = BR_BLOB_EMPTY;
+    if (command != NULL) {
+        br_command_print_help(command, file);
+        return;
+    }
+    br_blob_text(&help, "Usage: bruit [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n");
+    br_command_list(NULL, &help);
+    br_blob_text(&help, "\n\"bruit <command> -help\" explains a command.\n");
+    br_blob_flush(&help, file);
+}
+
+/* Returns the command of the group with this name, or with `is_exact` false the nearest one; NULL if there is none. */
+static const struct br_command *find_command(const struct br_command *group, const char *word, bool is_exact)
+{
+    const struct br_command *found = NULL;
+    unsigned best = is_exact ? 1 : br_word_reach(word);
+    for (size_t i = 0; i < br_command_count; i++) {
+        const char *name = br_command_name_in(br_commands[i], group);
+        if (name != NULL && br_word_is_nearer(word, name, &best))
+            found = br_commands[i];
+    }
+    return found;
+}
+
+/* Says that the group has no command `word`, and suggests one. */
+static void print_unknown_command(const struct br_command *group, const char *word)
+{
+    const struct br_command *meant = group == NULL ? find_command(group, word, false) : NULL;
+    (void)fprintf(stderr, "bruit: there is no command '%s%s%s'", group == NULL ? "" : group->name,
+                  group == NULL ? "" : " ", word);
+    if (meant != NULL)
+        (void)fprintf(stderr, ": did you mean '%s'?\n\n", meant->name);
+    else
+        (void)fputs(".\n\n", stderr);
+}
+
+/* Whether one of the spellings of a flag stands before any "--". */
+static bool has_flag(int argc, char **argv, const char *spellings)
+{
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (br_word_is_one_of(argv[i], spellings))
+            return true;
+    return false;
+}
+
+/* Handles -version and -help, which count anywhere on the line, or runs the named command. Returns the exit code. */
+static int dispatch_command(int argc, char **argv)
+{
+    const struct br_command *command = NULL, *next;
+    int at = 1;
+    while (at < argc && argv[at][0] == '-')
+        at++;
+    bool has_early_flags = at > 1;
+    for (; at < argc && (next = find_command(command, argv[at], true)) != NULL; at++)
+        command = next;
+    /* For a data command, "-v" may be a value. bruit-sim has its own help and version. */
+    bool owns_words = command != NULL && (command->traits & BR_COMMAND_DATA || command == &br_command_sim);
+    if (has_flag(owns_words ? at : argc, argv, "-v|-version|--version"))
+        return br_command_run(&br_command_version, 0, argv + argc);
+    if ((command != NULL || at == argc) && has_flag(owns_words ? at : argc, argv, "-h|-help|--help")) {
+        print_help(command, stderr);
+        return 0;
+    }
+    if (command != NULL && has_early_flags) {
+        (void)fprintf(stderr, "Invalid flags before the subcommand: write them behind \"bruit %s\".\n",
+                      command->name);
+        return 1;
+    }
+    if (command != NULL && !br_command_is_group(command))
+        return br_command_run(command, argc - at, argv + at);
+    if (at < argc)
+        print_unknown_command(command, argv[at]);
+    print_help(command, stderr);
+    return EXIT_NO_SUCH_COMMAND;
+}
+
+int br_cli_main(int argc, char **argv)
+{
+    int code = dispatch_command(argc, argv);
+    BR_ASSERT(code >= 0);
+    /* Unlike Serf, we do not report success when a full disk has cut the output. */
+    if (fflush(stdout) == 0 && ferror(stdout) == 0)
+        return code;
+    (void)fprintf(stderr, "bruit: not all of the output could be written: is the disk full?\n");
+    return code == 0 ? 1 : code;
+}

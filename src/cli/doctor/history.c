@@ -1,0 +1,62 @@
+/*
+ * bruit doctor: evaluates the flight recorder of the agent for the last minutes (agent/features/why.c).
+ *
+ * Only recent records count. The limit depends on how often a fault appears while it lasts: two agents with one name
+ * at every exchange of state (30 s), strangers once a minute, and an unreachable member about every 30 s.
+ */
+#include "cli/doctor/checks.h"
+
+#define CONFLICT_MS 60000
+#define STRANGER_MS 130000
+#define FAILURE_MS 180000
+#define STALL_MS 300000
+
+/* A stall counts as the cause of a refutation that follows within this time. */
+#define STALL_EFFECT_MS 15000
+
+/* Turns one recorded line into a finding or a note on its member. Lines come oldest first. */
+static void evaluate_line(struct br_doctor *doctor, struct br_reply line, uint64_t now_ms,
+                          uint64_t *last_stall_ms)
+{
+    struct br_doctor_peer *peer = br_doctor_find_peer(doctor, br_reply_text(line, "About"));
+    struct bruit_bytes text = br_reply_text(line, "Text");
+    uint64_t time_ms = br_reply_uint(line, "Time"), age = now_ms - time_ms;
+    if (peer == NULL || time_ms > now_ms)
+        return;
+    bool is_conflict = br_reply_is(line, "Kind", "conflict") || br_reply_is(line, "Kind", "name_conflict");
+    bool is_refusal =
+        br_reply_is(line, "Kind", "packet_dropped") || br_reply_is(line, "Kind", "stream_dropped");
+    if (br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS)
+        peer->has_failed = true;
+    else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
+        peer->has_returned = true;
+    else if (is_conflict && age < CONFLICT_MS)
+        br_doctor_add_peer_finding(doctor, BR_FAULT_NAMES, peer);
+    else if (is_refusal && age < STRANGER_MS)
+        br_doctor_add_finding(doctor, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
+    else if (br_reply_is(line, "Kind", "stalled") && age < STALL_MS)
+        *last_stall_ms = time_ms;
+    else if (br_reply_is(line, "Kind", "refuting") && time_ms - *last_stall_ms < STALL_EFFECT_MS)
+        br_doctor_add_peer_finding(doctor, BR_FAULT_STARVED, peer);
+}
+
+bool br_doctor_check_history(struct br_doctor *doctor)
+{
+    struct br_reply reply;
+    unsigned faults_before = br_doctor_count_faults(doctor);
+    if (!doctor->is_bruit)
+        return br_doctor_report_check(doctor, "memory", BR_CHECK_SKIPPED,
+                                      "Serf agents do not record name conflicts, strangers and stalls");
+    if (br_session_call_text(doctor->session, "why", "Name", "") != 0 ||
+        br_session_read_reply(doctor->session, &reply) != 0)
+        return false;
+    struct br_replies lines = br_reply_list(reply, "Lines");
+    uint64_t now_ms = br_reply_uint(reply, "Now"), last_stall_ms = 0;
+    for (size_t i = 0; i < lines.count; i++)
+        evaluate_line(doctor, lines.items[i], now_ms, &last_stall_ms);
+    if (br_doctor_count_faults(doctor) > faults_before)
+        return br_doctor_report_check(doctor, "memory", BR_CHECK_WRONG,
+                                      "there were problems in the last minutes");
+    return br_doctor_report_check(doctor, "memory", BR_CHECK_OK,
+                                  "no name conflicts, strangers or stalls in the last minutes");
+}

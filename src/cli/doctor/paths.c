@@ -1,0 +1,225 @@
+/*
+ * bruit doctor: checks which members answer, and over which path.
+ *
+ * A member may be alive only because others reach it when this agent cannot (SWIM asks them). So each member is asked
+ * for an answer (Serf's `_serf_ping`) over one path after another, as long as some do not answer:
+ *
+ *     DIRECT    one datagram from this agent to the member and one back; a Serf agent cannot do this
+ *     INBOUND   the query by gossip, and one datagram back
+ *     OUTBOUND  one datagram to the member, and the answer through relays
+ *     TCP       a state exchange, as the agent has with all members from time to time
+ *
+ * Single losses, and answers delayed by a busy machine, are no faults. So members that do not answer are asked twice
+ * at the beginning and once more at the end.
+ */
+#include "cli/doctor/checks.h"
+
+#include "cli/query.h"
+
+enum path { DIRECT = 1, INBOUND = 2, OUTBOUND = 4, TCP = 8 };
+
+/* A query has 1,024 bytes. If more members are silent, it goes to all instead of naming them. */
+#define FILTER_NAMES_MAX 4
+
+/* Several relays, because some of them may have the same fault. */
+#define RELAYS_MAX 5
+
+/* The agent queues 1,024 direct datagrams. In a larger cluster the other members would seem silent. */
+#define DIRECT_MEMBERS_MAX 1000
+
+/* TCP is tried with a sample of members only, because each failure may take the whole timeout. */
+#define TCP_TRIES_MAX 16
+#define TCP_FAILURES_MAX 2
+#define TCP_TIMEOUT (2 * BRUIT_SECOND)
+
+/* Whether this is another alive member that has answered over none of `paths`. With 0, any other alive member. */
+static bool is_silent(const struct br_doctor *doctor, const struct br_doctor_peer *peer, unsigned paths)
+{
+    return peer != doctor->self && br_member_is(peer->member, "alive") && (peer->paths & paths) == 0;
+}
+
+static size_t count_silent(const struct br_doctor *doctor, unsigned paths)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < doctor->members.count; i++)
+        count += is_silent(doctor, &doctor->peers[i], paths);
+    return count;
+}
+
+/* ------------------------------------------------------------------ datagrams */
+
+/* Sends `query` as a ping over the path, and marks the members that acknowledge it. */
+static bool ping_over(struct br_doctor *doctor, enum path path, struct br_cli_query query)
+{
+    struct br_cli_answer answer;
+    BR_ASSERT(path != TCP);
+    query.name = BR_QUERY_PING;
+    query.wants_acks = true;
+    query.until = "acked";
+    query.is_direct = path != INBOUND;
+    if (br_cli_query_send(doctor->session, &query) != 0)
+        return false;
+    while (br_cli_query_next(doctor->session, &answer)) {
+        struct br_doctor_peer *peer = br_doctor_find_peer(doctor, answer.from);
+        if (peer != NULL && answer.is_ack)
+            peer->paths |= (uint8_t)path;
+    }
+    return doctor->session->state == BR_SESSION_OPEN;
+}
+
+/* Pings the members from which no datagram has arrived yet, to find the direction that is blocked. */
+static bool ping_silent_members(struct br_doctor *doctor, enum path path)
+{
+    char names[FILTER_NAMES_MAX][BRUIT_NAME_MAX + 1];
+    const char *filter[FILTER_NAMES_MAX];
+    struct br_cli_query query = {.nodes = {.items = filter}, .timeout = BRUIT_SECOND};
+    size_t others = count_silent(doctor, 0);
+    bool names_fit = count_silent(doctor, DIRECT | INBOUND) <= FILTER_NAMES_MAX;
+    if (path == OUTBOUND) /* a member uses no relays at all if it has fewer than the query asks for */
+        query.relay_factor = (uint8_t)(others < RELAYS_MAX ? others : RELAYS_MAX);
+    for (size_t i = 0; i < doctor->members.count && names_fit; i++) {
+        if (!is_silent(doctor, &doctor->peers[i], DIRECT | INBOUND))
+            continue;
+        BR_ASSERT(query.nodes.count < FILTER_NAMES_MAX);
+        char *name = names[query.nodes.count];
+        (void)snprintf(name, sizeof names[0], "%.*s", BR_PRINT_BYTES(doctor->members.items[i].name));
+        filter[query.nodes.count++] = name;
+    }
+    return ping_over(doctor, path, query);
+}
+
+/* Pings all members up to twice. If some stay silent it reads the list again, because they may just have left. */
+static bool ping_all_members(struct br_doctor *doctor, enum path path)
+{
+    for (bruit_time attempt = 1; attempt <= 2; attempt++) {
+        if (!ping_over(doctor, path, (struct br_cli_query){.timeout = attempt * 500 * BRUIT_MILLISECOND}))
+            return false;
+        if (count_silent(doctor, path) == 0)
+            return true;
+    }
+    return br_doctor_refresh_members(doctor);
+}
+
+/* Pings once more if a member answered over other paths only. The TCP test may just have brought it back. */
+static bool confirm_partial_answers(struct br_doctor *doctor, enum path path)
+{
+    for (size_t i = 0; i < doctor->members.count; i++) {
+        const struct br_doctor_peer *peer = &doctor->peers[i];
+        if (peer == doctor->self || peer->paths == 0 || (peer->paths & path) != 0)
+            continue;
+        br_clock_sleep(500 * BRUIT_MILLISECOND);
+        return br_doctor_refresh_members(doctor) &&
+               ping_over(doctor, path, (struct br_cli_query){.timeout = 1500 * BRUIT_MILLISECOND});
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ TCP */
+
+/* Tests TCP by letting the agent join the address. A separate session can give up before the agent does. */
+static bool agent_can_join(const struct br_cli *cli, const char *address)
+{
+    struct br_session session;
+    struct br_blob body = BR_BLOB_EMPTY;
+    int error = br_session_open_until(&session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + TCP_TIMEOUT);
+    if (error == 0) {
+        br_pack_map(&body, NULL, 2);
+        br_pack_strings(&body, "Existing", &address, 1);
+        br_pack_bool(&body, "Replay", false);
+        error = br_session_request(&session, "join", &body, NULL);
+    }
+    br_session_close(&session);
+    return error == 0;
+}
+
+/* Tries TCP with silent members first, then with recently failed ones. Returns whether it worked with any. */
+static bool try_tcp_with_sample(struct br_doctor *doctor)
+{
+    unsigned tries = 0, failures = 0;
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < doctor->members.count && tries < TCP_TRIES_MAX && failures < TCP_FAILURES_MAX;
+             i++) {
+            struct br_doctor_peer *peer = &doctor->peers[i];
+            bool failed_recently =
+                br_member_is(peer->member, "failed") && (peer->has_failed || !doctor->is_bruit);
+            if (pass == 0 ? !is_silent(doctor, peer, DIRECT | INBOUND | OUTBOUND) : !failed_recently)
+                continue;
+            peer->was_tcp_tried = true;
+            tries++;
+            if (agent_can_join(doctor->cli, peer->member->address))
+                peer->paths |= TCP;
+            else
+                failures++;
+        }
+    }
+    return tries > failures;
+}
+
+/* ------------------------------------------------------------------ findings */
+
+/*
+ * If no datagram arrives from any member, reports a fault of this agent and returns true. With only one other member,
+ * the fault may as well be there.
+ */
+static bool diagnose_own_network(struct br_doctor *doctor)
+{
+    size_t others = count_silent(doctor, 0) + br_members_count(&doctor->members, "failed");
+    unsigned paths = 0;
+    BR_ASSERT(doctor->self != NULL);
+    for (size_t i = 0; i < doctor->members.count; i++)
+        if (&doctor->peers[i] != doctor->self)
+            paths |= doctor->peers[i].paths;
+    if (others == 0 || (paths != 0 && paths != TCP))
+        return false;
+    if (doctor->self->paths == 0 && paths == TCP)
+        br_doctor_add_peer_finding(doctor, BR_FAULT_OWN_ADDRESS, doctor->self);
+    else if (others > 1)
+        br_doctor_add_peer_finding(doctor, paths == TCP ? BR_FAULT_NO_UDP_HERE : BR_FAULT_CUT_OFF,
+                                   doctor->self);
+    else
+        return false;
+    return true;
+}
+
+/* Reports the fault of a member that does not answer over `path`, as told by the paths that do work. */
+static void diagnose_peer(struct br_doctor *doctor, struct br_doctor_peer *peer, enum path path,
+                          bool sample_has_tcp)
+{
+    bool is_failed = br_member_is(peer->member, "failed");
+    if (is_failed ? (peer->paths & path) != 0 : !is_silent(doctor, peer, path))
+        return;
+    /* This member probably has the fault of the sample, so "does not answer at all" would mislead. */
+    if (!is_failed && peer->paths == 0 && !peer->was_tcp_tried && sample_has_tcp)
+        return;
+    enum br_fault fault = peer->paths & TCP        ? BR_FAULT_NO_UDP
+                          : peer->paths & INBOUND  ? BR_FAULT_ONE_WAY_OUT
+                          : peer->paths & OUTBOUND ? BR_FAULT_ONE_WAY_IN
+                          : peer->has_returned     ? BR_FAULT_ADDRESS
+                          : is_failed              ? BR_FAULT_FAILED
+                                                   : BR_FAULT_SILENT;
+    br_doctor_add_peer_finding(doctor, fault, peer);
+}
+
+bool br_doctor_check_paths(struct br_doctor *doctor)
+{
+    enum path path = doctor->is_bruit && count_silent(doctor, 0) <= DIRECT_MEMBERS_MAX ? DIRECT : INBOUND;
+    if (!ping_all_members(doctor, path))
+        return false;
+    size_t silent = count_silent(doctor, path);
+    bool can_find_direction = path == DIRECT && silent > 0 && silent < count_silent(doctor, 0);
+    if (can_find_direction &&
+        !(ping_silent_members(doctor, INBOUND) && ping_silent_members(doctor, OUTBOUND)))
+        return false;
+    bool sample_has_tcp = try_tcp_with_sample(doctor);
+    if (!confirm_partial_answers(doctor, path))
+        return false;
+    if (!diagnose_own_network(doctor))
+        for (size_t i = 0; i < doctor->members.count; i++)
+            diagnose_peer(doctor, &doctor->peers[i], path, sample_has_tcp);
+    size_t others = count_silent(doctor, 0);
+    silent = count_silent(doctor, path);
+    doctor->has_silent = silent > 0;
+    return br_doctor_report_check(doctor, "answers", silent == 0 ? BR_CHECK_OK : BR_CHECK_WRONG,
+                                  "%zu of %zu other members answer%s", others - silent, others,
+                                  path == DIRECT ? " a datagram from here" : "");
+}
