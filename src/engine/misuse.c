@@ -23,8 +23,7 @@ static const char *const sentences[] = {
     [CLOCK_BACK] = "`now` went back by more than a second, so timers stand still: use one monotonic clock",
     [MILLISECONDS] = "`now` seems to count milliseconds, so no timer will expire: pass nanoseconds",
     [OVERLAP] =
-        "The engine was called during another call, which corrupts it: use it from one thread at a time, "
-        "and not from hooks",
+        "The engine was called during another call: use it from one thread at a time, and not from hooks",
     [NO_STATUS] =
         "Agents will show this member as failed, not as left: add bruit_status_module to config.modules",
 };
