@@ -6,7 +6,7 @@
 #
 #   libbruit          the engine: base, codec, member, detect, spread, module, engine, abi. Needs the C library only.
 #   libbruit-openssl  the cipher of <bruit/cipher.h> (src/cipher), on OpenSSL's libcrypto, loaded when first asked for.
-#   libbruit-uv       the driver of <bruit/uv.h> (src/driver/uv), on libuv.
+#   libbruit-uv       the drivers of <bruit/uv.h> and <bruit/thread.h> (src/driver), on libuv.
 #   libbruit-sim      the simulator of <bruit/sim.h> (src/sim/world), which hosts thousands of engines.
 #   bruit             the program: agent and command line.
 #
@@ -140,6 +140,8 @@ if(BRUIT_UV OR BRUIT_AGENT)
     bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV)
     # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
     target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
+    bruit_layer(thread FOLDERS driver/thread LINK br-uv br-abi)
+    target_compile_definitions(br-thread PRIVATE _GNU_SOURCE=)
 endif()
 if(BRUIT_SIM OR BRUIT_AGENT)
     bruit_layer(text FOLDERS text LINK br-codec br-base)
@@ -217,7 +219,7 @@ if(BRUIT_OPENSSL)
         SHARED_ONLY_LINK br-base)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
-    bruit_library(bruit-uv EXPORTS "bruit_uv_*" LAYERS uv LINK bruit PkgConfig::LIBUV
+    bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread LINK bruit PkgConfig::LIBUV
         SHARED_ONLY_LINK br-abi br-codec br-base)
     target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()

@@ -1,0 +1,106 @@
+/* Blocking calls into the member's thread; see call.h. */
+#include "driver/thread/call.h"
+
+#include "base/check.h"
+
+static _Thread_local const struct bruit_thread *current;
+
+void br_thread_main(void *thread)
+{
+    current = thread;
+    int has_more = uv_run(&((struct bruit_thread *)thread)->loop, UV_RUN_DEFAULT);
+    BR_ASSERT(!has_more);
+}
+
+bool br_thread_is_current(const struct bruit_thread *thread)
+{
+    return current == thread;
+}
+
+static void wake_caller(uv_handle_t *timer)
+{
+    struct br_thread_call *call = timer->data;
+    uv_sem_post(&call->done);
+}
+
+void br_thread_call_end(struct br_thread_call *call, int result)
+{
+    BR_ASSERT(br_thread_is_current(call->thread));
+    BR_ASSERT(call->result == BR_THREAD_WAITS);
+    struct br_thread_call **link = &call->thread->waiting;
+    while (*link != call)
+        link = &(*link)->next;
+    *link = call->next;
+    call->result = result;
+    if (call->on_end != NULL)
+        call->on_end(call->context);
+    uv_close((uv_handle_t *)&call->timer, wake_caller); /* libuv uses the caller's stack until then */
+}
+
+static void on_timeout(uv_timer_t *timer)
+{
+    br_thread_call_end(timer->data, BRUIT_ETIMEOUT);
+}
+
+static int start_call(struct br_thread_call *call)
+{
+    struct bruit_uv *uv = call->thread->uv;
+    return call->thread->has_left ? BRUIT_ECLOSED
+                                  : call->start(call->context, bruit_uv_engine(uv), bruit_uv_now(uv));
+}
+
+static void on_posted(struct bruit_uv *uv, void *context)
+{
+    struct br_thread_call *call = context;
+    struct bruit_thread *thread = call->thread;
+    BR_ASSERT(uv != NULL); /* else bruit_thread_free() was called during this call */
+    call->result = start_call(call);
+    if (!call->may_wait || call->result != BR_THREAD_WAITS) {
+        uv_sem_post(&call->done);
+        return;
+    }
+    call->next = thread->waiting;
+    thread->waiting = call;
+    /* Timers cannot fail. The timeout and libuv's clock are both rounded down, so add a millisecond for each. */
+    uv_update_time(&thread->loop);
+    (void)uv_timer_init(&thread->loop, &call->timer);
+    call->timer.data = call;
+    (void)uv_timer_start(&call->timer, on_timeout, call->timeout / BRUIT_MILLISECOND + 2, 0);
+}
+
+int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
+{
+    BR_ASSERT(call->start != NULL);
+    call->thread = thread;
+    if (br_thread_is_current(thread))
+        return call->may_wait ? BRUIT_EBUSY : start_call(call);
+    if (uv_sem_init(&call->done, 0) != 0)
+        return BRUIT_ENOMEM;
+    int error = bruit_uv_post(thread->uv, on_posted, call);
+    if (error == 0)
+        uv_sem_wait(&call->done);
+    uv_sem_destroy(&call->done);
+    return error != 0 ? error : call->result;
+}
+
+int bruit_thread_call(struct bruit_thread *thread, bruit_thread_call_fn fn, void *context)
+{
+    return br_thread_call_run(thread, &(struct br_thread_call){.start = fn, .context = context});
+}
+
+void br_thread_on_event(struct bruit_uv *uv, void *context, const struct bruit_event *event)
+{
+    struct bruit_thread *thread = context;
+    if (thread->on_event != NULL)
+        thread->on_event(thread, thread->context, event);
+    thread->has_left |= event->type == BRUIT_EVENT_LEAVE_DONE;
+    for (struct br_thread_call *call = thread->waiting, *next; call != NULL; call = next) {
+        next = call->next;
+        int result = call->on_event == NULL ? BR_THREAD_WAITS
+                                            : call->on_event(call->context, bruit_uv_engine(uv), event);
+        if (result != BR_THREAD_WAITS)
+            br_thread_call_end(call, result);
+        else if (thread->has_left)
+            br_thread_call_end(call, BRUIT_ECLOSED);
+    }
+}

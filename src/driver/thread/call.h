@@ -1,0 +1,62 @@
+/*
+ * Blocking calls into the member's thread. A call lies on the stack of its caller, who sleeps on a semaphore. Until the
+ * call ends, only the member's thread touches it, so there is no lock.
+ *
+ *     posted -> start() -+-> a result ---------------------------------------------------+-> the caller wakes
+ *                        +-> BR_THREAD_WAITS -> an event, the timer or the leave ends it +
+ */
+#ifndef BR_DRIVER_THREAD_CALL_H
+#define BR_DRIVER_THREAD_CALL_H
+
+#include <bruit/thread.h>
+#include <bruit/uv.h>
+
+#include <limits.h>
+#include <uv.h>
+
+#define BR_THREAD_WAITS INT_MIN
+
+struct bruit_thread {
+    uv_thread_t id;
+    uv_loop_t loop;
+    uv_async_t stop;
+    uv_timer_t wall_timer;
+    struct bruit_uv *uv;
+    struct br_thread_call *waiting; /* a list */
+    bool has_left;
+    void (*on_event)(struct bruit_thread *thread, void *context, const struct bruit_event *event);
+    void *context;
+    char address[BRUIT_ADDR_TEXT_MAX];
+};
+
+struct br_thread_call {
+    /* Set by the caller. `start` and `on_event` return the result of the call, or BR_THREAD_WAITS. */
+    bruit_thread_call_fn start;
+    int (*on_event)(void *context, struct bruit_engine *engine,
+                    const struct bruit_event *event); /* or NULL */
+    void (*on_end)(void *context);                    /* of a wait; or NULL */
+    void *context;
+    bool may_wait;
+    bruit_time timeout;
+
+    struct bruit_thread *thread;
+    struct br_thread_call *next;
+    uv_timer_t timer;
+    uv_sem_t done;
+    int result;
+};
+
+/* The main function of the member's thread, and whether it is the one that calls. */
+void br_thread_main(void *thread);
+bool br_thread_is_current(const struct bruit_thread *thread);
+
+/* Runs a call from any thread, and returns its result. */
+int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call);
+
+/* Ends a waiting call, on the member's thread. */
+void br_thread_call_end(struct br_thread_call *call, int result);
+
+/* Passes an event of the driver to the program and to the waiting calls. */
+void br_thread_on_event(struct bruit_uv *uv, void *context, const struct bruit_event *event);
+
+#endif

@@ -1,0 +1,162 @@
+/* The blocking calls about membership: join, wait, list and leave. */
+#include "base/check.h"
+#include "base/time.h"
+#include "driver/thread/call.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little. */
+#define JOIN_PAUSE_MIN (50 * BRUIT_MILLISECOND)
+#define JOIN_PAUSE_MAX BRUIT_SECOND
+
+/* ---- join ---- */
+
+struct join {
+    struct br_thread_call call;
+    const char *address;
+    struct attempt *attempt;
+    char reason[256];
+};
+
+/* The driver cannot cancel an attempt, so an attempt may outlive its call. `join` is NULL then. */
+struct attempt {
+    struct join *join;
+};
+
+static void on_joined(struct bruit_uv *uv, void *context, const struct bruit_uv_joined *joined)
+{
+    struct attempt *attempt = context;
+    struct join *join = attempt->join;
+    (void)uv;
+    if (join != NULL) {
+        BR_ASSERT(join->attempt == attempt);
+        if (joined->count > 0)
+            (void)snprintf(join->reason, sizeof join->reason, "%s", joined->results[0].text); /* may be cut */
+        bool is_malformed = joined->count > 0 && joined->results[0].error == BRUIT_EINVAL;
+        int failure = is_malformed ? BRUIT_EINVAL : BRUIT_ETIMEOUT;
+        br_thread_call_end(&join->call, joined->contacted > 0 ? 0 : failure);
+    }
+    free(attempt);
+}
+
+static int start_attempt(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct join *join = context;
+    (void)engine, (void)now;
+    join->attempt = malloc(sizeof *join->attempt);
+    if (join->attempt == NULL)
+        return BRUIT_ENOMEM;
+    join->attempt->join = join;
+    int error = bruit_uv_join_names(join->call.thread->uv, &join->address, 1, 0, on_joined, join->attempt);
+    if (error == 0)
+        return BR_THREAD_WAITS;
+    free(join->attempt);
+    (void)snprintf(join->reason, sizeof join->reason, "%s", bruit_strerror(error)); /* fits */
+    return error;
+}
+
+static void abandon_attempt(void *context)
+{
+    struct join *join = context;
+    join->attempt->join = NULL;
+}
+
+int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_time timeout, char *why,
+                      size_t why_size)
+{
+    BR_ASSERT(address != NULL);
+    struct join join = {.address = address};
+    bruit_time deadline = br_time_add(uv_hrtime(), timeout);
+    int error;
+    (void)snprintf(join.reason, sizeof join.reason, "%s did not answer in time", address); /* may be cut */
+    for (bruit_time pause = JOIN_PAUSE_MIN;; pause = br_time_min(2 * pause, JOIN_PAUSE_MAX)) {
+        join.call = (struct br_thread_call){.start = start_attempt,
+                                            .on_end = abandon_attempt,
+                                            .context = &join,
+                                            .may_wait = true,
+                                            .timeout = br_time_since(uv_hrtime(), deadline)};
+        error = br_thread_call_run(thread, &join.call);
+        bruit_time left = br_time_since(uv_hrtime(), deadline);
+        if (error != BRUIT_ETIMEOUT || left == 0)
+            break;
+        uv_sleep((unsigned)(br_time_min(pause, left) / BRUIT_MILLISECOND) + 1);
+    }
+    if (error != 0 && why != NULL)
+        (void)snprintf(why, why_size, "%s",
+                       error == BRUIT_ETIMEOUT || error == BRUIT_EINVAL ? join.reason
+                                                                        : bruit_strerror(error));
+    return error;
+}
+
+/* ---- wait ---- */
+
+static int check_count(void *count, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    (void)event;
+    return bruit_member_alive_count(engine) >= *(size_t *)count ? 0 : BR_THREAD_WAITS;
+}
+
+static int start_wait(void *count, struct bruit_engine *engine, bruit_time now)
+{
+    (void)now;
+    return check_count(count, engine, NULL);
+}
+
+int bruit_thread_wait(struct bruit_thread *thread, size_t count, bruit_time timeout)
+{
+    struct br_thread_call call = {.start = start_wait,
+                                  .on_event = check_count,
+                                  .context = &count,
+                                  .may_wait = true,
+                                  .timeout = timeout};
+    return br_thread_call_run(thread, &call);
+}
+
+/* ---- list ---- */
+
+struct listing {
+    bruit_thread_member_fn each;
+    void *context;
+};
+
+static int list_members(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct listing *listing = context;
+    struct bruit_member member;
+    (void)now;
+    for (bruit_node node = 0; listing->each != NULL && (node = bruit_member_next(engine, node)) != 0;)
+        if (bruit_member_get(engine, node, &member) == 0 &&
+            (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
+            listing->each(listing->context, &member);
+    return (int)bruit_member_alive_count(engine);
+}
+
+int bruit_thread_members(struct bruit_thread *thread, bruit_thread_member_fn each, void *context)
+{
+    return bruit_thread_call(thread, list_members, &(struct listing){each, context});
+}
+
+/* ---- leave ---- */
+
+static int start_leave(void *timeout, struct bruit_engine *engine, bruit_time now)
+{
+    int error = bruit_leave(engine, *(bruit_time *)timeout, now);
+    return error != 0 ? error : BR_THREAD_WAITS;
+}
+
+static int check_left(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    (void)context, (void)engine;
+    return event->type == BRUIT_EVENT_LEAVE_DONE ? event->error : BR_THREAD_WAITS;
+}
+
+int bruit_thread_leave(struct bruit_thread *thread, bruit_time timeout)
+{
+    struct br_thread_call call = {.start = start_leave,
+                                  .on_event = check_left,
+                                  .context = &timeout,
+                                  .may_wait = true,
+                                  .timeout = BRUIT_NEVER};
+    return br_thread_call_run(thread, &call);
+}

@@ -1,0 +1,178 @@
+/* The blocking calls to modules: user events, queries and replicated state. */
+#include "base/check.h"
+#include "base/time.h"
+#include "driver/thread/call.h"
+
+#define TIMEOUT_MAX (24 * 3600 * BRUIT_SECOND)
+
+/* The module ends its request with an event. The timer of the call matters only if there is no memory for that. */
+#define EVENT_GRACE (5 * BRUIT_SECOND)
+
+/* For a module, 0 would mean its default. */
+static bruit_time module_timeout(bruit_time timeout)
+{
+    return br_time_max(1, br_time_min(timeout, TIMEOUT_MAX));
+}
+
+/* ---- events and responses ---- */
+
+struct message {
+    const char *name;
+    uint64_t handle;
+    struct bruit_bytes payload;
+};
+
+static int send_event(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct message *message = context;
+    return bruit_user_event(engine, bruit_text(message->name), message->payload, false, now);
+}
+
+int bruit_thread_send(struct bruit_thread *thread, const char *name, struct bruit_bytes payload)
+{
+    BR_ASSERT(name != NULL);
+    return bruit_thread_call(thread, send_event, &(struct message){.name = name, .payload = payload});
+}
+
+static int send_response(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct message *message = context;
+    return bruit_query_respond(engine, message->handle, message->payload, now);
+}
+
+int bruit_thread_respond(struct bruit_thread *thread, uint64_t handle, struct bruit_bytes payload)
+{
+    return bruit_thread_call(thread, send_response, &(struct message){.handle = handle, .payload = payload});
+}
+
+/* ---- queries ---- */
+
+struct query {
+    struct bruit_query_params params;
+    bruit_thread_answer_fn each;
+    void *context;
+    uint32_t request;
+    int response_count;
+};
+
+static int start_query(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct query *query = context;
+    int error = bruit_query_start(engine, &query->params, &query->request, now);
+    return error != 0 ? error : BR_THREAD_WAITS;
+}
+
+static int collect_response(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    struct query *query = context;
+    struct bruit_query_answer answer;
+    (void)engine;
+    if (event->request != query->request)
+        return BR_THREAD_WAITS;
+    if (event->type == BRUIT_EVENT_QUERY_RESPONSE && bruit_query_answer_read(event, &answer) == 0) {
+        query->response_count++;
+        if (query->each != NULL)
+            query->each(query->context, &answer);
+    }
+    return event->type == BRUIT_EVENT_QUERY_DONE ? query->response_count : BR_THREAD_WAITS;
+}
+
+int bruit_thread_ask(struct bruit_thread *thread, const char *name, struct bruit_bytes payload,
+                     bruit_time timeout, bruit_thread_answer_fn each, void *context)
+{
+    BR_ASSERT(name != NULL);
+    struct query query = {.params = {.struct_size = sizeof query.params,
+                                     .name = bruit_text(name),
+                                     .payload = payload,
+                                     .timeout = module_timeout(timeout),
+                                     .until = BRUIT_QUERY_UNTIL_RESPONDED},
+                          .each = each,
+                          .context = context};
+    struct br_thread_call call = {.start = start_query,
+                                  .on_event = collect_response,
+                                  .context = &query,
+                                  .may_wait = true,
+                                  .timeout = query.params.timeout + EVENT_GRACE};
+    int result = br_thread_call_run(thread, &call);
+    return result == BRUIT_ETIMEOUT ? query.response_count : result;
+}
+
+/* ---- replicated state ---- */
+
+struct write {
+    struct bruit_bytes key;
+    const struct bruit_bytes *value; /* NULL: a delete */
+    struct bruit_kv_write how;
+    uint32_t request;
+};
+
+static int start_write(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct write *write = context;
+    uint32_t *request = write->how.ack > 1 ? &write->request : NULL;
+    int error = write->value == NULL
+                    ? bruit_kv_delete(engine, write->key, &write->how, request, now)
+                    : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
+    return error != 0 || request == NULL ? error : BR_THREAD_WAITS;
+}
+
+static int check_written(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    const struct write *write = context;
+    struct bruit_kv_done done;
+    (void)engine;
+    return bruit_kv_done_read(event, &done) == 0 && done.request == write->request ? done.error
+                                                                                   : BR_THREAD_WAITS;
+}
+
+static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const struct bruit_bytes *value,
+                     uint32_t ack, bruit_time timeout)
+{
+    struct write write = {
+        .key = key,
+        .value = value,
+        .how = {.struct_size = sizeof write.how, .ack = ack, .ack_timeout = module_timeout(timeout)}};
+    struct br_thread_call call = {.start = start_write,
+                                  .on_event = check_written,
+                                  .context = &write,
+                                  .may_wait = ack > 1,
+                                  .timeout = write.how.ack_timeout + EVENT_GRACE};
+    return br_thread_call_run(thread, &call);
+}
+
+int bruit_thread_put(struct bruit_thread *thread, struct bruit_bytes key, struct bruit_bytes value,
+                     uint32_t ack, bruit_time timeout)
+{
+    return write_key(thread, key, &value, ack, timeout);
+}
+
+int bruit_thread_delete(struct bruit_thread *thread, struct bruit_bytes key, uint32_t ack, bruit_time timeout)
+{
+    return write_key(thread, key, NULL, ack, timeout);
+}
+
+struct read {
+    struct bruit_bytes key;
+    void *buffer;
+    size_t capacity;
+};
+
+static int copy_value(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct read *read = context;
+    struct bruit_kv_entry entry;
+    (void)now;
+    int error = bruit_kv_get(engine, read->key, 0, &entry);
+    if (error != 0)
+        return error;
+    size_t size = entry.value.size < read->capacity ? entry.value.size : read->capacity;
+    if (size > 0)
+        memcpy(read->buffer, entry.value.data, size);
+    return (int)entry.value.size;
+}
+
+int bruit_thread_get(struct bruit_thread *thread, struct bruit_bytes key, void *buffer, size_t capacity)
+{
+    BR_ASSERT(buffer != NULL || capacity == 0);
+    return bruit_thread_call(thread, copy_value, &(struct read){key, buffer, capacity});
+}

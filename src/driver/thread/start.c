@@ -1,0 +1,218 @@
+/* Starts and stops a member with its own thread. The caller's thread prepares the loop, and then hands it over. */
+#include "abi/convert.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "codec/serf.h"
+#include "driver/thread/call.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define PORT_DEFAULT 7946
+#define WALL_TIME_INTERVAL_MS 60000   /* as <bruit/kv.h> recommends */
+#define TAGS_MAX (BRUIT_META_MAX / 3) /* the shortest tag takes three bytes */
+
+/* What the start needs, with the memory that `config` points to. */
+struct setup {
+    struct bruit_thread_options options;
+    struct bruit_config config;
+    struct bruit_env env;
+    uint8_t meta[BRUIT_META_MAX];
+    char host_name[UV_MAXHOSTNAMESIZE];
+    char *why;
+    size_t why_size;
+};
+
+static int refuse_start(const struct setup *setup, int error, const char *text, const char *detail)
+{
+    BR_ASSERT(error < 0);
+    if (setup->why != NULL)
+        (void)snprintf(setup->why, setup->why_size, "%s%s", text, detail); /* may be cut */
+    return error;
+}
+
+static int encode_tags(struct setup *setup)
+{
+    const char *const *texts = setup->options.tags;
+    struct br_serf_tag tags[TAGS_MAX];
+    struct br_writer writer;
+    size_t count = 0;
+    for (; texts[count] != NULL && count < TAGS_MAX; count++) {
+        const char *text = texts[count], *equals = strchr(text, '=');
+        if (equals == NULL || equals == text)
+            return refuse_start(setup, BRUIT_EINVAL, "write this tag as key=value: ", text);
+        tags[count] = (struct br_serf_tag){br_bytes(text, (size_t)(equals - text)), bruit_text(equals + 1)};
+    }
+    br_writer_init(&writer, setup->meta, sizeof setup->meta);
+    if (texts[count] != NULL || br_serf_tags_encode(&writer, tags, count) != 0)
+        return refuse_start(setup, BRUIT_EINVAL, "the tags take more than 512 bytes: shorten them", "");
+    setup->config.meta = br_writer_bytes(&writer);
+    return 0;
+}
+
+static int complete_config(struct setup *setup)
+{
+    struct bruit_config *config = &setup->config;
+    size_t size = sizeof setup->host_name;
+    if (setup->options.name != NULL)
+        config->name = bruit_text(setup->options.name);
+    else if (config->name.size == 0 && uv_os_gethostname(setup->host_name, &size) == 0)
+        config->name = bruit_text(setup->host_name);
+    if (config->module_count == 0 && config->delegate_max != 0)
+        bruit_config_standard_modules(config);
+    if (config->meta.size == 0 && config->delegate_max != 0)
+        config->meta = bruit_text("\xff\x80"); /* no tags; agents show empty metadata as "role=" */
+    return setup->options.tags == NULL ? 0 : encode_tags(setup);
+}
+
+/* bruit_uv_resolve() refuses a written port 0, but takes it as the default. */
+static int resolve_bind(const struct setup *setup, struct bruit_addr *out)
+{
+    const char *bind = setup->options.bind, *bracket = strchr(bind, ']');
+    const char *port = strchr(bracket != NULL ? bracket : bind, ':');
+    char host[256];
+    if (port == NULL || strcmp(port, ":0") != 0 || strlen(bind) >= sizeof host)
+        return bruit_uv_resolve(bind, PORT_DEFAULT, out, setup->why, setup->why_size);
+    (void)snprintf(host, sizeof host, "%.*s", (int)(port - bind), bind); /* fits */
+    return bruit_uv_resolve(host, 0, out, setup->why, setup->why_size);
+}
+
+static int open_driver(struct bruit_thread *thread, const struct setup *setup)
+{
+    struct bruit_uv_options options;
+    struct br_text text;
+    int error = 0;
+    bruit_uv_options_init(&options);
+    options.config = &setup->config;
+    options.env = &setup->env;
+    options.on_event = br_thread_on_event;
+    options.context = thread;
+    if (setup->options.bind != NULL)
+        error = resolve_bind(setup, &options.bind);
+    if (error == 0)
+        error = bruit_uv_new(&thread->uv, &thread->loop, &options, setup->why, setup->why_size);
+    if (error != 0)
+        return error;
+    struct bruit_addr bound = bruit_uv_bound(thread->uv);
+    br_text_init(&text, thread->address, sizeof thread->address);
+    br_text_addr(&text, &bound);
+    (void)br_text_end(&text); /* every address fits */
+    return 0;
+}
+
+static void set_wall_time(struct bruit_uv *uv)
+{
+    struct timespec wall;
+    if (timespec_get(&wall, TIME_UTC) != 0 && wall.tv_sec > 0)
+        bruit_kv_wall_time(bruit_uv_engine(uv), (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec,
+                           bruit_uv_now(uv));
+}
+
+static void on_wall_timer(uv_timer_t *timer)
+{
+    set_wall_time(timer->data);
+    bruit_uv_kick(timer->data);
+}
+
+static void close_handles(uv_async_t *stop)
+{
+    struct bruit_thread *thread = stop->data;
+    BR_ASSERT(thread->waiting == NULL); /* else bruit_thread_free() was called during another call */
+    uv_close((uv_handle_t *)&thread->stop, NULL);
+    uv_close((uv_handle_t *)&thread->wall_timer, NULL);
+    bruit_uv_close(thread->uv, NULL, NULL);
+}
+
+/* Returns 0, or libuv's error after it has begun to close the driver. */
+static int spawn_thread(struct bruit_thread *thread)
+{
+    sigset_t all, before;
+    int status = uv_async_init(&thread->loop, &thread->stop, close_handles);
+    if (status != 0) {
+        bruit_uv_close(thread->uv, NULL, NULL);
+        return status;
+    }
+    thread->stop.data = thread;
+    set_wall_time(thread->uv);
+    /* Neither timers nor signal masks can fail with these arguments. */
+    (void)uv_timer_init(&thread->loop, &thread->wall_timer);
+    thread->wall_timer.data = thread->uv;
+    (void)uv_timer_start(&thread->wall_timer, on_wall_timer, WALL_TIME_INTERVAL_MS, WALL_TIME_INTERVAL_MS);
+    /* The thread inherits the mask. It takes no signal of the program, and a closed connection raises no SIGPIPE. */
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    status = uv_thread_create(&thread->id, br_thread_main, thread);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (status != 0)
+        close_handles(&thread->stop);
+    return status;
+}
+
+static void close_loop(uv_loop_t *loop)
+{
+    (void)uv_run(loop, UV_RUN_DEFAULT); /* a failed start leaves handles that are closing */
+    int status = uv_loop_close(loop);
+    BR_ASSERT(status == 0);
+}
+
+static int start_member(struct bruit_thread *thread, const struct setup *setup)
+{
+    int status = uv_loop_init(&thread->loop);
+    if (status != 0)
+        return refuse_start(setup, BRUIT_EIO, "cannot create an event loop: ", uv_strerror(status));
+    int error = open_driver(thread, setup);
+    if (error == 0)
+        status = spawn_thread(thread);
+    if (status != 0)
+        error = refuse_start(setup, BRUIT_EIO, "cannot start a thread: ", uv_strerror(status));
+    if (error != 0)
+        close_loop(&thread->loop);
+    return error;
+}
+
+int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_thread_options *options, char *why,
+                             size_t why_size, size_t options_size, size_t config_size, size_t env_size)
+{
+    struct setup setup = {.why = why, .why_size = why_size};
+    *out = NULL;
+    if (options_size > sizeof setup.options)
+        return refuse_start(&setup, BRUIT_EINVAL, "the program needs a newer bruit than ", bruit_version());
+    if (options != NULL)
+        memcpy(&setup.options, options, options_size);
+    br_abi_import_config(&setup.config, setup.options.config, config_size);
+    br_abi_import_env(&setup.env, setup.options.env, env_size);
+    int error = complete_config(&setup);
+    if (error != 0)
+        return error;
+    struct bruit_thread *thread = calloc(1, sizeof *thread);
+    if (thread == NULL)
+        return refuse_start(&setup, BRUIT_ENOMEM, "out of memory", "");
+    thread->on_event = setup.options.on_event;
+    thread->context = setup.options.context;
+    *out = thread; /* before the first callback, which may read the program's variable */
+    error = start_member(thread, &setup);
+    if (error != 0) {
+        *out = NULL;
+        free(thread);
+    }
+    return error;
+}
+
+void bruit_thread_free(struct bruit_thread *thread)
+{
+    if (thread == NULL)
+        return;
+    BR_ASSERT(!br_thread_is_current(thread));
+    (void)uv_async_send(&thread->stop); /* unlike bruit_uv_post(), this cannot fail */
+    int status = uv_thread_join(&thread->id);
+    BR_ASSERT(status == 0);
+    close_loop(&thread->loop);
+    free(thread);
+}
+
+const char *bruit_thread_address(const struct bruit_thread *thread)
+{
+    return thread->address;
+}

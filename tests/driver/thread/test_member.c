@@ -1,0 +1,264 @@
+/* Members with their own threads, over loopback, used as a program would use them. */
+#include <bruit/thread.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include <cmocka.h>
+
+#define PATIENCE (60 * BRUIT_SECOND) /* ends only a test that hangs */
+#define SHORT (20 * BRUIT_MILLISECOND)
+#define ANY_PORT "127.91.254.1:0"
+#define KEY bruit_text("key")
+
+struct program {
+    struct bruit_thread *member;
+    atomic_int user_events;
+    atomic_int leaves;
+    atomic_int result; /* of a call on another thread */
+    char seed[BRUIT_ADDR_TEXT_MAX];
+};
+
+static void on_event(struct bruit_thread *member, void *context, const struct bruit_event *event)
+{
+    struct program *program = context;
+    struct bruit_user_event user;
+    struct bruit_query query;
+    if (bruit_query_read(event, &query) == 0 && query.payload.size > 0)
+        bruit_thread_respond(member, query.handle, query.payload);
+    if (bruit_event_read(event, &user) == 0) {
+        bruit_thread_put(member, user.name, user.payload, 1, 0);
+        program->result = bruit_thread_wait(member, 9, PATIENCE);
+        program->user_events++;
+    }
+    program->leaves += event->type == BRUIT_EVENT_STATUS && event->changes == BRUIT_MEMBER_LEAVE;
+}
+
+static void start_program(struct program *program, const char *name, const char *bind)
+{
+    struct bruit_config config;
+    struct bruit_thread_options options = {.name = name,
+                                           .bind = bind,
+                                           .tags = (const char *[]){"role=a=b", NULL},
+                                           .config = &config,
+                                           .on_event = on_event,
+                                           .context = program};
+    bruit_config_lan(&config);
+    config.gossip_interval = SHORT;
+    config.suspicion_mult = 100; /* for a loaded machine */
+    assert_int_equal(bruit_thread_start(&program->member, &options, NULL, 0), 0);
+}
+
+static void start_pair(struct program *a, struct program *b)
+{
+    start_program(a, "a", ANY_PORT);
+    start_program(b, "b", ANY_PORT);
+    assert_int_equal(bruit_thread_join(b->member, bruit_thread_address(a->member), PATIENCE, NULL, 0), 0);
+    assert_int_equal(bruit_thread_wait(a->member, 2, PATIENCE), 0);
+}
+
+static void wait_for_one(atomic_int *counter)
+{
+    for (uint64_t start = uv_hrtime(); *counter == 0; uv_sleep(2))
+        assert_true(uv_hrtime() - start < PATIENCE);
+}
+
+static void count_roles(void *count, const struct bruit_member *member)
+{
+    struct bruit_bytes key, value;
+    *(int *)count += bruit_wire_tag(member->meta, 0, &key, &value) == 0 && key.size == 4 && value.size == 3;
+}
+
+static void count_bytes(void *count, const struct bruit_query_answer *answer)
+{
+    *(size_t *)count += answer->payload.size;
+}
+
+static void test_members_share_tags_events_and_queries_and_leave(void **state)
+{
+    struct program a = {0}, b = {0};
+    int roles = 0;
+    size_t bytes = 0;
+    (void)state;
+    start_pair(&a, &b);
+    assert_int_equal(bruit_thread_members(a.member, count_roles, &roles), 2);
+    assert_int_equal(roles, 2);
+    assert_int_equal(bruit_thread_ask(a.member, "echo", KEY, BRUIT_NEVER, count_bytes, &bytes), 2);
+    assert_int_equal(bytes, 6);
+    assert_int_equal(bruit_thread_send(a.member, "key", bruit_text("v2")), 0);
+    wait_for_one(&b.user_events);
+    assert_int_equal(b.result, BRUIT_EBUSY); /* its callback could write, but not wait */
+    assert_int_equal(bruit_thread_get(b.member, KEY, NULL, 0), 2);
+    assert_int_equal(bruit_thread_leave(b.member, PATIENCE), 0);
+    bruit_thread_free(b.member);
+    wait_for_one(&a.leaves);
+    assert_int_equal(bruit_thread_members(a.member, count_roles, &roles), 1);
+    assert_int_equal(roles, 3);
+    bruit_thread_free(a.member);
+}
+
+/* Counts in `result` the keys whose write and delete the other member holds when the call returns. */
+static void write_keys(void *context)
+{
+    static atomic_int next;
+    struct program *pair = context;
+    for (int i = 0; i < 5; i++) {
+        char text[16];
+        (void)snprintf(text, sizeof text, "%d", next++);
+        struct bruit_bytes key = bruit_text(text);
+        pair->result += bruit_thread_put(pair[0].member, key, KEY, 2, PATIENCE) == 0 &&
+                        bruit_thread_get(pair[1].member, key, NULL, 0) == 3 &&
+                        bruit_thread_delete(pair[1].member, key, 2, PATIENCE) == 0 &&
+                        bruit_thread_get(pair[0].member, key, NULL, 0) == BRUIT_ENOENT;
+    }
+}
+
+static void test_many_threads_wait_for_their_own_writes(void **state)
+{
+    struct program pair[2] = {0};
+    uv_thread_t writers[8];
+    (void)state;
+    start_pair(&pair[0], &pair[1]);
+    for (int i = 0; i < 8; i++)
+        assert_int_equal(uv_thread_create(&writers[i], write_keys, pair), 0);
+    for (int i = 0; i < 8; i++)
+        uv_thread_join(&writers[i]);
+    assert_int_equal(pair->result, 40);
+    bruit_thread_free(pair[0].member);
+    bruit_thread_free(pair[1].member);
+}
+
+static void test_calls_end_at_their_timeout(void **state)
+{
+    struct program a = {0};
+    char value[] = "....";
+    (void)state;
+    start_program(&a, NULL, ANY_PORT);
+    uint64_t start = uv_hrtime();
+    assert_int_equal(bruit_thread_wait(a.member, 2, SHORT), BRUIT_ETIMEOUT);
+    assert_true(uv_hrtime() - start >= SHORT);
+    assert_int_equal(bruit_thread_wait(a.member, 1, 0), 0);
+    assert_int_equal(bruit_thread_ask(a.member, "unanswered", bruit_text(""), SHORT, NULL, NULL), 0);
+    assert_int_equal(bruit_thread_put(a.member, KEY, KEY, 2, SHORT), BRUIT_ETIMEOUT);
+    assert_int_equal(bruit_thread_get(a.member, KEY, value, 2), 3);
+    assert_string_equal(value, "ke..");
+    bruit_thread_free(a.member);
+}
+
+static void join_seed(void *context)
+{
+    struct program *program = context;
+    program->result = bruit_thread_join(program->member, program->seed, PATIENCE, NULL, 0);
+}
+
+/* A listener that never answers; its address becomes the seed. */
+static int open_silent_seed(struct program *program)
+{
+    struct sockaddr_in addr;
+    socklen_t size = sizeof addr;
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    uv_ip4_addr("127.91.254.2", 0, &addr);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&addr, size), 0);
+    assert_int_equal(listen(fd, 8), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&addr, &size), 0);
+    (void)snprintf(program->seed, sizeof program->seed, "127.91.254.2:%d", ntohs(addr.sin_port));
+    return fd;
+}
+
+static void test_join_tries_again_until_the_seed_is_up(void **state)
+{
+    struct program a = {0}, b = {0};
+    uv_thread_t joiner;
+    (void)state;
+    start_program(&a, "a", ANY_PORT);
+    int listener = open_silent_seed(&a);
+    assert_int_equal(uv_thread_create(&joiner, join_seed, &a), 0);
+    close(accept(listener, NULL, NULL));
+    close(listener);
+    start_program(&b, "b", a.seed);
+    uv_thread_join(&joiner);
+    assert_int_equal(a.result, 0);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
+static void test_timeout_and_leave_end_a_join_that_hangs(void **state)
+{
+    struct program a = {0};
+    uv_thread_t joiner;
+    char why[200];
+    (void)state;
+    start_program(&a, "a", ANY_PORT);
+    int listener = open_silent_seed(&a);
+    assert_int_equal(uv_thread_create(&joiner, join_seed, &a), 0);
+    int connection = accept(listener, NULL, NULL);
+    assert_int_equal(bruit_thread_join(a.member, a.seed, SHORT, why, sizeof why), BRUIT_ETIMEOUT);
+    assert_non_null(strstr(why, a.seed));
+    assert_int_equal(bruit_thread_join(a.member, "127.91.254.2:x", PATIENCE, why, sizeof why), BRUIT_EINVAL);
+    assert_non_null(strstr(why, "port"));
+    assert_int_equal(bruit_thread_leave(a.member, PATIENCE), 0);
+    uv_thread_join(&joiner);
+    assert_int_equal(a.result, BRUIT_ECLOSED);
+    assert_int_equal(bruit_thread_send(a.member, "late", KEY), BRUIT_ECLOSED);
+    bruit_thread_free(a.member);
+    close(connection);
+    close(listener);
+}
+
+static void expect_refused(const char *name, const char *bind, const char *tag, const char *text)
+{
+    struct bruit_thread_options options = {.name = name, .bind = bind, .tags = (const char *[]){tag, NULL}};
+    struct bruit_thread *member;
+    char why[200];
+    assert_true(bruit_thread_start(&member, &options, why, sizeof why) < 0);
+    assert_null(member);
+    assert_non_null(strstr(why, text));
+}
+
+static void test_failed_start_says_why(void **state)
+{
+    struct program a = {0};
+    char long_tag[600];
+    (void)state;
+    (void)snprintf(long_tag, sizeof long_tag, "k=%0550d", 0);
+    start_program(&a, "a", ANY_PORT);
+    expect_refused("b", bruit_thread_address(a.member), NULL, "in use");
+    expect_refused("", ANY_PORT, NULL, "name must");
+    expect_refused("b", ANY_PORT, "web", "key=value: web");
+    expect_refused("b", ANY_PORT, long_tag, "512 bytes");
+    bruit_thread_free(a.member);
+}
+
+static int raise_sigpipe(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context, (void)engine, (void)now;
+    return raise(SIGPIPE) + 7;
+}
+
+static void test_sigpipe_on_its_thread_does_not_end_the_program(void **state)
+{
+    struct program a = {0};
+    (void)state;
+    start_program(&a, "a", ANY_PORT);
+    assert_int_equal(bruit_thread_call(a.member, raise_sigpipe, NULL), 7);
+    bruit_thread_free(a.member);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_members_share_tags_events_and_queries_and_leave),
+        cmocka_unit_test(test_many_threads_wait_for_their_own_writes),
+        cmocka_unit_test(test_calls_end_at_their_timeout),
+        cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
+        cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
+        cmocka_unit_test(test_failed_start_says_why),
+        cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
