@@ -75,6 +75,8 @@ largest_worlds() {
 }
 
 long_steps() {
+    step "grown structs, mixed releases" python3 tests/release/run.py build/release --long
+    step "as a subproject" sh tools/test-subproject
     if build asan; then
         units "virtual time" asan -LE realtime
         units "real time" asan -L realtime -j 1
