@@ -1,4 +1,4 @@
-/* See agent/config/saved.h. */
+/* See files.h. */
 #include "support/files.h"
 
 #include <setjmp.h>

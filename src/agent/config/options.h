@@ -8,7 +8,6 @@
 #ifndef BR_AGENT_CONFIG_OPTIONS_H
 #define BR_AGENT_CONFIG_OPTIONS_H
 
-#include "agent/config/saved.h"
 #include "agent/config/file.h"
 #include "agent/config/script.h"
 #include "agent/config/tags.h"
@@ -17,6 +16,24 @@
 
 /* The port of gossip when none is given. */
 #define BR_GOSSIP_PORT 7946
+
+/* The engine's limit: it tries every key on a packet that it cannot decrypt. */
+#define BR_KEYRING_KEYS_MAX 64
+
+#define BR_KEY_SIZES "key size must be 16, 24 or 32 bytes"
+
+static inline bool br_is_key_size(size_t size)
+{
+    return size == 16 || size == 24 || size == 32;
+}
+
+struct br_keyring_file {
+    size_t count;
+    struct {
+        size_t size;
+        uint8_t bytes[BRUIT_KEY_MAX];
+    } keys[BR_KEYRING_KEYS_MAX]; /* the first is the one in use */
+};
 
 struct br_options {
     /* Texts point into argv or `files`. After br_options_merge a text is never empty: NULL means not given. */
@@ -88,19 +105,6 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX]);
 
 /* Resolves -rpc-addr into rpc_bind. Serf checks this address last. */
 int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX]);
-
-/* What br_options_load found in files. */
-struct br_options_restored {
-    bool has_tags; /* there is a tags file */
-    size_t tags;
-    size_t keys;
-};
-
-/*
- * Reads the tags file and the keyring file, after br_options_check and before br_options_check_start. Returns 0, or an
- * error with a sentence in `why`.
- */
-int br_options_load(struct br_options *options, struct br_options_restored *restored, char why[BR_WHY_MAX]);
 
 /* Whether -data-dir was given. */
 bool br_options_has_data(const struct br_options *options);

@@ -1,6 +1,7 @@
 /* The start of the agent, in Serf's order and with its messages (docs/wire/serf-agent.md sections 3.4 and 3.5). */
 #include "agent/core/agent.h"
 
+#include "agent/disk/saved.h"
 #include "codec/addr.h"
 
 #include <stdlib.h>

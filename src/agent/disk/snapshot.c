@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "text/blob.h"
-#include "agent/config/saved.h"
+#include "agent/disk/file.h"
 #include "base/siphash.h"
 #include "base/table.h"
 #include "codec/addr.h"

@@ -4,6 +4,8 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/disk/saved.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 

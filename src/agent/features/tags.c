@@ -1,6 +1,8 @@
 /* Changes of our own tags, by the command `tags` or by a reload. */
 #include "agent/features/list.h"
 
+#include "agent/disk/saved.h"
+
 struct tags {
     struct br_calls calls; /* that wait for the broadcast of their change */
     uv_timer_t timeout;

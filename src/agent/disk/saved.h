@@ -5,38 +5,13 @@
  * They are JSON, as written by Serf. Existing files are overwritten in place, so that links, mounts and modes remain.
  * New files are readable only by their owner.
  */
-#ifndef BR_AGENT_CONFIG_SAVED_H
-#define BR_AGENT_CONFIG_SAVED_H
+#ifndef BR_AGENT_DISK_SAVED_H
+#define BR_AGENT_DISK_SAVED_H
 
-#include "agent/config/tags.h"
-#include "text/value.h"
+#include "agent/config/options.h"
 
 #include <bruit/config.h>
 #include <bruit/engine.h>
-
-/* The engine's limit: it tries every key on a packet that it cannot decrypt. */
-#define BR_KEYRING_KEYS_MAX 64
-
-#define BR_KEY_SIZES "key size must be 16, 24 or 32 bytes"
-
-static inline bool br_is_key_size(size_t size)
-{
-    return size == 16 || size == 24 || size == 32;
-}
-
-struct br_keyring_file {
-    size_t count;
-    struct {
-        size_t size;
-        uint8_t bytes[BRUIT_KEY_MAX];
-    } keys[BR_KEYRING_KEYS_MAX]; /* the first is the one in use */
-};
-
-/* Writes all of it, or returns false with errno set. */
-bool br_file_write(int fd, struct bruit_bytes bytes);
-
-/* Replaces the content of the file. Without space for the new content, the old content stays. */
-bool br_file_replace(int fd, struct bruit_bytes bytes);
 
 /*
  * The tags in a file, as metadata for a protocol, and their number. A file that is not there has none, and
@@ -51,5 +26,18 @@ int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why
 
 /* The engine's keys as they are now, the one in use first: for after a change. */
 int br_keyring_file_write(const char *path, const struct bruit_engine *engine, char why[BR_WHY_MAX]);
+
+/* What br_options_load found in files. */
+struct br_options_restored {
+    bool has_tags; /* there is a tags file */
+    size_t tags;
+    size_t keys;
+};
+
+/*
+ * Reads the tags file and the keyring file, after br_options_check and before br_options_check_start. Returns 0, or an
+ * error with a sentence in `why`.
+ */
+int br_options_load(struct br_options *options, struct br_options_restored *restored, char why[BR_WHY_MAX]);
 
 #endif

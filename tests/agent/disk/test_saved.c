@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/config/saved.h"
+#include "agent/disk/saved.h"
 #include "codec/addr.h"
 
 #include <bruit/cipher.h>
