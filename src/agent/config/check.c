@@ -114,8 +114,6 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         const char *handler = options->event_handlers.items[i];
         error = br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why);
     }
-    if (error == 0 && options->handler_timeout == BR_DURATION_NEGATIVE)
-        return br_why(why, BRUIT_EINVAL, "The handler timeout is negative: write a duration such as 10m");
     if (error == 0)
         error = check_interface_names(options, why);
     if (error == 0)

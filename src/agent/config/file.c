@@ -201,7 +201,10 @@ static void read_duration(struct reader *reader, const struct field *field, brui
     if (!expect_type(reader, field, json_is_string(field->value), "string", advice))
         return;
     const char *text = read_text(reader, field, "");
-    if (text != NULL && text[0] != 0 && why[0] == 0 && br_duration_parse_signed(out, text, why) != 0)
+    if (text == NULL || text[0] == 0 || why[0] != 0)
+        return;
+    bool is_signed = field->option->flag.kind == BR_FLAG_SIGNED_DURATION;
+    if ((is_signed ? br_duration_parse_signed : br_duration_parse)(out, text, why) != 0)
         (void)br_why(why, BRUIT_EINVAL, "%s: line %d: for '%s', write %s", why, field->line, field->name,
                      advice);
 }
@@ -214,6 +217,7 @@ static void read_option(struct reader *reader, const struct field *field)
     bool is_int = json_is_number(field->value) && number >= -0x1p63 && number < 0x1p63;
     switch (option->flag.kind) {
     case BR_FLAG_TEXT: *(const char **)member = read_text(reader, field, ""); break;
+    case BR_FLAG_SIGNED_DURATION:
     case BR_FLAG_DURATION: read_duration(reader, field, member); break;
     case BR_FLAG_SWITCH:
         if (expect_type(reader, field, json_is_boolean(field->value), "bool",

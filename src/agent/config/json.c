@@ -172,6 +172,8 @@ static const char *syntax_advice(const char *text, const json_error_t *problem)
         return "write a backslash as \\\\";
     if (strstr(problem->text, "newline") != NULL || strstr(problem->text, "control") != NULL)
         return "close the quote, or write a line break as \\n and a tab as \\t";
+    if (*last == '`')
+        return "remove the backticks";
     if (*last == '/' || *last == '#')
         return "remove the comment; JSON has none";
     if ((*last == '}' || *last == ']') && *before == ',')

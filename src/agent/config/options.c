@@ -34,7 +34,7 @@ static const struct br_option table[] = {
     FLAG("bind", BR_FLAG_TEXT, bind, "addr[:port]", "0.0.0.0", "bind",
          "The address for gossip, by UDP and TCP. Default: 0.0.0.0:7946. Write IPv6 as [::1] or "
          "[::1]:7946."),
-    FLAG("broadcast-timeout", BR_FLAG_DURATION, broadcast_timeout, "5s", "5s", "broadcast_timeout",
+    FLAG("broadcast-timeout", BR_FLAG_SIGNED_DURATION, broadcast_timeout, "5s", "5s", "broadcast_timeout",
          "How long a leave, a force-leave or a change of tags may wait until the others have been "
          "told."),
     FLAG("config-dir", BR_FLAG_LIST, config_paths, "path", NULL, NULL,
@@ -104,7 +104,7 @@ static const struct br_option table[] = {
          "With -snapshot: rejoin the cluster even if this member had left it."),
     FLAG("replay", BR_FLAG_SWITCH, replay, NULL, NULL, "replay_on_join",
          "When joining, receive the recent user events that other members still have."),
-    FLAG("retry-interval", BR_FLAG_DURATION, retry_interval, "30s", "30s", "retry_interval",
+    FLAG("retry-interval", BR_FLAG_SIGNED_DURATION, retry_interval, "30s", "30s", "retry_interval",
          "The time between two attempts of -retry-join."),
     FLAG("retry-join", BR_FLAG_LIST, retry_join, "addr", NULL, "retry_join",
          "As -join, but try again until it succeeds. Names are resolved again each time. May be "
@@ -129,12 +129,12 @@ static const struct br_option table[] = {
     KEY("disable_name_resolution", BR_FLAG_SWITCH, disable_name_resolution, NULL),
     KEY("query_response_size_limit", BR_FLAG_INT, query_response_size_limit, "1024"),
     KEY("query_size_limit", BR_FLAG_INT, query_size_limit, "1024"),
-    KEY("reconnect_interval", BR_FLAG_DURATION, reconnect_interval, "30s"),
-    KEY("reconnect_timeout", BR_FLAG_DURATION, reconnect_timeout, "24h"),
+    KEY("reconnect_interval", BR_FLAG_SIGNED_DURATION, reconnect_interval, "30s"),
+    KEY("reconnect_timeout", BR_FLAG_SIGNED_DURATION, reconnect_timeout, "24h"),
     KEY("statsd_addr", BR_FLAG_TEXT, statsd_addr, NULL),
     KEY("statsite_addr", BR_FLAG_TEXT, statsite_addr, NULL),
     KEY("syslog_facility", BR_FLAG_TEXT, syslog_facility, "LOCAL0"),
-    KEY("tombstone_timeout", BR_FLAG_DURATION, tombstone_timeout, "24h"),
+    KEY("tombstone_timeout", BR_FLAG_SIGNED_DURATION, tombstone_timeout, "24h"),
     KEY("user_event_size_limit", BR_FLAG_INT, user_event_size_limit, "512"),
     /* Serf reads these and does nothing with them (docs/wire/serf-agent.md section 3.3). */
     KEY("disable_coordinates", BR_FLAG_SWITCH, ignored, NULL),

@@ -392,6 +392,16 @@ static void test_warns_when_bind_and_advertise_differ_in_family(void **state)
     assert_string_equal(notes, "");
 }
 
+static void test_takes_gos_ports_numbers_and_negative_durations(void **state)
+{
+    (void)state;
+    assert_int_equal(check(WORDS("-retry-interval=-5s", "-retry-max=1_000", "-bind=127.0.0.1:")), 0);
+    assert_int_equal(options.retry_interval, BRUIT_SECOND);
+    assert_int_equal(options.retry_max, 1000);
+    assert_int_equal(options.bind_addr.port, 0);
+    assert_int_equal(parse(WORDS("-handler-timeout=-5s")), BR_FLAGS_BAD_VALUE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +426,7 @@ int main(void)
         cmocka_unit_test(test_configuration_carries_profile_label_and_versions),
         cmocka_unit_test(test_help_lists_every_flag_once_and_is_80_wide),
         cmocka_unit_test(test_warns_when_bind_and_advertise_differ_in_family),
+        cmocka_unit_test(test_takes_gos_ports_numbers_and_negative_durations),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
 }
