@@ -22,6 +22,7 @@ def test_the_default_address_includes_ipv6(lab, network):
     lab.agent("ours", bind="0.0.0.0:7947", port=7947, rpc_address=("127.0.0.1", 7374), join=first,
               flags=["-rpc-addr=:7374", "-advertise=[fd81::1]:7947"], **host)
     lab.agree()
+    until(lambda: first.log_since(0, "RPC addr: '0.0.0.0:7373'"), 60, "the banner that scripts read")
     # Only datagrams carry the acknowledgements.
     until(lambda: lab.command("ours", "reachability", "-rpc-addr=[::1]:7373", namespace=first.namespace)[0] == 0,
           60, "both agents answer a query")

@@ -127,11 +127,13 @@ static void print_banner(struct br_agent *agent)
 {
     const struct br_options *options = &agent->options;
     struct br_log *log = &agent->log;
+    struct bruit_addr rpc_addr = br_addr_unmapped(&options->rpc_bind); /* the socket calls 0.0.0.0 "::" */
+    rpc_addr.port = br_rpc_bound(agent->rpc).port;
     br_log_note(log, "Bruit agent running!");
     br_log_detail(log, "                  Node name: '%s'", options->name);
     print_address(log, "                  Bind addr", bruit_uv_bound(agent->uv));
     print_address(log, "Advertise addr", options->advertise_addr);
-    print_address(log, "                   RPC addr", br_rpc_bound(agent->rpc));
+    print_address(log, "                   RPC addr", rpc_addr);
     br_log_detail(log, "                  Encrypted: %s", options->key_size != 0 ? "true" : "false");
     br_log_detail(log, "                   Snapshot: %s", options->snapshot != NULL ? "true" : "false");
     if (br_options_has_data(options))
