@@ -388,6 +388,36 @@ static void test_what_no_key_opens_is_told_once_a_minute(void **state)
     world_free(w);
 }
 
+static int save_later(void *context, char *why, size_t size)
+{
+    (void)context, (void)why, (void)size;
+    return BRUIT_KEYS_SAVING;
+}
+
+/* A member saves its keyring in the background. It answers only when it knows the result. */
+static void test_answer_waits_until_the_keyring_is_saved(void **state)
+{
+    struct world *w = keys_world(6, 2, 1);
+    uint32_t request;
+    (void)state;
+    assert_int_equal(bruit_keys_configure(w->nodes[1].engine, save_later, NULL), 0);
+    for (unsigned fails = 0; fails < 2; fails++) {
+        memset(&told, 0, sizeof told);
+        assert_int_equal(bruit_keys_ask(w->nodes[0].engine, BRUIT_KEYS_INSTALL, key_of(9), &request, w->now),
+                         0);
+        world_settle(w, 0);
+        world_run(w, S);
+        assert_int_equal(told.answers, 1);
+        assert_int_equal(bruit_keys_saved(w->nodes[1].engine, fails ? "disk full" : NULL, w->now), 0);
+        world_settle(w, 1);
+        world_run(w, S);
+        assert_true(told.is_done);
+        assert_int_equal(told.good, 2 - fails);
+        assert_string_equal(told.message, fails ? "disk full" : "");
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +431,7 @@ int main(void)
         cmocka_unit_test(test_request_that_cannot_be_read_is_refused_without_a_word),
         cmocka_unit_test(test_one_question_at_a_time),
         cmocka_unit_test(test_what_no_key_opens_is_told_once_a_minute),
+        cmocka_unit_test(test_answer_waits_until_the_keyring_is_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

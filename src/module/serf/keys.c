@@ -19,15 +19,23 @@
 #define WRITTEN_MAX (ENCODED_MAX + 3)
 #define RESPONSE_MAX ((RING_MAX + 1) * WRITTEN_MAX + 512)
 
+/* The longest reason why the keyring was not saved. */
+#define FAILURE_MAX 255
+
 /* Serf's words, in an answer and in the log. */
 #define NO_KEYRING "No keyring to modify (encryption not enabled)"
 #define KEYRING_EMPTY "Keyring is empty (encryption not enabled)"
+
+/* Changes that may wait for bruit_keys_saved(). Operators make one at a time. */
+#define UNSAVED_MAX 8
 
 struct keys {
     struct bruit_host *host;
     const struct br_tracer *tracer;
     bruit_keys_save_fn save;
     void *save_context;
+    uint64_t unsaved[UNSAVED_MAX]; /* a ring of the IDs of their questions */
+    size_t unsaved_count;
     uint32_t ask; /* of the question that is under way, or 0 */
 };
 
@@ -178,17 +186,38 @@ static void change_and_answer(struct keys *k, const struct bruit_question *quest
 {
     struct br_serf_key_request request = {.key = {NULL, 0}};
     struct br_serf_key_response response = {.result = false};
-    char why[256] = "";
+    char why[FAILURE_MAX + 1] = "";
     /* The first byte is not looked at, as with Serf. */
     if (question->payload.size > 0 &&
         br_serf_key_request_decode(&request, rest_of(question->payload, 1)) == 0) {
         const char *refusal = change(k, what, request.key);
-        if (refusal == NULL && k->save != NULL && k->save(k->save_context, why, sizeof why) != 0)
+        int status = refusal == NULL && k->save != NULL ? k->save(k->save_context, why, sizeof why) : 0;
+        if (status == BRUIT_KEYS_SAVING) {
+            k->unsaved[k->unsaved_count++ % UNSAVED_MAX] = question->id;
+            return;
+        }
+        if (status != 0)
             refusal = why;
         response.result = refusal == NULL;
         response.message = refusal == NULL ? (struct bruit_bytes){0} : br_bytes_string(refusal);
     }
     answer(k, question, &response);
+}
+
+int bruit_keys_saved(struct bruit_engine *engine, const char *failure, bruit_time now)
+{
+    struct keys *k = keys_of(engine);
+    struct br_serf_key_response response = {.result = failure == NULL};
+    if (k == NULL)
+        return BRUIT_ENOENT;
+    br_host_input(k->host, now);
+    if (failure != NULL)
+        response.message = br_bytes(failure, strlen(failure) < FAILURE_MAX ? strlen(failure) : FAILURE_MAX);
+    for (size_t i = 0; i < k->unsaved_count && i < UNSAVED_MAX; i++)
+        answer(k, &(struct bruit_question){.id = k->unsaved[i], .name = br_bytes_text("key change")},
+               &response);
+    k->unsaved_count = 0;
+    return 0;
 }
 
 /* ------------------------------------------------------------------ listing */
