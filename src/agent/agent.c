@@ -66,7 +66,7 @@ static bool run_agent(struct br_agent *agent)
     agent->log.sink = agent->syslog.fd < 0 ? NULL : br_syslog_line;
     agent->log.sink_context = &agent->syslog;
     agent->exit_code = 1;
-    if (uv_loop_init(&agent->loop) != 0)
+    if (!br_log_open_files(&agent->log, agent->options.log_file) || uv_loop_init(&agent->loop) != 0)
         return true;
     br_agent_start(agent, br_features);
     (void)uv_run(&agent->loop, UV_RUN_DEFAULT);

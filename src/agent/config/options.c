@@ -85,6 +85,8 @@ static const struct br_option table[] = {
          "never mix. Serf agents cannot join a cluster with a label."),
     FLAG("leave-on-terminate", BR_FLAG_SWITCH, leave_on_terminate, NULL, NULL, "leave_on_terminate",
          "Leave gracefully on SIGTERM too."),
+    FLAG("log-file", BR_FLAG_TEXT, log_file, "path", NULL, "log_file",
+         "Also append the log to this file. To rotate it, rename it and send SIGHUP."),
     FLAG("log-level", BR_FLAG_TEXT, log_level, "trace|debug|info|warn|err", "INFO", "log_level",
          "The lowest level to show, in upper or lower case. Default: info."),
     FLAG("mdns-disable-ipv4", BR_FLAG_SWITCH, mdns_disable_ipv4, NULL, NULL, "mdns.disable_ipv4",

@@ -54,6 +54,7 @@ void br_agent_stop(struct br_agent *agent, int exit_code)
         br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "Shutdown without a Leave");
     br_agent_set_state(agent, BR_AGENT_STOPPED);
     agent->exit_code = exit_code;
+    agent->stopped_at_ms = uv_now(&agent->loop);
     uv_stop(&agent->loop);
     BR_CALL_FEATURES(agent, stop, agent);
     if (agent->rpc != NULL)

@@ -9,6 +9,7 @@
 #define BR_AGENT_CORE_AGENT_H
 
 #include "agent/config/options.h"
+#include "agent/disk/saver.h"
 #include "agent/events/event.h"
 #include "agent/log/syslog.h"
 #include "agent/rpc/server.h"
@@ -67,7 +68,9 @@ struct br_agent {
     struct br_log log;
     struct br_syslog syslog;
     uv_loop_t loop;
-    struct bruit_uv *uv; /* these three are NULL before they are created and after they are closed */
+    struct br_disk disk;
+    uint64_t stopped_at_ms; /* by the loop's clock */
+    struct bruit_uv *uv;    /* these three are NULL before they are created and after they are closed */
     struct bruit_engine *engine;
     struct br_rpc *rpc;
     const struct br_feature *const *features;

@@ -2,9 +2,11 @@
 #include "agent/core/agent.h"
 
 #include "agent/disk/saved.h"
+#include "base/list.h"
 #include "codec/addr.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 /* Returns whether a step of the start succeeded. If not, prints the reason after `prefix`, which may be NULL. */
 static bool check_step(struct br_agent *agent, int error, const char *prefix)
@@ -146,10 +148,23 @@ static void print_banner(struct br_agent *agent)
         br_log_detail(log, "               mDNS cluster: %s", options->discover);
 }
 
+/* Ends the process if a stopped agent has waited long enough for a disk. The job's thread cannot be cancelled. */
+static void on_disk_overdue(struct br_disk *disk)
+{
+    struct br_agent *agent = BR_LIST_OF(disk, struct br_agent, disk);
+    if (agent->state != BR_AGENT_STOPPED || agent->uv != NULL ||
+        uv_now(disk->loop) - agent->stopped_at_ms < BR_JOB_PATIENCE_MS)
+        return;
+    br_log_note(&agent->log, "Exiting although a disk hangs: the latest changes may not be saved");
+    br_log_fini(&agent->log);
+    _exit(1);
+}
+
 void br_agent_start(struct br_agent *agent, const struct br_feature *const *features)
 {
     BR_ASSERT(agent->state == BR_AGENT_STARTING);
     agent->features = features;
+    agent->disk = (struct br_disk){&agent->loop, &agent->log, on_disk_overdue};
     br_log_note(&agent->log, "Starting Bruit agent...");
     if (!check_step(agent, allocate_feature_states(agent), NULL) ||
         !check_step(agent, load_saved_files(agent), "Failed to setup the Bruit agent: ") ||

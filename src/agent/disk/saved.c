@@ -13,11 +13,11 @@
 
 /* ------------------------------------------------------------------ writing */
 
-static int write_file(const char *path, struct br_blob *text, const char *what, char why[BR_WHY_MAX])
+static int write_file(const char *path, struct bruit_bytes text, const char *what, char why[BR_WHY_MAX])
 {
     bool is_new = access(path, F_OK) != 0;
-    int fd = text->failed ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
-    bool is_written = fd >= 0 && br_file_replace(fd, br_blob_bytes(text));
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
+    bool is_written = fd >= 0 && br_file_replace(fd, text);
     int reason = errno;
     if (fd >= 0 && close(fd) != 0 && is_written) {
         is_written = false;
@@ -27,8 +27,7 @@ static int write_file(const char *path, struct br_blob *text, const char *what, 
         return 0;
     if (fd >= 0 && is_new)
         (void)unlink(path); /* an empty file is worse than none */
-    return br_why(why, BRUIT_EIO, "Failed to write %s file: open %.300s: %s", what, path,
-                  text->failed ? "out of memory" : strerror(reason));
+    return br_why(why, BRUIT_EIO, "Failed to write %s file: open %.300s: %s", what, path, strerror(reason));
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -107,7 +106,7 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
     return error;
 }
 
-int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[BR_WHY_MAX])
+struct br_blob br_tags_file_text(const struct br_tag_set *set)
 {
     struct br_json json = {.depth = 0};
     br_json_object(&json, NULL);
@@ -116,9 +115,12 @@ int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[
         br_json_text(&json, NULL, set->tags[i].value);
     }
     br_json_close(&json);
-    int error = write_file(path, &json.out, "tags", why);
-    br_blob_release(&json.out);
-    return error;
+    return json.out;
+}
+
+int br_tags_file_write(const char *path, struct bruit_bytes text, char why[BR_WHY_MAX])
+{
+    return write_file(path, text, "tags", why);
 }
 
 /* ------------------------------------------------------------------ keys */
@@ -173,7 +175,7 @@ int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why
     return error;
 }
 
-int br_keyring_file_write(const char *path, const struct bruit_engine *engine, char why[BR_WHY_MAX])
+struct br_blob br_keyring_file_text(const struct bruit_engine *engine)
 {
     struct br_blob text = BR_BLOB_EMPTY;
     struct bruit_bytes key;
@@ -184,12 +186,13 @@ int br_keyring_file_write(const char *path, const struct bruit_engine *engine, c
         br_blob_printf(&text, "%s\"%s\"", i == 0 ? "\n  " : ",\n  ", encoded);
     }
     br_blob_text(&text, "\n]");
-    int error = write_file(path, &text, "keyring", why);
-    if (text.data != NULL)
-        explicit_bzero(text.data, text.size);
     explicit_bzero(encoded, sizeof encoded);
-    br_blob_release(&text);
-    return error;
+    return text;
+}
+
+int br_keyring_file_write(const char *path, struct bruit_bytes text, char why[BR_WHY_MAX])
+{
+    return write_file(path, text, "keyring", why);
 }
 
 /* ------------------------------------------------------------------ both files at the start */

@@ -19,13 +19,19 @@
  */
 int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_META_MAX], size_t *meta_size,
                       size_t *count, bool *is_there, char why[BR_WHY_MAX]);
-int br_tags_file_write(const char *path, const struct br_tag_set *set, char why[BR_WHY_MAX]);
+
+/* Returns the content of the file for these tags. The caller releases it. */
+struct br_blob br_tags_file_text(const struct br_tag_set *set);
 
 /* Returns 0 with 1 to 64 keys of a right size, or an error with Serf's sentence in `why`. Wipe `out` after use. */
 int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why[BR_WHY_MAX]);
 
-/* The engine's keys as they are now, the one in use first: for after a change. */
-int br_keyring_file_write(const char *path, const struct bruit_engine *engine, char why[BR_WHY_MAX]);
+/* Returns the content of the file for the engine's keys. The caller wipes and releases it. */
+struct br_blob br_keyring_file_text(const struct bruit_engine *engine);
+
+/* Both block. They return 0, or an error with a sentence in `why`. */
+int br_tags_file_write(const char *path, struct bruit_bytes text, char why[BR_WHY_MAX]);
+int br_keyring_file_write(const char *path, struct bruit_bytes text, char why[BR_WHY_MAX]);
 
 /* What br_options_load found in files. */
 struct br_options_restored {

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "text/blob.h"
-#include "agent/disk/file.h"
+#include "agent/disk/journal.h"
 #include "base/siphash.h"
 #include "base/table.h"
 #include "codec/addr.h"
@@ -30,23 +30,33 @@ struct node {
     uint8_t name[];
 };
 
+/* The steps of one job, in their order. */
+enum { STEP_REWRITE = 1, STEP_APPEND = 2, STEP_SYNC = 4, STEP_CLOSE = 8 };
+
+struct batch {
+    unsigned steps;
+    struct br_blob everything; /* for STEP_REWRITE */
+    struct br_blob lines;      /* appended unless the rewrite succeeds */
+    int rewrite_error, append_error;
+    bruit_time duration;
+};
+
 struct br_snapshot {
-    const char *path;
+    struct br_job job;
+    struct br_journal file; /* these two belong to the job while it runs */
+    struct batch batch;
+    unsigned steps;         /* for the next job */
+    struct br_blob waiting; /* lines for the next job */
     struct br_log *log;
-    int fd; /* -1: lost, after an error */
     bool rejoins;
     bool has_left;
-    bool is_cut;    /* the file ends within a line */
-    uint64_t whole; /* bytes of the file before that line */
     struct br_snapshot_clocks clocks;
-    struct br_blob waiting;
-    uint64_t size; /* of the file and of what waits */
-    uint64_t compactions;
-    bool has_flushed;
-    bruit_time flushed;
-    bool has_failed;
-    bruit_time failed; /* when the disk was last tried in vain */
-    bool lacks_lines;  /* some were lost with it: the file must be written anew */
+    uint64_t size;       /* of the file and of the waiting lines */
+    bruit_time now;      /* of the latest request */
+    bruit_time flush_at; /* before this time, new lines wait for more */
+    bruit_time retry_at; /* before this time, a failed disk gets no rewrite */
+    bruit_time compaction_time;
+    bool lacks_lines; /* only a rewrite makes the file complete again */
     struct br_alloc alloc;
     struct br_table table; /* names to indices of `nodes` */
     uint8_t hash_key[16];
@@ -62,7 +72,9 @@ struct wanted {
 static int read_file(struct br_snapshot *s, char why[BR_WHY_MAX]);
 static void take_line(struct br_snapshot *s, struct bruit_bytes line);
 static void append(struct br_snapshot *s, struct br_blob *line, bruit_time now);
-static void compact(struct br_snapshot *s, bruit_time now);
+static void request_steps(struct br_snapshot *s, unsigned steps, bruit_time now);
+static void write_batch(void *context);
+static void on_batch_written(void *context);
 static void remember(struct br_snapshot *s, struct bruit_bytes name, const char *addr);
 static void forget(struct br_snapshot *s, struct bruit_bytes name);
 static void forget_all(struct br_snapshot *s);
@@ -72,19 +84,19 @@ static void forget_all(struct br_snapshot *s);
 static int refuse(const struct br_snapshot *s, const char *what, const char *reason, char why[BR_WHY_MAX])
 {
     (void)snprintf(why, BR_WHY_MAX, "Failed to setup snapshot: failed to open snapshot: %s %.400s: %.200s",
-                   what, s->path, reason);
+                   what, s->file.path, reason);
     return BRUIT_EIO;
 }
 
 static int open_file(struct br_snapshot *s, char why[BR_WHY_MAX])
 {
     struct stat status;
-    s->fd = open(s->path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
-    if (s->fd < 0)
+    s->file.fd = open(s->file.path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
+    if (s->file.fd < 0)
         return refuse(s, "open",
                       errno == ENOENT ? "no such file or directory: its folder must exist" : strerror(errno),
                       why);
-    if (fstat(s->fd, &status) != 0 || !S_ISREG(status.st_mode))
+    if (fstat(s->file.fd, &status) != 0 || !S_ISREG(status.st_mode))
         return refuse(s, "open", "it is not a file", why);
     s->size = (uint64_t)status.st_size;
     return 0;
@@ -98,8 +110,9 @@ int br_snapshot_open(struct br_snapshot **out, const char *path, bool rejoin, st
         (void)snprintf(why, BR_WHY_MAX, "Failed to setup snapshot: out of memory");
         return BRUIT_ENOMEM;
     }
-    s->path = path;
+    s->file.path = path;
     s->log = log;
+    s->job = (struct br_job){.name = path, .work = write_batch, .done = on_batch_written, .context = s};
     s->rejoins = rejoin;
     br_alloc_init(&s->alloc, NULL, 0);
     br_table_init(&s->table, &s->alloc);
@@ -116,15 +129,23 @@ int br_snapshot_open(struct br_snapshot **out, const char *path, bool rejoin, st
     return error;
 }
 
+void br_snapshot_use_disk(struct br_snapshot *s, struct br_disk *disk)
+{
+    BR_ASSERT(s->job.state == BR_JOB_IDLE);
+    s->job.disk = disk;
+}
+
+void br_snapshot_finish(struct br_snapshot *s)
+{
+    request_steps(s, (s->lacks_lines ? STEP_REWRITE : 0) | STEP_APPEND | STEP_SYNC | STEP_CLOSE, s->now);
+}
+
 void br_snapshot_close(struct br_snapshot *s)
 {
     if (s == NULL)
         return;
-    if (s->fd >= 0) {
-        (void)br_snapshot_flush(s, 0);
-        (void)fsync(s->fd); /* the process ends: there is nobody left to tell */
-        (void)close(s->fd);
-    }
+    br_snapshot_use_disk(s, NULL);
+    br_snapshot_finish(s);
     forget_all(s);
     free(s->nodes);
     br_table_fini(&s->table);
@@ -148,9 +169,11 @@ struct bruit_bytes br_snapshot_name(const struct br_snapshot *s, size_t index)
     return br_bytes(s->nodes[index]->name, s->nodes[index]->name_size);
 }
 
-uint64_t br_snapshot_compactions(const struct br_snapshot *s)
+bruit_time br_snapshot_take_compaction_time(struct br_snapshot *s)
 {
-    return s->compactions;
+    bruit_time duration = s->compaction_time;
+    s->compaction_time = 0;
+    return duration;
 }
 
 const char *br_snapshot_addr(const struct br_snapshot *s, size_t index)
@@ -190,19 +213,19 @@ static int read_file(struct br_snapshot *s, char why[BR_WHY_MAX])
     uint64_t done = 0;
     ssize_t size = -1;
     for (uint8_t *place; (place = br_blob_reserve(&text, BUFFER_SIZE)) != NULL;) {
-        size = read(s->fd, place, BUFFER_SIZE);
+        size = read(s->file.fd, place, BUFFER_SIZE);
         if (size < 0 && errno == EINTR)
             continue;
         if (size <= 0)
             break;
         const uint8_t *end = memrchr(place, '\n', (size_t)size);
         if (end != NULL)
-            s->whole = done + (uint64_t)(end - place) + 1;
+            s->file.whole = done + (uint64_t)(end - place) + 1;
         done += (uint64_t)size;
         text.size += (size_t)size;
         take_lines(s, &text, &is_skipping);
     }
-    s->is_cut = done > s->whole;
+    s->file.is_cut = done > s->file.whole;
     br_blob_release(&text);
     return size == 0 ? 0 : refuse(s, "read", strerror(errno), why);
 }
@@ -282,60 +305,98 @@ static void take_line(struct br_snapshot *s, struct bruit_bytes line)
 
 /* ------------------------------------------------------------------ writing */
 
-/* A file that cannot be written may still be replaced by a shorter one. Not at every line, though. */
-static void write_failed(struct br_snapshot *s, bruit_time now)
+static void add_name(struct br_blob *line, const char *prefix, struct bruit_bytes name)
 {
-    if (s->has_failed && now - s->failed < BR_SNAPSHOT_RETRY)
-        return;
-    br_log(s->log, BRUIT_TRACE_ERROR, "serf", "Failed to update snapshot: %s", strerror(errno));
-    s->has_failed = true;
-    s->failed = now;
-    compact(s, now);
+    br_blob_text(line, prefix);
+    br_blob_add(line, name);
 }
 
-/*
- * Half a line at the end of the file, of a life that was killed or a disk that was full: it has not counted and must
- * not begin to, as half a `not-alive: n12` would about `n1`. Where it cannot be taken away it is ended at least.
- */
-static bool cut_torn_line(struct br_snapshot *s)
+static void write_everything(const struct br_snapshot *s, struct br_blob *out)
 {
-    if (!s->is_cut)
-        return true;
-    off_t end = lseek(s->fd, 0, SEEK_END);
-    uint64_t size = end < 0 ? 0 : (uint64_t)end;
-    if (size <= s->whole) { /* not a byte of it was written, or somebody else has emptied the file */
-        s->whole = size;
-        return true;
+    for (uint32_t i = 0; i < s->count; i++) {
+        add_name(out, "alive: ", br_snapshot_name(s, i));
+        br_blob_printf(out, " %s\n", s->nodes[i]->addr);
     }
-    if (ftruncate(s->fd, (off_t)s->whole) == 0)
-        return true;
-    if (!br_file_write(s->fd, br_bytes_text("\n")))
-        return false;
-    s->whole = size + 1;
-    return true;
+    if (s->has_left)
+        br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */
+    br_blob_printf(out, "clock: %llu\nevent-clock: %llu\nquery-clock: %llu\n",
+                   (unsigned long long)s->clocks.member, (unsigned long long)s->clocks.event,
+                   (unsigned long long)s->clocks.query);
+}
+
+/* Runs on the job's thread. */
+static void write_batch(void *context)
+{
+    struct br_snapshot *s = context;
+    struct batch *batch = &s->batch;
+    bool is_rewrite = (batch->steps & STEP_REWRITE) != 0;
+    bruit_time start = uv_hrtime();
+    if (is_rewrite)
+        batch->rewrite_error = batch->everything.failed
+                                   ? ENOMEM
+                                   : br_journal_rewrite(&s->file, br_blob_bytes(&batch->everything));
+    if (batch->lines.size > 0 && (!is_rewrite || batch->rewrite_error != 0))
+        batch->append_error = br_journal_append(&s->file, br_blob_bytes(&batch->lines));
+    if ((batch->steps & STEP_SYNC) != 0)
+        (void)fsync(s->file.fd); /* the agent leaves or stops in any case */
+    if ((batch->steps & STEP_CLOSE) != 0) {
+        (void)close(s->file.fd);
+        s->file.fd = -1;
+    }
+    batch->duration = uv_hrtime() - start;
+}
+
+static void on_batch_written(void *context)
+{
+    struct br_snapshot *s = context;
+    struct batch *batch = &s->batch;
+    if (batch->rewrite_error != 0) {
+        br_log(s->log, BRUIT_TRACE_ERROR, "serf", "Failed to compact snapshot: %s",
+               strerror(batch->rewrite_error));
+        s->size = 0; /* try again when the file has grown by as much */
+    } else if ((batch->steps & STEP_REWRITE) != 0) {
+        s->lacks_lines &= (s->steps & STEP_REWRITE) != 0; /* more lines may have been dropped meanwhile */
+        s->compaction_time = batch->duration;
+    }
+    s->lacks_lines |= batch->append_error != 0;
+    if (batch->append_error != 0 && s->now >= s->retry_at) {
+        br_log(s->log, BRUIT_TRACE_ERROR, "serf", "Failed to update snapshot: %s",
+               strerror(batch->append_error));
+        s->retry_at = s->now + BR_SNAPSHOT_RETRY;
+        s->steps |= STEP_REWRITE; /* a shorter file may still fit */
+    }
+    br_blob_release(&batch->everything);
+    br_blob_release(&batch->lines);
+    request_steps(s, 0, s->now);
+}
+
+/* Adds steps to the next job, and starts that job unless one is running. */
+static void request_steps(struct br_snapshot *s, unsigned steps, bruit_time now)
+{
+    s->now = now;
+    s->steps |= steps;
+    if (s->steps == 0 || s->job.state != BR_JOB_IDLE || s->file.fd < 0)
+        return;
+    s->batch = (struct batch){.steps = s->steps, .lines = s->waiting};
+    if ((s->steps & STEP_REWRITE) != 0) {
+        write_everything(s, &s->batch.everything);
+        s->size = s->batch.everything.size;
+    }
+    s->steps = 0;
+    s->waiting = BR_BLOB_EMPTY;
+    s->flush_at = now + BR_SNAPSHOT_FLUSH + 1;
+    br_job_start(&s->job);
 }
 
 bool br_snapshot_flush(struct br_snapshot *s, bruit_time now)
 {
-    if (s->lacks_lines && now - s->failed >= BR_SNAPSHOT_RETRY) {
-        s->failed = now;
-        compact(s, now);
+    unsigned steps = s->waiting.size > 0 ? STEP_APPEND : 0;
+    if (s->lacks_lines && now >= s->retry_at) {
+        s->retry_at = now + BR_SNAPSHOT_RETRY;
+        steps |= STEP_REWRITE;
     }
-    if (s->waiting.size == 0)
-        return false;
-    struct bruit_bytes bytes = br_blob_bytes(&s->waiting);
-    bool is_written = s->fd >= 0 && cut_torn_line(s) && br_file_write(s->fd, bytes);
-    if (is_written)
-        s->whole += bytes.size;
-    s->waiting.size = 0; /* half a line may be there now */
-    s->is_cut = !is_written;
-    s->lacks_lines |= !is_written;
-    s->has_flushed = true;
-    s->flushed = now;
-    if (!is_written)
-        write_failed(s, now);
-    br_blob_release(&s->waiting);
-    return true;
+    request_steps(s, steps, now);
+    return steps != 0;
 }
 
 static void append(struct br_snapshot *s, struct br_blob *line, bruit_time now)
@@ -344,17 +405,16 @@ static void append(struct br_snapshot *s, struct br_blob *line, bruit_time now)
     s->size += line->size;
     s->waiting.failed = false; /* without memory the line is lost: the next life learns it from its peers */
     br_blob_release(line);
-    if (!s->has_flushed || now - s->flushed > BR_SNAPSHOT_FLUSH || s->waiting.size > BUFFER_SIZE)
-        (void)br_snapshot_flush(s, now);
     size_t room = s->count * BR_SNAPSHOT_NODE_SIZE;
-    if (s->size > (room > BR_SNAPSHOT_SIZE_MIN ? room : BR_SNAPSHOT_SIZE_MIN))
-        compact(s, now);
-}
-
-static void add_name(struct br_blob *line, const char *prefix, struct bruit_bytes name)
-{
-    br_blob_text(line, prefix);
-    br_blob_add(line, name);
+    if (s->waiting.size > BR_SNAPSHOT_SIZE_MIN) { /* the disk hangs; a rewrite does not need these lines */
+        br_blob_release(&s->waiting);
+        s->lacks_lines = true;
+        request_steps(s, STEP_REWRITE, now);
+    } else if (s->size > room && s->size > BR_SNAPSHOT_SIZE_MIN) {
+        request_steps(s, STEP_REWRITE, now);
+    } else if (now >= s->flush_at || s->waiting.size > BUFFER_SIZE) {
+        (void)br_snapshot_flush(s, now);
+    }
 }
 
 static bool is_writable(struct bruit_bytes name)
@@ -427,93 +487,7 @@ void br_snapshot_leave(struct br_snapshot *s, bruit_time now)
         forget_all(s);
     br_blob_text(&line, "leave\n");
     append(s, &line, now);
-    (void)br_snapshot_flush(s, now);
-    if (s->fd >= 0)
-        (void)fsync(s->fd); /* best effort: the leave goes on */
-}
-
-/* ------------------------------------------------------------------ writing it anew */
-
-static void write_everything(const struct br_snapshot *s, struct br_blob *out)
-{
-    for (uint32_t i = 0; i < s->count; i++) {
-        add_name(out, "alive: ", br_snapshot_name(s, i));
-        br_blob_printf(out, " %s\n", s->nodes[i]->addr);
-    }
-    if (s->has_left)
-        br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */
-    br_blob_printf(out, "clock: %llu\nevent-clock: %llu\nquery-clock: %llu\n",
-                   (unsigned long long)s->clocks.member, (unsigned long long)s->clocks.event,
-                   (unsigned long long)s->clocks.query);
-}
-
-/* The new file beside the old one, on the disk; its descriptor, open for appending, or -1. */
-static int write_beside(const char *path, struct bruit_bytes bytes)
-{
-    int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0755);
-    if (fd < 0)
-        return -1;
-    if (br_file_write(fd, bytes) && fsync(fd) == 0)
-        return fd;
-    int reason = errno;
-    (void)close(fd);
-    (void)unlink(path); /* half a file is of no use to anybody */
-    errno = reason;
-    return -1;
-}
-
-/* Writes a new file and renames it. */
-static bool replace_file(struct br_snapshot *s, struct bruit_bytes text, const char *beside)
-{
-    int fd = write_beside(beside, text);
-    if (fd < 0)
-        return false;
-    if (rename(beside, s->path) != 0) {
-        (void)close(fd);
-        (void)unlink(beside);
-        return false;
-    }
-    if (s->fd >= 0)
-        (void)close(s->fd);
-    s->fd = fd;
-    return true;
-}
-
-/*
- * A file that is mounted alone, or is in a read-only directory, cannot be replaced. It is overwritten, or it would grow
- * for ever. After a kill in the middle, the rest of the old lines follows the new ones. Both describe the same members,
- * so the next life misses a few at most: in a test 3 of 2,000.
- */
-static bool write_over(const struct br_snapshot *s, struct bruit_bytes text)
-{
-    int fd = open(s->path, O_WRONLY | O_CLOEXEC | O_NONBLOCK);
-    bool is_written = fd >= 0 && br_file_replace(fd, text);
-    int reason = errno;
-    if (fd >= 0)
-        (void)close(fd); /* s->fd stays open and reports late errors */
-    errno = reason;
-    return is_written;
-}
-
-static void compact(struct br_snapshot *s, bruit_time now)
-{
-    struct br_blob text = BR_BLOB_EMPTY, path = BR_BLOB_EMPTY;
-    br_blob_printf(&path, "%s.compact", s->path);
-    write_everything(s, &text);
-    const char *beside = br_blob_string(&path);
-    struct bruit_bytes bytes = br_blob_bytes(&text);
-    if (!text.failed && !path.failed && (replace_file(s, bytes, beside) || write_over(s, bytes))) {
-        s->size = s->whole = text.size;
-        s->is_cut = s->lacks_lines = false;
-        s->waiting.size = 0; /* it is all in there */
-        s->compactions++;
-        s->flushed = now;
-    } else {
-        br_log(s->log, BRUIT_TRACE_ERROR, "serf", "Failed to compact snapshot: %s", strerror(errno));
-        s->size = 0; /* not again before as much has been added once more */
-    }
-    br_blob_release(&text);
-    br_blob_release(&path);
+    request_steps(s, STEP_APPEND | STEP_SYNC, now);
 }
 
 /* ------------------------------------------------------------------ whom we know */

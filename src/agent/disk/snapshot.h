@@ -16,7 +16,7 @@
 #ifndef BR_AGENT_DISK_SNAPSHOT_H
 #define BR_AGENT_DISK_SNAPSHOT_H
 
-#include "agent/log/console.h"
+#include "agent/disk/job.h"
 #include "text/value.h"
 
 #include <bruit/types.h>
@@ -45,7 +45,13 @@ struct br_snapshot_clocks {
 int br_snapshot_open(struct br_snapshot **out, const char *path, bool rejoin, struct br_log *log,
                      char why[BR_WHY_MAX]);
 
-/* Writes what waits, to the disk itself, and frees. NULL is fine. */
+/* From now on jobs write the file, and no function here waits for the disk. */
+void br_snapshot_use_disk(struct br_snapshot *snapshot, struct br_disk *disk);
+
+/* Writes the waiting lines, then syncs and closes the file. */
+void br_snapshot_finish(struct br_snapshot *snapshot);
+
+/* Finishes the file if it is still open, and frees the snapshot. No job may be running. NULL is fine. */
 void br_snapshot_close(struct br_snapshot *snapshot);
 
 /* What was restored and has been added since. A node's index is below the count; both live until the next call. */
@@ -63,8 +69,8 @@ void br_snapshot_event_clock(struct br_snapshot *snapshot, uint64_t time, bruit_
 void br_snapshot_query_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);
 void br_snapshot_leave(struct br_snapshot *snapshot, bruit_time now);
 
-/* How often it was written anew. */
-uint64_t br_snapshot_compactions(const struct br_snapshot *snapshot);
+/* Returns the duration of the latest rewrite once, and after that 0. */
+bruit_time br_snapshot_take_compaction_time(struct br_snapshot *snapshot);
 
 /* Writes what waits. Returns whether something did. */
 bool br_snapshot_flush(struct br_snapshot *snapshot, bruit_time now);

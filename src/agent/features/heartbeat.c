@@ -127,14 +127,31 @@ static int prepare_generation(struct br_agent *agent, struct br_engine_setup *se
                               agent->why);
 }
 
+static int write_generation(const char *path, struct bruit_bytes number, char why[BR_WHY_MAX])
+{
+    uint64_t generation;
+    BR_ASSERT(number.size == sizeof generation);
+    memcpy(&generation, number.data, sizeof generation);
+    return br_generation_write(path, generation, why);
+}
+
+static void on_generation_saved(void *agent, const char *failure)
+{
+    if (failure != NULL)
+        BR_LOG((struct br_agent *)agent, ERROR, "%s", failure);
+}
+
 /* Saves our generation when the engine has raised it above one that a peer remembered. */
 static void save_raised_generation(struct br_agent *agent, const struct bruit_event *event)
 {
     const char *path = agent->options.generation_file;
-    char why[BR_WHY_MAX];
-    if (event->type == BRUIT_EVENT_GENERATION && path != NULL &&
-        br_generation_write(path, bruit_heartbeat_generation(agent->engine), why) != 0)
-        BR_LOG(agent, ERROR, "%s", why);
+    struct br_blob number = BR_BLOB_EMPTY;
+    if (event->type != BRUIT_EVENT_GENERATION || path == NULL)
+        return;
+    uint64_t generation = bruit_heartbeat_generation(agent->engine);
+    br_blob_add(&number, br_bytes(&generation, sizeof generation));
+    br_saver_save(br_feature_state(agent, &br_feature_heartbeat),
+                  (struct br_save){&agent->disk, path, number, write_generation, on_generation_saved, agent});
 }
 
 static const struct br_rpc_command commands[] = {
@@ -146,4 +163,8 @@ static const struct br_rpc_command commands[] = {
 };
 
 const struct br_feature br_feature_heartbeat = {
-    .commands = commands, .prepare = prepare_generation, .engine_event = save_raised_generation};
+    .state_size = sizeof(struct br_saver),
+    .commands = commands,
+    .prepare = prepare_generation,
+    .engine_event = save_raised_generation,
+};

@@ -32,6 +32,7 @@ struct keyring {
     bool has_cipher;
     struct br_calls calls; /* at most one */
     struct tally tally;
+    struct br_saver saver;
 };
 
 struct key_args {
@@ -193,15 +194,28 @@ static int prepare_cipher(struct br_agent *agent, struct br_engine_setup *setup)
     return keyring->has_cipher ? 0 : BRUIT_ENOSYS;
 }
 
-/* Writes the keyring file after a change. The module reports an error to the member that asked for the change. */
+/* Has the module answer the members that asked for the changes. */
+static void on_keyring_saved(void *context, const char *failure)
+{
+    struct br_agent *agent = context;
+    if (failure != NULL)
+        BR_LOG(agent, ERROR, "%s", failure);
+    if (agent->state != BR_AGENT_STOPPED &&
+        bruit_keys_saved(agent->engine, failure, br_agent_now(agent)) == 0)
+        br_agent_kick(agent);
+}
+
+/* Starts to write the keyring file after a change. */
 static int save_keyring(void *context, char *why, size_t size)
 {
-    const struct br_agent *agent = context;
-    char text[BR_WHY_MAX] = "";
-    int error = br_keyring_file_write(agent->options.keyring_file, agent->engine, text);
-    if (error != 0)
-        (void)snprintf(why, size, "%s", text);
-    return error;
+    struct br_agent *agent = context;
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    (void)why;
+    (void)size;
+    br_saver_save(&keyring->saver, (struct br_save){&agent->disk, agent->options.keyring_file,
+                                                    br_keyring_file_text(agent->engine),
+                                                    br_keyring_file_write, on_keyring_saved, agent});
+    return BRUIT_KEYS_SAVING;
 }
 
 /* Has the module save each change, if there is a keyring file. */

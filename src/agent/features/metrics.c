@@ -6,6 +6,7 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/config/why.h"
 #include "agent/metrics/registry.h"
 #include "agent/metrics/sink.h"
 #include "base/siphash.h"
@@ -34,6 +35,7 @@ struct counters {
 struct metrics {
     struct br_metrics registry;
     uv_signal_t dump_signal;
+    struct br_saver dump; /* stderr may be a file */
     uv_check_t wakeup;
     uint64_t interval;               /* its number, by the loop's clock */
     int64_t read_at, queues_read_at; /* seconds since 1970 */
@@ -156,23 +158,36 @@ static void on_loop_wakeup(uv_check_t *handle)
     metrics->read_at = time(NULL);
 }
 
-/* SIGUSR1: prints the recent metrics to stderr. The agent must not block, so a full pipe loses the rest. */
+/* A full pipe loses the rest of the dump, because its reader may never come. */
+static int write_dump(const char *name, struct bruit_bytes text, char why[BR_WHY_MAX])
+{
+    struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
+    ssize_t written;
+    while (text.size > 0 && poll(&out, 1, 0) == 1 &&
+           (written = write(out.fd, text.data, text.size < PIPE_BUF ? text.size : PIPE_BUF)) > 0)
+        text = br_bytes(text.data + written, text.size - (size_t)written);
+    return text.size == 0
+               ? 0
+               : br_why(why, BRUIT_EIO, "%zu bytes of metrics were lost: nobody reads %s", text.size, name);
+}
+
+static void on_dump_written(void *agent, const char *failure)
+{
+    if (failure != NULL)
+        BR_LOG((struct br_agent *)agent, WARN, "%s", failure);
+}
+
+/* SIGUSR1: prints the recent metrics to stderr. */
 static void on_dump_signal(uv_signal_t *handle, int number)
 {
     struct br_agent *agent = handle->data;
     struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
-    struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
     struct br_blob text = BR_BLOB_EMPTY;
-    ssize_t written;
     BR_ASSERT(number == SIGUSR1);
     on_loop_wakeup(&metrics->wakeup);
     br_metrics_dump(&metrics->registry, time(NULL), &text);
-    while (text.size > 0 && poll(&out, 1, 0) == 1 &&
-           (written = write(out.fd, text.data, text.size < PIPE_BUF ? text.size : PIPE_BUF)) > 0)
-        br_blob_consume(&text, (size_t)written);
-    if (text.size > 0)
-        BR_LOG(agent, WARN, "%zu bytes of metrics were lost: nobody reads stderr", text.size);
-    br_blob_release(&text);
+    br_saver_save(&metrics->dump,
+                  (struct br_save){&agent->disk, "stderr", text, write_dump, on_dump_written, agent});
 }
 
 /* Connects to statsd or statsite, if the options give its address. */

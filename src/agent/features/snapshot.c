@@ -54,6 +54,7 @@ static int open_snapshot(struct br_agent *agent)
         br_snapshot_open(&snapshot->file, options->snapshot, options->rejoin, &agent->log, agent->why);
     if (error != 0)
         return error;
+    br_snapshot_use_disk(snapshot->file, &agent->disk);
     struct br_snapshot_clocks clocks = br_snapshot_clocks(snapshot->file);
     bruit_status_witness(agent->engine, clocks.member);
     bruit_event_witness(agent->engine, clocks.event);
@@ -81,6 +82,9 @@ static void on_snapshot_timer(uv_timer_t *timer)
     struct snapshot *snapshot = br_feature_state(timer->data, &br_feature_snapshot);
     BR_ASSERT(snapshot->file != NULL);
     save_member_clock(timer->data);
+    bruit_time compaction = br_snapshot_take_compaction_time(snapshot->file);
+    if (compaction > 0)
+        br_measure_duration(timer->data, "serf.snapshot.compact", br_bytes_text(""), compaction);
     bool has_written = br_snapshot_flush(snapshot->file, br_agent_now(timer->data));
     br_agent_start_timer(timer->data, timer, on_snapshot_timer, has_written ? BR_SNAPSHOT_FLUSH : IDLE_FLUSH);
 }
@@ -95,7 +99,6 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
     if (snapshot->file == NULL)
         return;
     bruit_time now = br_agent_now(agent);
-    uint64_t compactions = br_snapshot_compactions(snapshot->file);
     if (bruit_status_event(event, &member) == 0) {
         if (event->changes == BRUIT_MEMBER_JOIN)
             br_snapshot_alive(snapshot->file, member.name, &member.addr, now);
@@ -110,8 +113,6 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
         return;
     }
     br_measure_duration(agent, "serf.snapshot.appendLine", br_bytes_text(""), br_agent_now(agent) - now);
-    if (br_snapshot_compactions(snapshot->file) != compactions)
-        br_measure_duration(agent, "serf.snapshot.compact", br_bytes_text(""), br_agent_now(agent) - now);
     if (uv_timer_get_due_in(&snapshot->flush_timer) * BRUIT_MILLISECOND > BR_SNAPSHOT_FLUSH)
         br_agent_start_timer(agent, &snapshot->flush_timer, on_snapshot_timer, BR_SNAPSHOT_FLUSH);
 }
@@ -166,8 +167,14 @@ static void stop_snapshot(struct br_agent *agent)
 {
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     save_member_clock(agent);
+    if (snapshot->file != NULL)
+        br_snapshot_finish(snapshot->file);
+}
+
+static void fini_snapshot(struct br_agent *agent)
+{
+    struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     br_snapshot_close(snapshot->file);
-    snapshot->file = NULL;
     for (size_t i = 0; i < snapshot->previous_count; i++) {
         free(snapshot->previous[i].name);
         free(snapshot->previous[i].addr);
@@ -182,4 +189,5 @@ const struct br_feature br_feature_snapshot = {
     .engine_event = save_event,
     .leave = save_leave,
     .stop = stop_snapshot,
+    .fini = fini_snapshot,
 };

@@ -3,9 +3,15 @@
 
 #include "agent/disk/saved.h"
 
+/* What a call waits for; its `id`. */
+enum { AWAITS_BROADCAST, AWAITS_DISK };
+
 struct tags {
-    struct br_calls calls; /* that wait for the broadcast of their change */
+    struct br_calls calls;
     uv_timer_t timeout;
+    struct br_saver saver;
+    uint8_t meta[BRUIT_META_MAX]; /* the tags that are being saved; they are published afterwards */
+    size_t meta_size;
 };
 
 struct tags_args {
@@ -17,24 +23,45 @@ static const struct br_mp_field tags_fields[] = {
     BR_RPC_FIELD(tags_args, changed, "Tags", PAIRS, 0),
 };
 
-/* Answers all waiting `tags` commands, because one broadcast carries all their changes. */
-static void finish_tag_changes(struct br_agent *agent, const char *error)
+/* Answers all commands that wait for `step`, because one write or broadcast carries all their changes. */
+static void finish_tag_changes(struct br_agent *agent, uint64_t step, const char *error)
 {
     struct tags *tags = br_feature_state(agent, &br_feature_tags);
-    while (tags->calls.first != NULL)
-        br_call_finish(tags->calls.first, error, NULL);
+    for (struct br_call *call; (call = br_calls_find(&tags->calls, NULL, step)) != NULL;)
+        br_call_finish(call, error, NULL);
 }
 
 static void on_broadcast_timeout(uv_timer_t *timer)
 {
-    finish_tag_changes(timer->data, "timeout waiting for update broadcast");
+    finish_tag_changes(timer->data, AWAITS_DISK,
+                       "timeout writing the tags file: the tags change when the disk responds");
+    finish_tag_changes(timer->data, AWAITS_BROADCAST, "timeout waiting for update broadcast");
 }
 
 /* Answers the waiting commands when the engine has broadcast our new tags. */
 static void on_tags_event(struct br_agent *agent, const struct bruit_event *event)
 {
     if (event->type == BRUIT_EVENT_META_DONE)
-        finish_tag_changes(agent, NULL);
+        finish_tag_changes(agent, AWAITS_BROADCAST, NULL);
+}
+
+/* Publishes the tags once the file has them, so that a restart cannot take them back. */
+static void on_tags_saved(void *context, const char *failure)
+{
+    struct br_agent *agent = context;
+    struct tags *tags = br_feature_state(agent, &br_feature_tags);
+    if (failure != NULL)
+        BR_LOG(agent, ERROR, "%s", failure);
+    if (agent->state == BR_AGENT_STOPPED)
+        return;
+    int error = failure != NULL ? BRUIT_EIO
+                                : bruit_set_meta(agent->engine, br_bytes(tags->meta, tags->meta_size),
+                                                 br_agent_now(agent));
+    if (error != 0)
+        finish_tag_changes(agent, AWAITS_DISK, failure != NULL ? failure : bruit_strerror(error));
+    for (struct br_call *call = tags->calls.first; call != NULL; call = call->next)
+        call->id = AWAITS_BROADCAST;
+    br_agent_kick(agent);
 }
 
 /* `tags`: deletes tags and then sets tags, in Serf's order. Answers after the broadcast, so the caller may exit. */
@@ -48,7 +75,9 @@ static const char *execute_tags(struct br_request *request)
     uint8_t meta[BRUIT_META_MAX];
     size_t size = 0;
     int error = 0;
-    br_tag_set_read(&set, br_agent_self(agent).meta);
+    const char *path = agent->options.tags_file;
+    bool is_saving = tags->saver.job.state != BR_JOB_IDLE;
+    br_tag_set_read(&set, is_saving ? br_bytes(tags->meta, tags->meta_size) : br_agent_self(agent).meta);
     while (br_rpc_next_text(&args->deleted, &key))
         br_tag_set_remove(&set, key);
     while (error == 0 && br_rpc_next_pair(&args->changed, &key, &value))
@@ -56,15 +85,19 @@ static const char *execute_tags(struct br_request *request)
     if (error != 0 || br_tag_set_encode(&set, (unsigned)agent->options.protocol, meta, &size) != 0)
         return BR_TAGS_TOO_LONG;
     BR_ASSERT(size <= sizeof meta);
-    if (agent->options.tags_file != NULL &&
-        br_tags_file_write(agent->options.tags_file, &set, request->why) != 0)
-        return request->why;
-    error = bruit_set_meta(agent->engine, br_bytes(meta, size), br_agent_now(agent));
+    if (path != NULL) {
+        br_saver_save(&tags->saver, (struct br_save){&agent->disk, path, br_tags_file_text(&set),
+                                                     br_tags_file_write, on_tags_saved, agent});
+        memcpy(tags->meta, meta, size);
+        tags->meta_size = size;
+    } else {
+        error = bruit_set_meta(agent->engine, br_bytes(meta, size), br_agent_now(agent));
+    }
     if (error != 0)
         return bruit_strerror(error);
     if (tags->calls.count == 0)
         br_agent_start_timer(agent, &tags->timeout, on_broadcast_timeout, agent->options.broadcast_timeout);
-    br_call_open(request, &tags->calls, BR_CALL_BLOCKING, 0);
+    br_call_open(request, &tags->calls, BR_CALL_BLOCKING, path != NULL ? AWAITS_DISK : AWAITS_BROADCAST);
     return NULL;
 }
 

@@ -11,6 +11,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static void keep(struct br_log *log, struct br_log_line *line);
@@ -21,8 +22,26 @@ void br_log_init(struct br_log *log, int fd, int level)
     *log = (struct br_log){.fd = fd, .level = level, .is_held = true, .second = -1};
 }
 
+bool br_log_open_files(struct br_log *log, const char *path)
+{
+    struct stat status;
+    BR_ASSERT(log->file == NULL && log->redirected == NULL);
+    if (fstat(log->fd, &status) == 0 && S_ISREG(status.st_mode))
+        log->redirected = br_log_file_new(NULL, log->fd); /* without a thread, the loop writes */
+    if (path == NULL)
+        return true;
+    log->file = br_log_file_new(path, -1);
+    if (log->file == NULL)
+        br_log_note(log, "Failed to open the log file '%s': %s: its folder must exist and be writable", path,
+                    strerror(errno));
+    return log->file != NULL;
+}
+
 void br_log_fini(struct br_log *log)
 {
+    br_log_file_close(log->redirected);
+    br_log_file_close(log->file);
+    log->redirected = log->file = NULL;
     for (size_t i = 0; log->lines != NULL && i < BR_LOG_LINES; i++)
         free(log->lines[i]);
     free(log->lines);
@@ -163,6 +182,12 @@ static size_t write_out(struct br_log *log, struct bruit_bytes bytes)
 static void print(struct br_log *log, const char *prefix, const char *text, size_t size)
 {
     struct br_blob out = BR_BLOB_EMPTY;
+    if (log->file != NULL) /* without the indent, so that log lines begin with their time */
+        br_log_file_add(log->file, prefix + strspn(prefix, " "), br_bytes(text, size));
+    if (log->redirected != NULL) {
+        br_log_file_add(log->redirected, prefix, br_bytes(text, size));
+        return;
+    }
     if (log->is_cut)
         br_blob_text(&out, "\n");
     if (log->dropped > 0)

@@ -13,6 +13,7 @@
 #ifndef BR_AGENT_LOG_CONSOLE_H
 #define BR_AGENT_LOG_CONSOLE_H
 
+#include "agent/log/file.h"
 #include "agent/log/recorder.h"
 #include "base/bytes.h"
 
@@ -49,13 +50,21 @@ struct br_log {
     /* Another console: hears the lines that pass the level. NULL: there is none. */
     void (*sink)(void *context, const struct br_log_line *line);
     void *sink_context;
-    time_t second; /* of `stamp` */
+    struct br_log_file *redirected; /* writes the console if that is a file, or NULL */
+    struct br_log_file *file;       /* of -log-file, or NULL */
+    time_t second;                  /* of `stamp` */
     char stamp[24];
 };
 
 /* Starts held. `level` as in enum bruit_trace_level. */
 void br_log_init(struct br_log *log, int fd, int level);
 void br_log_fini(struct br_log *log);
+
+/*
+ * Call this before the loop runs. From now on a thread writes the console if that is a file. Unless `path` is NULL, all
+ * output is also appended there. Returns false after it has printed why `path` cannot be opened.
+ */
+bool br_log_open_files(struct br_log *log, const char *path);
 
 void br_log(struct br_log *log, int level, const char *component, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

@@ -77,6 +77,14 @@ static void expect_error(const char *start)
         fail_msg("expected \"%s\", got \"%s\"", start, why);
 }
 
+static int write_tags(const struct br_tag_set *set)
+{
+    struct br_blob text = br_tags_file_text(set);
+    int error = br_tags_file_write(path, br_blob_bytes(&text), why);
+    br_blob_release(&text);
+    return error;
+}
+
 static int read_tags(size_t *count, bool *is_there)
 {
     uint8_t meta[BRUIT_META_MAX];
@@ -95,7 +103,7 @@ static void test_tags_are_written_as_go_does_and_read_back(void **state)
     (void)state;
     assert_int_equal(br_tag_set_put(&set, br_bytes_text("z"), br_bytes_text("<&>\"\\\n\x01\xc3\xa9")), 0);
     assert_int_equal(br_tag_set_put(&set, br_bytes_text("a=b"), br_bytes_text("")), 0);
-    assert_int_equal(br_tags_file_write(path, &set, why), 0);
+    assert_int_equal(write_tags(&set), 0);
     assert_string_equal(text_of_file(), "{\n  \"a=b\": \"\",\n"
                                         "  \"z\": \"\\u003c\\u0026\\u003e\\\"\\\\\\n\\u0001\xc3\xa9\"\n}");
     assert_int_equal(mode_of_file(), 0600);
@@ -106,7 +114,7 @@ static void test_tags_are_written_as_go_does_and_read_back(void **state)
     assert_true(br_bytes_equal(br_tag_set_get(&back, br_bytes_text("z")), set.tags[1].value));
     assert_int_equal(chmod(path, 0644), 0);
     set.count = 0;
-    assert_int_equal(br_tags_file_write(path, &set, why), 0);
+    assert_int_equal(write_tags(&set), 0);
     assert_string_equal(text_of_file(), "{}");
     assert_int_equal(mode_of_file(), 0644);
 }
@@ -118,7 +126,7 @@ static int write_tags_without_room(const struct br_tag_set *set)
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
     tight.rlim_max = before.rlim_max;
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &tight), 0);
-    int error = br_tags_file_write(path, set, why);
+    int error = write_tags(set);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
     return error;
 }
@@ -135,7 +143,7 @@ static void test_a_full_disk_leaves_what_was_there(void **state)
     write_text("{\"a\": \"1\"}");
     assert_int_equal(write_tags_without_room(&set), BRUIT_EIO);
     assert_string_equal(text_of_file(), "{\"a\": \"1\"}");
-    assert_int_equal(br_tags_file_write(path, &set, why), 0);
+    assert_int_equal(write_tags(&set), 0);
     assert_string_equal(text_of_file(), "{\n  \"a\": \"a longer value\"\n}");
 }
 
@@ -229,7 +237,9 @@ static void test_keys_are_written_the_primary_first(void **state)
     assert_int_equal(chmod(path, 0640), 0);
     assert_int_equal(bruit_key_add(engine, br_bytes(two, sizeof two)), 0);
     assert_int_equal(bruit_key_use(engine, br_bytes(two, sizeof two)), 0);
-    assert_int_equal(br_keyring_file_write(path, engine, why), 0);
+    struct br_blob text = br_keyring_file_text(engine);
+    assert_int_equal(br_keyring_file_write(path, br_blob_bytes(&text), why), 0);
+    br_blob_release(&text);
     assert_string_equal(text_of_file(), "[\n  \"AgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\",\n"
                                         "  \"AQAAAAAAAAAAAAAAAAAAAA==\"\n]");
     assert_int_equal(mode_of_file(), 0640);

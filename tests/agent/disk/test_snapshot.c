@@ -453,6 +453,33 @@ static void test_what_is_no_file_is_refused(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_test, teardown_test)
 
+static void ignore_overdue(struct br_disk *disk)
+{
+    (void)disk;
+}
+
+/* The first job does not end, because the loop does not run. More happens than may wait, and still nothing is lost. */
+static void test_changes_during_a_slow_write_are_written_later(void **state)
+{
+    uv_loop_t loop;
+    struct br_disk disk = {&loop, &log_, ignore_overdue};
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    struct br_snapshot *s = open_it(false);
+    br_snapshot_use_disk(s, &disk);
+    alive(s, "a", "10.0.0.1", BRUIT_SECOND);
+    alive(s, "b", "10.0.0.2", BRUIT_SECOND);
+    br_snapshot_not_alive(s, br_bytes_text("a"), BRUIT_SECOND);
+    for (unsigned i = 1; i <= 30000; i++)
+        br_snapshot_event_clock(s, i, BRUIT_SECOND);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    char *text = text_of_file();
+    assert_string_equal(text, "alive: b 10.0.0.2:7946\nclock: 0\nevent-clock: 30000\nquery-clock: 0\n");
+    free(text);
+    br_snapshot_close(s);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -466,6 +493,7 @@ int main(void)
         TEST(test_a_disk_that_was_full_has_everything_later),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
+        TEST(test_changes_during_a_slow_write_are_written_later),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

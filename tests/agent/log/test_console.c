@@ -203,6 +203,30 @@ static void test_a_listener_hears_every_line(void **state)
     assert_int_equal(heard, 2);
 }
 
+/* A pipe stands in for a disk that hangs. Logging goes on, and each line is either written later or counted. */
+static void test_a_hung_log_file_counts_its_lost_lines(void **state)
+{
+    enum { LINES = 30000 };
+    char line[128];
+    int hung[2];
+    long written = 0, lost = 0;
+    (void)state;
+    assert_int_equal(pipe(hung), 0);
+    struct br_log_file *file = br_log_file_new(NULL, hung[1]);
+    memset(line, 'x', sizeof line);
+    for (int i = 0; i < LINES; i++)
+        br_log_file_add(file, "", br_bytes(line, 99));
+    FILE *disk = fdopen(hung[0], "r");
+    while (written + lost < LINES && fgets(line, sizeof line, disk) != NULL) {
+        written += strlen(line) == 100;
+        lost += strtol(line + strlen("==> "), NULL, 10);
+    }
+    assert_int_equal(written + lost, LINES);
+    assert_true(lost > 0);
+    br_log_file_close(file);
+    assert_int_equal(fclose(disk) | close(hung[1]), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +239,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_long_lines_are_cut_and_ends_are_not_doubled, setup, teardown),
         cmocka_unit_test_setup_teardown(test_names_are_shown_escaped, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_listener_hears_every_line, setup, teardown),
+        cmocka_unit_test(test_a_hung_log_file_counts_its_lost_lines),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
