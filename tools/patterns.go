@@ -22,7 +22,8 @@ var texts = []string{"", "a", "b", "A", "aa", "ab", "abb", "abab", "aaaa", "a\nb
     "[", "]", "^", "_", "2", "{2}", "a{02}", "k", "\u212a", "\u017f", "\u00e9", "\u00c9", "\u00b5", "\u01c5", "\u0345",
     "\u0378", "\u03b9", "\u4e16", "\U00010300", "\ufffd", "\xff"}
 
-var operators = strings.Fields(`a b . ^ $ | ( ) (?: (?i) (?-i) (?) * + ? {2} {0} {1,} {02} { } [ [^ ] - [: :] \Q \E \ \b`)
+var operators = strings.Fields(`a b . ^ $ | ( ) (?: (?i) (?-i) (?) * + ? {2} {0} {1,} {02} { } [ [^ ] - [: :]
+    \Q \E \ \b`)
 
 var others = strings.Fields(`A k é É _ : , 2 < > (? (?i: (?s) (?m) (?U) (?-) (?i-s: (?P<n> (?<n> (?P<1> (?P= (?= (?<!
     {,2} {0,2} {2,1} {1,02} {1001} *? \A \z \Z \B \C \d \D \s \S \w \W \_ \- \n \v \0 \1 \8 \141 \x61 \x6 \x{e9} \x{}

@@ -1,4 +1,4 @@
-"""A mixed cluster with the newest release of Serf, which tools/newest-serf builds. Other tests use the installed one."""
+"""A mixed cluster with the newest Serf, which tools/newest-serf builds. Other tests use the installed one."""
 import pathlib
 import shutil
 import subprocess
