@@ -192,7 +192,8 @@ function(bruit_library name)
         target_include_directories(${name}-${kind} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
     endforeach()
     set_target_properties(${name}-shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION 0 LINK_DEPENDS ${map})
-    target_link_options(${name}-shared PRIVATE -Wl,--version-script=${map})
+    # The library calls its own functions directly, not through the PLT.
+    target_link_options(${name}-shared PRIVATE -Wl,--version-script=${map} -Wl,-Bsymbolic-functions)
     if(NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ) # whose symbols come with the program
         target_link_options(${name}-shared PRIVATE -Wl,-z,defs)
     endif()

@@ -61,22 +61,31 @@ static inline size_t br_abi_min(size_t a, size_t b)
     BRUIT_API result(bruit_##name) parameters;  \
     result(bruit_##name) parameters
 
+/* Keeps the stack frame of a conversion out of the usual case, which is on the packet path. */
+#define BR_ABI_RARE __attribute__((noinline))
+
 #define BR_ABI_LIST(...) __VA_ARGS__
 
 /* Defines both entry points of a function that fills the struct bruit_`type` in its parameter `out`. */
-#define BR_ABI_OUTPUT(result, name, type, out, parameters, arguments)           \
-    result bruit_##name##_sized(BR_ABI_LIST parameters, size_t size)            \
-    {                                                                           \
-        struct bruit_##type spare;                                              \
-        void *target = (out);                                                   \
-        (out) = br_abi_output_begin(target, size, &spare, sizeof spare);        \
-        result returned = br_native_##name arguments;                           \
-        br_abi_output_end(target, size, out);                                   \
-        return returned;                                                        \
-    }                                                                           \
-    BR_ABI_PUBLIC(result, name, parameters)                                     \
-    {                                                                           \
-        return bruit_##name##_sized(BR_ABI_LIST arguments, BR_SIZE_0_1_##type); \
+#define BR_ABI_OUTPUT(result, name, type, out, parameters, arguments)             \
+    BR_ABI_RARE static result convert_##name(BR_ABI_LIST parameters, size_t size) \
+    {                                                                             \
+        struct bruit_##type spare;                                                \
+        void *target = (out);                                                     \
+        (out) = br_abi_output_begin(target, size, &spare, sizeof spare);          \
+        result returned = br_native_##name arguments;                             \
+        br_abi_output_end(target, size, out);                                     \
+        return returned;                                                          \
+    }                                                                             \
+    result bruit_##name##_sized(BR_ABI_LIST parameters, size_t size)              \
+    {                                                                             \
+        if (size == sizeof *(out))                                                \
+            return br_native_##name arguments;                                    \
+        return convert_##name(BR_ABI_LIST arguments, size);                       \
+    }                                                                             \
+    BR_ABI_PUBLIC(result, name, parameters)                                       \
+    {                                                                             \
+        return bruit_##name##_sized(BR_ABI_LIST arguments, BR_SIZE_0_1_##type);   \
     }
 
 /* The same for a function without a result, and for one that fills a struct with defaults and its `struct_size`. */

@@ -56,13 +56,13 @@ static void notice_stall(struct bruit_engine *engine)
         give_back_stall(engine, gap);
 }
 
-void br_engine_pass_time(struct bruit_engine *engine, bruit_time now)
+/* Not inlined, so that the usual case below needs no stack frame. */
+__attribute__((noinline)) static void pass_time_with_checks(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
     if (BR_UNLIKELY(now == BRUIT_NEVER)) /* a tick at the deadline of an idle engine, at which nothing is due */
         now = core->now;
-    if (BR_UNLIKELY(now >= engine->misuse.check_at || now < core->now || engine->misuse.is_busy))
-        br_misuse_check(engine, now);
+    br_misuse_check(engine, now);
     bruit_time silence = br_time_since(core->now, now);
     if (now > core->now)
         core->now = now;
@@ -73,6 +73,17 @@ void br_engine_pass_time(struct bruit_engine *engine, bruit_time now)
      */
     if (BR_UNLIKELY(silence > stall_threshold(core)))
         notice_stall(engine);
+}
+
+void br_engine_pass_time(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_core *core = &engine->core;
+    /* A step back wraps around and counts as long. BRUIT_NEVER is never before `check_at`. */
+    bool is_long_step = now - core->now > stall_threshold(core);
+    if (BR_UNLIKELY(is_long_step || now >= engine->misuse.check_at || engine->misuse.is_busy))
+        pass_time_with_checks(engine, now);
+    else
+        core->tracer.now = core->now = now;
 }
 
 void br_engine_input(struct bruit_engine *engine, bruit_time now)
