@@ -46,7 +46,7 @@ struct br_process {
     uv_write_t write;
 };
 
-/* Starts the command. `on_done` follows on a later turn of the loop, also after a failure; `input` must last so long. */
+/* Starts the command. `on_done` follows on a later turn of the loop, also after a failure. It borrows `input`. */
 void br_process_start(struct br_process *process, uv_loop_t *loop, const struct br_script_input *input);
 
 /* Waits one more second for the end, and then leaves the process running. For an agent that stops. */

@@ -141,30 +141,31 @@ static void write_event_record(struct br_blob *out, const struct br_event *event
 static void send_event_to_streams(struct br_agent *agent, const struct br_event *event)
 {
     struct streams *state = br_feature_state(agent, &br_feature_streams);
-    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_record record = {.is_essential = event->members != NULL};
     for (struct br_call *stream = state->streams.first; stream != NULL; stream = stream->next) {
         if (!filter_selects(br_blob_bytes(&stream->filter), event))
             continue;
         if (event->query != NULL)
-            br_blob_release(&body);
-        if (body.size == 0)
-            write_event_record(&body, event, event->query == NULL ? 0 : remember_query(stream, event->query));
-        br_call_send(stream, &body);
+            br_record_release(&record);
+        if (record.body.size == 0)
+            write_event_record(&record.body, event,
+                               event->query == NULL ? 0 : remember_query(stream, event->query));
+        br_call_send_shared(stream, &record);
     }
-    br_blob_release(&body);
+    br_record_release(&record);
 }
 
 /* Sends a log line to `monitor` and to the monitors after it in the list, as far as their levels allow. */
 static void send_log_line(struct br_call *monitor, const struct br_log_line *line)
 {
-    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_record record = {.is_essential = false};
     uint64_t level = (uint64_t)line->level; /* sending may log, and so free the line */
-    br_pack_map(&body, NULL, 1);
-    br_pack_text(&body, "Log", br_bytes(line->text, line->size));
+    br_pack_map(&record.body, NULL, 1);
+    br_pack_text(&record.body, "Log", br_bytes(line->text, line->size));
     for (; monitor != NULL; monitor = monitor->next)
         if (level <= monitor->value)
-            br_call_send(monitor, &body);
-    br_blob_release(&body);
+            br_call_send_shared(monitor, &record);
+    br_record_release(&record);
 }
 
 /* The log's listener: passes each new line to all monitors. */

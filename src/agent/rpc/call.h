@@ -60,6 +60,18 @@ void br_call_close(struct br_call *call);
 /* Sends a record of a stream. If the client is too far behind, the record is dropped, counted and logged. */
 void br_call_send(struct br_call *call, const struct br_blob *body);
 
+/* A record for many streams. Those that must queue it share one copy. Start with all zero. */
+struct br_record {
+    struct br_blob body;
+    bool
+        is_essential; /* it may use a reserve of the queue, so that a flood of other records cannot displace it */
+    struct br_shared_body *shared;
+};
+
+/* Like br_call_send(). The body must not change until br_record_release(), which leaves the record empty. */
+void br_call_send_shared(struct br_call *call, struct br_record *record);
+void br_record_release(struct br_record *record);
+
 /* Whether a record would go straight to the kernel. If not, a feature that can defer should wait for `resume`. */
 bool br_call_is_writable(const struct br_call *call);
 

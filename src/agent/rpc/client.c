@@ -29,8 +29,8 @@ static const unsigned transitions[BR_CLIENT_CLOSED + 1] = {
     [BR_CLIENT_DRAINING] = TO(CLOSED),
 };
 
-/* Bytes of one read. A command has a few hundred. */
-#define READ_SIZE 4096
+/* Bytes of one read. A command has a few hundred, and a pipelining client sends many at once. */
+#define READ_SIZE 16384
 
 /* The socket's send buffer, which the kernel doubles. By default it grows to megabytes that no limit here counts. */
 #define KERNEL_BUFFER (128 << 10)
@@ -111,6 +111,7 @@ static void on_client_closed(uv_handle_t *handle)
 
 void br_client_close(struct br_client *client)
 {
+    br_client_flush(client);
     if (client->state == BR_CLIENT_CLOSED)
         return;
     set_client_state(client, BR_CLIENT_CLOSED);
@@ -143,6 +144,7 @@ static void on_shutdown(uv_shutdown_t *request, int status)
 
 void br_client_drain(struct br_client *client)
 {
+    br_client_flush(client);
     if (client->state == BR_CLIENT_CLOSED)
         return;
     set_client_state(client, BR_CLIENT_DRAINING);
@@ -196,6 +198,8 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
 static void process_input(struct br_client *client)
 {
     size_t offset = 0;
+    BR_ASSERT(client->rpc->executing == NULL);
+    client->rpc->executing = client;
     while (client->state == BR_CLIENT_READING) {
         if (must_block(client))
             set_client_state(client, BR_CLIENT_BLOCKED);
@@ -204,6 +208,8 @@ static void process_input(struct br_client *client)
         else if (offset == client->input.size || !execute_next_request(client, &offset))
             break;
     }
+    client->rpc->executing = NULL;
+    br_client_flush(client);
     BR_ASSERT(offset <= client->input.size);
     if (offset == client->input.size || client->state >= BR_CLIENT_DRAINING)
         br_blob_release(&client->input);

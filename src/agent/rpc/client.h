@@ -20,9 +20,10 @@ struct br_rpc {
     size_t clients_max;
     size_t handle_count; /* listener, timer and clients; closing the last one frees the server */
     uv_timer_t turn_timer;
-    struct br_list turn_queue; /* the clients in BR_CLIENT_QUEUED */
-    uint64_t turn_ms;          /* the loop's time in the current turn */
-    bruit_time turn_spent;     /* on commands */
+    struct br_client *executing; /* the client whose input is being processed, or NULL */
+    struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */
+    uint64_t turn_ms;            /* the loop's time in the current turn */
+    bruit_time turn_spent;       /* on commands */
 };
 
 /* client.c has the table of transitions. */
@@ -44,6 +45,7 @@ struct br_client {
     char peer[BRUIT_ADDR_TEXT_MAX];
     struct br_rpc_decoder decoder;
     struct br_blob input;
+    struct br_blob batch;    /* answers to pipelined commands, collected for one write */
     size_t held, input_held; /* this client's part of stats.held, and the input's part of that */
     size_t discarded;        /* bytes of input while draining */
     struct br_list calls;
@@ -82,10 +84,13 @@ void br_client_cancel_calls(struct br_client *client, const char *error);
 void br_client_answer(struct br_client *client, const struct br_rpc_command *command, uint64_t seq,
                       const char *error, struct br_blob *body);
 
+/* output.c: writes the batch of answers. */
+void br_client_flush(struct br_client *client);
+
 /* output.c: accounts for a buffer whose size changes. Returns whether the client is within BR_RPC_HELD_MAX. */
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size);
 
-/* output.c: whether so much output is queued that commands must wait and records are dropped. */
+/* output.c: whether so much output is queued that commands must wait. */
 bool br_client_is_output_full(const struct br_client *client);
 
 /* output.c: logs how many records the client has lost, if any, and resets that number. */

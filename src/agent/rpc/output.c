@@ -1,7 +1,10 @@
 /*
  * Output to RPC clients, and the limits for clients that do not read it.
  *
- * Bytes go straight to the kernel; only the rest is queued. Answers are never dropped: the client's next commands
+ * The answers to the commands of one read go out in one write. Only bytes that the kernel does not take are queued,
+ * and a record that many streams must queue is kept once.
+ *
+ * Answers are never dropped: the client's next commands
  * wait instead. Records of streams are dropped when too many are queued, and the log reports when that begins and
  * ends. A client that has lost records and then reads nothing for 30 s is disconnected.
  */
@@ -10,11 +13,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Maximum number of queued records of one stream, as in Serf. */
-#define RECORDS_MAX 512
-
-/* With more queued bytes, a client's commands wait and its records are dropped. */
+/* With more queued bytes, a client's commands wait. */
 #define OUTPUT_FULL ((size_t)4 << 20)
+
+/* Maximum numbers of queued records of one stream: Serf's, while the output is full, and for essential records. */
+#define RECORDS_MAX 512
+#define RECORDS_WHEN_FULL_MAX 64
+#define ESSENTIAL_RECORDS_MAX 1024
+
+/* A larger batch of answers is written at once. */
+#define BATCH_MAX 16384
 
 /* The largest answer. A list of 65,536 members has about 20 MB. */
 #define BODY_MAX ((size_t)64 << 20)
@@ -25,12 +33,53 @@
 /* A client that falls behind again and again is logged once in this time. */
 #define REPORT_INTERVAL_MS 10000
 
-/* A message, or the part of one, that the kernel did not take at once. */
+/* The body of a record in the queues of several clients. It counts once in stats.held, and for no client. */
+struct br_shared_body {
+    struct br_rpc *rpc;
+    size_t references, size;
+    char bytes[];
+};
+
+/* Output that the kernel did not take at once. */
 struct queued_write {
     uv_write_t request;
-    struct br_call *stream; /* of a record; NULL for an answer */
+    struct br_call *stream; /* of a record; NULL for answers */
     struct br_blob bytes;
+    struct br_shared_body *shared; /* follows the bytes; or NULL */
 };
+
+/* Returns a new reference to the shared copy of a record's body, which the first call makes. NULL without memory. */
+static struct br_shared_body *share_body(struct br_rpc *rpc, struct br_record *record)
+{
+    size_t size = record->body.size;
+    if (record->shared == NULL) {
+        if ((record->shared = malloc(sizeof *record->shared + size)) == NULL)
+            return NULL;
+        *record->shared = (struct br_shared_body){.rpc = rpc, .references = 1, .size = size};
+        memcpy(record->shared->bytes, record->body.data, size);
+        rpc->stats.held += size;
+    }
+    BR_ASSERT(record->shared->size == size);
+    record->shared->references++;
+    return record->shared;
+}
+
+/* Drops a reference, which may be NULL. The last one frees the body. */
+static void release_shared_body(struct br_shared_body *shared)
+{
+    if (shared == NULL || --shared->references > 0)
+        return;
+    BR_ASSERT(shared->rpc->stats.held >= shared->size);
+    shared->rpc->stats.held -= shared->size;
+    free(shared);
+}
+
+void br_record_release(struct br_record *record)
+{
+    release_shared_body(record->shared);
+    record->shared = NULL;
+    br_blob_release(&record->body);
+}
 
 static size_t queued_bytes(const struct br_client *client)
 {
@@ -92,6 +141,7 @@ static void on_written(uv_write_t *request, int status)
         free(write->stream);
     (void)br_client_account(client, sizeof *write + write->bytes.capacity, 0);
     br_blob_release(&write->bytes);
+    release_shared_body(write->shared);
     free(write);
     if (status != 0)
         br_client_close(client);
@@ -99,42 +149,61 @@ static void on_written(uv_write_t *request, int status)
         resume_after_write(client);
 }
 
-/* Queues `bytes` and takes them over. Returns false if that takes too much memory. */
-static bool queue_write(struct br_client *client, struct br_blob *bytes, struct br_call *stream)
+/*
+ * Queues `bytes`, which it takes over, and then the body of `record`. The kernel already has the first `written` bytes
+ * of both together. Returns false if that takes too much memory.
+ */
+static bool queue_write(struct br_client *client, struct br_blob *bytes, struct br_record *record,
+                        size_t written, struct br_call *stream)
 {
-    struct queued_write *write = malloc(sizeof *write);
-    if (write == NULL)
+    size_t skipped = written < bytes->size ? written : bytes->size;
+    struct queued_write *write = calloc(1, sizeof *write);
+    if (write == NULL ||
+        (record->body.size > 0 && (write->shared = share_body(client->rpc, record)) == NULL)) {
+        free(write);
         return false;
+    }
     br_blob_trim(bytes);
-    *write = (struct queued_write){.request.data = client, .stream = stream, .bytes = *bytes};
+    uv_buf_t parts[2] = {{.base = (char *)bytes->data + skipped, .len = bytes->size - skipped}};
+    written -= skipped;
+    if (write->shared != NULL)
+        parts[1] = (uv_buf_t){.base = write->shared->bytes + written, .len = write->shared->size - written};
+    write->request.data = client;
+    write->stream = stream;
+    write->bytes = *bytes;
     *bytes = BR_BLOB_EMPTY;
     if (stream != NULL)
         stream->queued++;
     bool fits = br_client_account(client, 0, sizeof *write + write->bytes.capacity);
-    uv_buf_t buffer = uv_buf_init((char *)write->bytes.data, (unsigned)write->bytes.size);
-    if (uv_write(&write->request, (uv_stream_t *)&client->tcp, &buffer, 1, on_written) != 0)
+    if (uv_write(&write->request, (uv_stream_t *)&client->tcp, parts, write->shared != NULL ? 2 : 1,
+                 on_written) != 0)
         on_written(&write->request, UV_EPIPE);
     return fits;
 }
 
-/* Sends a header and its body. `stream` is NULL for an answer. */
-static void send_message(struct br_client *client, uint64_t seq, const char *error,
-                         const struct br_blob *body, struct br_call *stream)
+/* Writes the client's batch, followed by the body of `record`, and queues what the kernel does not take. */
+static void write_batch(struct br_client *client, struct br_record *record, struct br_call *stream)
 {
-    struct br_blob bytes = BR_BLOB_EMPTY;
+    struct br_blob bytes = client->batch;
     uint64_t *cuts = &client->rpc->stats.cut_output;
-    br_rpc_write_header(&bytes, seq, error);
-    br_blob_add(&bytes, br_blob_bytes(body));
-    if (bytes.failed || body->failed || body->size > BODY_MAX)
+    size_t size = bytes.size + record->body.size;
+    client->batch = BR_BLOB_EMPTY;
+    if (bytes.failed || record->body.failed || size > BODY_MAX)
         br_client_cut_off(client, cuts, "an answer that is too large to hold");
-    if (client->state < BR_CLIENT_DRAINING) {
-        uv_buf_t buffer = uv_buf_init((char *)bytes.data, (unsigned)bytes.size);
-        int written = uv_try_write((uv_stream_t *)&client->tcp, &buffer, 1);
-        br_blob_consume(&bytes, written > 0 ? (size_t)written : 0);
-        if (bytes.size > 0 && !queue_write(client, &bytes, stream))
+    if (size > 0 && client->state < BR_CLIENT_DRAINING) {
+        uv_buf_t parts[] = {{.base = (char *)bytes.data, .len = bytes.size},
+                            {.base = (char *)record->body.data, .len = record->body.size}};
+        int result = uv_try_write((uv_stream_t *)&client->tcp, parts, record->body.size > 0 ? 2 : 1);
+        size_t written = result > 0 ? (size_t)result : 0;
+        if (written < size && !queue_write(client, &bytes, record, written, stream))
             br_client_cut_off(client, cuts, "its unread output takes too much memory");
     }
     br_blob_release(&bytes);
+}
+
+void br_client_flush(struct br_client *client)
+{
+    write_batch(client, &(struct br_record){.shared = NULL}, NULL);
 }
 
 void br_client_answer(struct br_client *client, const struct br_rpc_command *command, uint64_t seq,
@@ -144,8 +213,12 @@ void br_client_answer(struct br_client *client, const struct br_rpc_command *com
     body = body == NULL ? &empty : body;
     if (body->size == 0 && command != NULL && command->write_error_body != NULL)
         command->write_error_body(body);
-    send_message(client, seq, error == NULL ? "" : error, body, NULL);
+    br_rpc_write_header(&client->batch, seq, error == NULL ? "" : error);
+    br_blob_add(&client->batch, br_blob_bytes(body));
+    client->batch.failed |= body->failed;
     br_blob_release(body);
+    if (client != client->rpc->executing || client->batch.size > BATCH_MAX)
+        br_client_flush(client);
 }
 
 /* Counts a dropped record. Only the first is logged, because the log line is itself a record for a monitor. */
@@ -162,7 +235,7 @@ static void drop_record(struct br_client *client)
     }
 }
 
-void br_call_send(struct br_call *call, const struct br_blob *body)
+void br_call_send_shared(struct br_call *call, struct br_record *record)
 {
     struct br_client *client = call->client;
     BR_ASSERT(call->kind == BR_CALL_STREAM);
@@ -171,8 +244,18 @@ void br_call_send(struct br_call *call, const struct br_blob *body)
         return;
     /* A client that keeps up loses nothing, however much the others hold. */
     bool is_memory_short = queued_bytes(client) > 0 && client->rpc->stats.held > BR_RPC_HELD_MAX / 2;
-    if (call->queued >= RECORDS_MAX || br_client_is_output_full(client) || is_memory_short)
+    uint32_t limit = br_client_is_output_full(client) ? RECORDS_WHEN_FULL_MAX : RECORDS_MAX;
+    if (call->queued >= (record->is_essential ? ESSENTIAL_RECORDS_MAX : limit) || is_memory_short) {
         drop_record(client);
-    else
-        send_message(client, call->seq, "", body, call);
+        return;
+    }
+    br_rpc_write_header(&client->batch, call->seq, "");
+    write_batch(client, record, call);
+}
+
+void br_call_send(struct br_call *call, const struct br_blob *body)
+{
+    struct br_record record = {.body = *body};
+    br_call_send_shared(call, &record);
+    release_shared_body(record.shared);
 }

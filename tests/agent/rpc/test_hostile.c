@@ -60,10 +60,10 @@ static void test_filter_that_takes_too_long_is_cut_off(void **state)
     struct client quick = open_client(0), slow = open_client(0);
     handshake(&quick);
     handshake(&slow);
-    command(&quick, "members-filtered", 1, "Name", "r[ab]|nobody");
+    command(&quick, "members-filtered", 1, "Name", "r[xy]|nobody");
     receive(&quick);
     expect_header(&quick, 1, "");
-    command(&slow, "members-filtered", 1, "Name", "(.?.?){200}z");
+    command(&slow, "members-filtered", 1, "Name", "z(.?.?){200}");
     expect_end(&slow);
     assert_int_equal(slow.got.size, 0);
     br_rpc_stats_get(f.rpc, &stats);
@@ -434,17 +434,29 @@ static void test_conversation_may_end_at_every_byte(void **state)
 
 /* ------------------------------------------------------------------ whose turn it is */
 
+/* Each reading of the clock seems to come this much later, which makes commands costly without any work. */
+static uint64_t clock_step_ns;
+
+uint64_t __real_uv_hrtime(void);
+uint64_t __wrap_uv_hrtime(void);
+
+uint64_t __wrap_uv_hrtime(void)
+{
+    static uint64_t added_ns;
+    return __real_uv_hrtime() + (added_ns += clock_step_ns);
+}
+
 /*
- * One client asks for eight costly filters at once. They are not worked off in one go: the loop, which carries the
+ * One client asks for thirty costly filters at once. They are not worked off in one go: the loop, which carries the
  * gossip, turns in between, and a neighbour is served before they are done.
  */
 static void test_costly_commands_take_turns_with_everything_else(void **state)
 {
-    enum { FILTERS = 8 };
+    enum { FILTERS = 30 };
     struct br_blob out = BR_BLOB_EMPTY, question = BR_BLOB_EMPTY;
     (void)state;
     start("");
-    f.member_count = 100000;
+    clock_step_ns = 15 * BRUIT_MILLISECOND;
     struct client greedy = open_client(0), good = open_client(0);
     handshake(&greedy);
     handshake(&good);
@@ -452,7 +464,7 @@ static void test_costly_commands_take_turns_with_everything_else(void **state)
         write_header(&out, "members-filtered", i);
         br_pack_map(&out, NULL, 1);
         br_pack_text(&out, NULL, br_bytes_text("Name"));
-        br_pack_text(&out, NULL, br_bytes_text("(.?.?){20}z")); /* some 20 ms each */
+        br_pack_text(&out, NULL, br_bytes_text("z"));
     }
     assert_int_equal(send(greedy.fd, out.data, out.size, MSG_NOSIGNAL), out.size);
     write_header(&question, "stats", 5);
@@ -470,6 +482,7 @@ static void test_costly_commands_take_turns_with_everything_else(void **state)
             break;
         (void)usleep(100);
     }
+    clock_step_ns = 0;
     print_message("%u turns; the neighbour was served after %u of %u\n", turns, answers_when_good_was_served,
                   FILTERS);
     assert_true(turns >= FILTERS / 4);

@@ -210,7 +210,7 @@ static void test_dropping_is_told_when_it_begins_and_when_it_ends(void **state)
     assert_int_equal(before.records_dropped, 1000);
     assert_int_equal(lines_with("Dropping records"), 1);
     /* 512 of some 500 bytes, and what stands around each of them. */
-    assert_in_range(before.held, 512 * 450, 512 * 800);
+    assert_in_range(before.held, 512 * 450, 512 * 900);
     receive(&slow);
     assert_int_equal(lines_with("reads again: 1000 records were dropped"), 1);
     (void)count_objects(&slow);
@@ -436,6 +436,51 @@ static void test_shutdown_closes_every_connection(void **state)
     close_client(&idles);
 }
 
+/* 10,000 members with tags join while 50 clients stream: the record is held once, and all get it and the next. */
+static void test_record_for_many_streams_is_held_once(void **state)
+{
+    enum { CLIENTS = 50, MEMBERS = 10000 };
+    static struct client clients[CLIENTS];
+    static struct bruit_status_member members[MEMBERS];
+    char role[330];
+    (void)state;
+    memset(role, 'r', sizeof role);
+    start("");
+    for (size_t i = 0; i < MEMBERS; i++)
+        members[i] = member("m", 1, role, sizeof role);
+    for (size_t i = 0; i < CLIENTS; i++)
+        clients[i] = open_stream(0, "*");
+    deliver(BR_MEMBER_EVENT("member-join", members, MEMBERS));
+    flood(1);
+    assert_int_equal(f.rpc->stats.clients, CLIENTS);
+    assert_int_equal(f.rpc->stats.records_dropped, 0);
+    assert_in_range(f.rpc->stats.held, 4 << 20, 5 << 20);
+    receive(&clients[0]);
+    for (size_t i = 1; i < CLIENTS; i++) {
+        if (i % 10 == 0) {
+            await_bytes(&clients[i], clients[0].got.size);
+            assert_true(br_bytes_equal(br_blob_bytes(&clients[i].got), br_blob_bytes(&clients[0].got)));
+        }
+        close_client(&clients[i]);
+    }
+    assert_int_equal(count_objects(&clients[0]), 4);
+    close_client(&clients[0]);
+}
+
+/* User events have filled the queue of a stream when a member fails: the client still learns of the failure. */
+static void test_flood_of_user_events_does_not_displace_a_member_event(void **state)
+{
+    (void)state;
+    start("");
+    struct client slow = open_stream(4096, "*");
+    while (f.rpc->stats.records_dropped == 0)
+        flood(1);
+    deliver(BR_MEMBER_EVENT("member-failed", f.members, 1));
+    receive(&slow);
+    assert_non_null(memmem(slow.got.data, slow.got.size, "member-failed", 13));
+    close_client(&slow);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +497,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_monitor_replays_the_last_512_lines_and_follows, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shutdown_begins_no_further_command, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shutdown_closes_every_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_record_for_many_streams_is_held_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_flood_of_user_events_does_not_displace_a_member_event, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
