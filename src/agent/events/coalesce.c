@@ -1,7 +1,13 @@
 /*
  * Coalescing member events; see coalesce.h.
  *
- * Only the latest event of each member counts. Except for updates, it is omitted if it repeats the last delivered one.
+ * Serf delivers only the latest event of each member, so an update hides a join and a reap hides a leave. Here a
+ * window has up to three events for a member, in this order and each with the member's latest data:
+ *
+ *     join, leave or failed   the latest of these, unless it repeats the last delivered one; a join with another
+ *                             address or other tags is no repetition
+ *     update                  unless the member has left or failed in this window
+ *     reap                    unless the member has joined again
  */
 #include "agent/events/coalesce.h"
 
@@ -12,10 +18,14 @@
 
 #include <stdlib.h>
 
+#define DEPARTURES (BRUIT_MEMBER_LEAVE | BRUIT_MEMBER_FAILED)
+#define STATUS_CHANGES (BRUIT_MEMBER_JOIN | DEPARTURES)
+
 struct br_coalesce_entry {
     struct bruit_status_member *pending; /* the member's latest state, followed by its metadata; or NULL */
-    uint8_t changes;                     /* to deliver at the flush: enum bruit_status_change */
-    uint8_t delivered;                   /* the last delivered change; 0: none yet */
+    uint32_t delivered_hash;             /* of the address and metadata at the last flush */
+    uint8_t delivered;                   /* the last delivered one of STATUS_CHANGES; 0: none yet */
+    uint8_t changes;                     /* pending: bits of enum bruit_status_change */
     uint8_t name_size;
     uint8_t name[];
 };
@@ -111,12 +121,31 @@ int br_coalescer_add(struct br_coalescer *c, enum bruit_status_change change,
     copy->meta.data = (uint8_t *)(copy + 1);
     if (member->meta.size > 0)
         memcpy(copy + 1, member->meta.data, member->meta.size);
-    entry->changes = change != entry->delivered || change == BRUIT_MEMBER_UPDATE ? (uint8_t)change : 0;
+    if ((change & STATUS_CHANGES) != 0)
+        entry->changes &= BRUIT_MEMBER_UPDATE;
+    entry->changes |= (uint8_t)change;
     c->pending_count += entry->pending == NULL;
     free(entry->pending);
     entry->pending = copy;
     br_coalesce_window_extend(&c->window, now);
     return 0;
+}
+
+/* Removes the pending changes of a member that tell nothing new, and remembers what will be delivered. */
+static void settle_changes(const struct br_coalescer *c, struct br_coalesce_entry *entry)
+{
+    const struct bruit_status_member *member = entry->pending;
+    uint8_t status = entry->changes & STATUS_CHANGES;
+    uint32_t hash = (uint32_t)(br_siphash13(c->hash_key, br_bytes(member->addr.ip, member->addr.size)) +
+                               member->addr.port - br_siphash13(c->hash_key, member->meta));
+    BR_ASSERT((status & (status - 1)) == 0);
+    if ((status & DEPARTURES) != 0)
+        entry->changes &= (uint8_t)~BRUIT_MEMBER_UPDATE;
+    if (status == entry->delivered && (status != BRUIT_MEMBER_JOIN || hash == entry->delivered_hash))
+        entry->changes &= (uint8_t)~status;
+    if (status != 0)
+        entry->delivered = status;
+    entry->delivered_hash = hash;
 }
 
 /* Delivers one event with all members that have `change` pending. `members` is room for them. */
@@ -130,7 +159,6 @@ static void deliver_change(struct br_coalescer *c, uint8_t change, const char *t
             continue;
         BR_ASSERT(count < c->pending_count);
         members[count++] = *entry->pending;
-        entry->delivered = change;
     }
     if (count > 0)
         c->deliver(c->context, BR_MEMBER_EVENT(type, members, count));
@@ -143,6 +171,9 @@ void br_coalescer_flush(struct br_coalescer *c)
     c->window.deadline = BRUIT_NEVER;
     if (members == NULL)
         return; /* without memory, the events stay pending until the next flush */
+    for (uint32_t i = 0; i < c->count; i++)
+        if (c->entries[i]->pending != NULL)
+            settle_changes(c, c->entries[i]);
     deliver_change(c, BRUIT_MEMBER_JOIN, "member-join", members);
     deliver_change(c, BRUIT_MEMBER_LEAVE, "member-leave", members);
     deliver_change(c, BRUIT_MEMBER_FAILED, "member-failed", members);
@@ -153,7 +184,9 @@ void br_coalescer_flush(struct br_coalescer *c)
     for (uint32_t i = c->count; i-- > 0;) {
         free(c->entries[i]->pending);
         c->entries[i]->pending = NULL;
-        if (c->entries[i]->delivered == BRUIT_MEMBER_REAP)
+        if ((c->entries[i]->changes & BRUIT_MEMBER_REAP) != 0)
             remove_entry(c, i);
+        else
+            c->entries[i]->changes = 0;
     }
 }

@@ -176,10 +176,12 @@ static struct shared_event *share_event(struct br_handlers *handlers, const stru
 }
 
 /* Queues an event, or drops it if the queue is full. Backlog and drops are logged each time that they double. */
-static void enqueue_event(struct br_handler_queue *queue, struct shared_event *event)
+static void enqueue_event(struct br_handler_queue *queue, struct shared_event *event, bool is_member_event)
 {
     struct br_handlers *handlers = queue->handlers;
-    bool has_room = queue->job_count < BR_HANDLER_WAITING_MAX && handlers->bytes <= BR_HANDLERS_BYTES_MAX;
+    size_t factor = is_member_event ? 2 : 1; /* a flood of user events must not displace them */
+    bool has_room = queue->job_count < factor * BR_HANDLER_WAITING_MAX &&
+                    handlers->bytes <= factor * BR_HANDLERS_BYTES_MAX;
     struct job *job = has_room ? malloc(sizeof *job) : NULL;
     if (job == NULL) {
         uint64_t dropped = ++handlers->stats.dropped;
@@ -199,6 +201,19 @@ static void enqueue_event(struct br_handler_queue *queue, struct shared_event *e
     }
 }
 
+/*
+ * The one queue for all member events of a queue's script. `member-join,member-leave=script` makes a queue for each
+ * filter, but a leave must not overtake a join.
+ */
+static struct br_handler_queue *member_queue_of(struct br_handler_queue *queue)
+{
+    struct br_handler_queue *first = queue->handlers->queues;
+    while (first != queue && (strncmp((char *)first->text.data, "member-", 7) != 0 ||
+                              strcmp(first->script.command, queue->script.command) != 0))
+        first = first->next;
+    return first;
+}
+
 void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member *self,
                          const struct br_event *event)
 {
@@ -209,8 +224,10 @@ void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member
             continue;
         if (shared == NULL && (shared = share_event(handlers, self, event)) == NULL)
             LOG(handlers, ERROR, "an event was lost: out of memory");
+        else if (event->members != NULL)
+            enqueue_event(member_queue_of(queue), shared, true);
         else
-            enqueue_event(queue, shared);
+            enqueue_event(queue, shared, false);
     }
     if (shared != NULL)
         release_event(handlers, shared);

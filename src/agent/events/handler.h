@@ -14,7 +14,7 @@
 /* Maximum number of scripts that run at once. */
 #define BR_HANDLERS_RUNNING_MAX 32
 
-/* Limits of the queues: events of one handler, and bytes of all events. */
+/* Limits of the queues: events of one handler, and bytes of all events. Member events may use twice as much. */
 #define BR_HANDLER_WAITING_MAX 1024
 #define BR_HANDLERS_BYTES_MAX ((size_t)16 << 20)
 

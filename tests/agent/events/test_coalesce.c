@@ -184,6 +184,43 @@ static void test_forgetting_one_keeps_the_others(void **state)
     assert_int_equal(coalescer.count, 100);
 }
 
+/* A member sets a tag right after its join: a handler for joins alone must still see the member. */
+static void test_update_does_not_hide_a_join(void **state)
+{
+    (void)state;
+    add(BRUIT_MEMBER_JOIN, "a", "", 0);
+    add(BRUIT_MEMBER_UPDATE, "a", "web", 0);
+    assert_string_equal(flush(), "join: a=web; update: a=web; ");
+}
+
+/* `force-leave -prune` reaps a member right after its leave. Another member comes back after its reap. */
+static void test_reap_does_not_hide_a_leave(void **state)
+{
+    (void)state;
+    add(BRUIT_MEMBER_UPDATE, "a", "", 0);
+    add(BRUIT_MEMBER_LEAVE, "a", "", 0);
+    add(BRUIT_MEMBER_REAP, "a", "", 0);
+    add(BRUIT_MEMBER_REAP, "b", "", 0);
+    add(BRUIT_MEMBER_JOIN, "b", "", 0);
+    assert_string_equal(flush(), "join: b; leave: a; reap: a; ");
+}
+
+/* A member restarts within one window, first with other tags and then on another port. */
+static void test_quick_restart_does_not_hide_new_tags_or_a_new_address(void **state)
+{
+    struct bruit_status_member moved = {
+        .name = br_bytes_text("a"), .meta = br_bytes_text("2"), .addr.port = 9};
+    (void)state;
+    add(BRUIT_MEMBER_JOIN, "a", "1", 0);
+    flush();
+    add(BRUIT_MEMBER_LEAVE, "a", "1", 0);
+    add(BRUIT_MEMBER_JOIN, "a", "2", 0);
+    assert_string_equal(flush(), "join: a=2; ");
+    add(BRUIT_MEMBER_LEAVE, "a", "2", 0);
+    assert_int_equal(br_coalescer_add(&coalescer, BRUIT_MEMBER_JOIN, &moved, 0), 0);
+    assert_string_equal(flush(), "join: a=2; ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +233,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_members_are_copied, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reaped_members_are_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(test_forgetting_one_keeps_the_others, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_update_does_not_hide_a_join, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_reap_does_not_hide_a_leave, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_quick_restart_does_not_hide_new_tags_or_a_new_address, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -494,6 +494,31 @@ static void test_closing_lets_what_runs_end(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_test, teardown_test)
 
+/* One script has two filters, and a member leaves while its join is being handled: the leave waits. */
+static void test_member_events_of_one_script_keep_their_order(void **state)
+{
+    struct bruit_status_member member = {.name = br_bytes_text("m"), .addr.size = 4};
+    (void)state;
+    add("member-leave,member-join=echo $SERF_EVENT >> $OUT");
+    begin_with(0);
+    join("m");
+    br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-leave", &member, 1));
+    assert_int_equal(handlers.stats.running, 1);
+    settle();
+    assert_string_equal(output(), "member-join\nmember-leave\n");
+}
+
+static void test_flood_of_user_events_does_not_displace_a_member_event(void **state)
+{
+    (void)state;
+    add(HANG);
+    begin_with(0);
+    while (handlers.stats.dropped == 0)
+        user("e", "");
+    join("m");
+    assert_int_equal(handlers.stats.dropped, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +536,8 @@ int main(void)
         TEST(test_new_handlers_do_not_disturb_the_old_ones),
         TEST(test_a_handler_that_stays_keeps_its_order),
         TEST(test_closing_lets_what_runs_end),
+        TEST(test_member_events_of_one_script_keep_their_order),
+        TEST(test_flood_of_user_events_does_not_displace_a_member_event),
     };
     (void)signal(SIGPIPE, SIG_IGN); /* as the agent does */
     return cmocka_run_group_tests(tests, NULL, NULL);
