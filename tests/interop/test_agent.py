@@ -2,7 +2,7 @@
 import pathlib
 import tempfile
 
-from support import interop, until
+from support import interop, random_key, until
 
 OURS = {"ours_only": True, "needs_serf": False}
 
@@ -27,3 +27,76 @@ def test_join_followed_by_a_tag_is_a_join(lab):
     until(lambda: second.name in first.members(), 30, "the join")
     second.rpc().call("tags", {"Tags": {"role": "web"}})
     await_text(events, second.name)
+
+
+def await_log(agent, pattern, count=1):
+    until(lambda: len(agent.log_since(0, pattern)) >= count, 20, f"{agent} logs {pattern!r}")
+
+
+def join_stats(agent):
+    return agent.rpc().call("stats", has_answer=True).get("join")
+
+
+# After a power failure two servers start before their network, with one list of seeds. Each reaches only itself, must
+# say so, must outlive -retry-max, and must find the other one later.
+@interop({"join": {"flag": "-join"}, "retry-join": {"flag": "-retry-join"}}, **OURS)
+def test_agents_that_start_before_their_network_meet(lab, network, flag):
+    seeds = [network.add_address(side, 1) for side in (1, 2)]
+    for side in network.sides:
+        network.ip(side, "route del default")
+    flags = [f"{flag}={seed}" for seed in seeds] + ["-retry-interval=1s", "-retry-max=1"]
+    agents = [lab.agent("ours", address=seeds[i], namespace=network.sides[i], flags=flags) for i in (0, 1)]
+    for agent in agents:
+        await_log(agent, "The join reached only this agent itself; Failed to join", 2)
+        assert join_stats(agent)["state"] == "retrying"
+        assert join_stats(agent)["targets"] == " ".join(seeds)
+    for side in (1, 2):
+        network.add_address(side, 1)
+    lab.agree(20)
+    assert join_stats(agents[0]) is None
+
+
+# A seed listens on every address and is listed under a second one. A follower has joined it, so it is not alone; it
+# must still look for the other seed, or the cluster stays split.
+@interop(**OURS)
+def test_seed_with_a_follower_still_looks_for_the_other_seed(lab, network):
+    own, alias = network.add_address(1, 1), network.add_address(1, 2)
+    other, follower = network.add_address(2, 1), network.add_address(2, 2)
+    seed = lab.agent("ours", address=own, bind="0.0.0.0", namespace=network.sides[0], flags=[
+        f"-advertise={own}", f"-retry-join={alias}", f"-retry-join={other}", "-retry-interval=1s"])
+    lab.agent("ours", address=follower, namespace=network.sides[1], join=seed)
+    lab.agree(20)
+    await_log(seed, "only this agent", len(seed.log_since(0, "only this agent")) + 1)
+    lab.agent("ours", address=other, namespace=network.sides[1])
+    lab.agree(20)
+
+
+# An agent starts just before its seed. It does not wait a whole interval, and its early attempts do not count.
+@interop(**OURS)
+def test_first_retries_come_early(lab):
+    early = lab.agent("ours", flags=[f"-retry-join={lab.block.address(1)}", "-retry-interval=1h", "-retry-max=1"])
+    await_log(early, "retrying in", 2)
+    assert "connection refused" in join_stats(early)["last_error"]
+    lab.agent("ours")
+    lab.agree(30)
+
+
+# The snapshot names one member that is not up yet, and one whose address this agent has got meanwhile.
+@interop(**OURS)
+def test_rejoin_from_the_snapshot_is_repeated(lab):
+    snapshot = scratch_file(lab)
+    snapshot.write_text(f"alive: gone {lab.block.address(0)}:7946\nalive: ours-2 {lab.block.address(1)}:7946\n")
+    await_log(lab.agent("ours", flags=[f"-snapshot={snapshot}"]), "Failed to re-join any")
+    lab.agent("ours")
+    lab.agree(30)
+
+
+# Commands that only this agent took part in succeed as in Serf, and leave a trace.
+@interop(**OURS)
+def test_commands_at_a_lone_agent_say_that_it_is_alone(lab):
+    agent = lab.agent("ours", flags=["-encrypt=" + random_key(16)])
+    assert agent.rpc().call("join", {"Existing": [agent.address]}, has_answer=True) == {"Num": 1}
+    assert join_stats(agent) == {"attempts": "1", "last_error": "reached only this agent itself", "state": "failed",
+                                 "targets": agent.address}
+    agent.rpc().call("install-key", {"Key": random_key(16)}, has_answer=True)
+    await_log(agent, "only its own keys change")

@@ -1,23 +1,50 @@
-/* Joining: the options -join and -retry-join, the command `join`, and Serf's messages for all joins. */
+/*
+ * Joining: the options -join and -retry-join, the command `join`, and Serf's messages for all joins.
+ *
+ * Servers often share one list of seeds, which includes each of them. Serf counts a join that reached only the agent
+ * itself as a success. Answers and exit codes here do the same, but the agent warns and goes on trying.
+ */
 #include "agent/features/list.h"
 
+#include "base/time.h"
 #include "codec/addr.h"
+#include "driver/uv/sock.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define TOO_LATE "Serf can't Join after Leave or Shutdown"
+
+#define ONLY_ITSELF "reached only this agent itself"
+
+/* The addresses of an option, which are tried until another member answers. */
+struct retry {
+    uv_timer_t timer; /* first, so that its callback finds the struct */
+    const struct br_values *names;
+    bruit_time waited;
+    int64_t failures;        /* those that count for -retry-max */
+    bool has_reached_itself; /* Serf would have stopped to try, so -retry-max no longer applies */
+};
+
+enum { JOIN_OPTION, RETRY_JOIN_OPTION, OPTION_COUNT };
 
 struct joins {
     struct br_calls calls;
     uint64_t last_call_id;
-    uv_timer_t retry_timer;
-    int64_t retry_failures;
+    struct retry retries[OPTION_COUNT];
+
+    /* For `stats`: the failed joins since another member last joined, and the latest of them. */
+    uint64_t failure_count;
+    bool is_retried;
+    char targets[256], reason[256];
 };
 
 /* A join that the driver is working on. */
 struct attempt {
     struct br_agent *agent;
     struct br_join join;
+    char targets[256];
 };
 
 struct join_args {
@@ -72,6 +99,76 @@ static const char *describe_failures(struct br_blob *out, const struct bruit_uv_
     return br_blob_string(out);
 }
 
+/* Whether an address leads to this agent: the advertised one, the bound one, or a local one under a wildcard. */
+static bool is_own_address(const struct br_agent *agent, struct bruit_addr addr)
+{
+    struct bruit_addr advertised = br_agent_self(agent).addr, bound = bruit_uv_bound(agent->uv);
+    addr = br_addr_unmapped(&addr);
+    advertised = br_addr_unmapped(&advertised);
+    bound = br_addr_unmapped(&bound);
+    if (br_addr_equal(&addr, &advertised) || br_addr_equal(&addr, &bound))
+        return true;
+    if (addr.port != bound.port || memcmp(bound.ip, (uint8_t[16]){0}, bound.size) != 0)
+        return false;
+    /* The route to a local address has that address as its source. Connecting a UDP socket sends nothing. */
+    union br_sockaddr name;
+    struct bruit_addr source = {.size = 0};
+    socklen_t size = br_sockaddr_write(&name, &addr, addr.size == 4 ? AF_INET : AF_INET6);
+    int fd = socket(name.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    if (connect(fd, &name.any, size) == 0 && getsockname(fd, &name.any, &size) == 0)
+        (void)br_sockaddr_read(&source, &name);
+    (void)close(fd);
+    return br_bytes_equal(br_addr_ip(&source), br_addr_ip(&addr)) || (addr.size == 4 && addr.ip[0] == 127);
+}
+
+/* Whether a join has reached another member. If we are still alone, even a foreign address has led back to us. */
+static bool has_reached_another(const struct br_agent *agent, const struct bruit_uv_joined *joined)
+{
+    for (uint32_t i = 0; i < joined->count && bruit_member_alive_count(agent->engine) > 1; i++)
+        if (joined->results[i].error == 0 && !is_own_address(agent, joined->results[i].addr))
+            return true;
+    return false;
+}
+
+/* Remembers a join that reached no other member, for `stats`. Returns the reason, with the first failed address. */
+static const char *remember_failure(const struct attempt *attempt, const struct bruit_uv_joined *joined)
+{
+    struct joins *joins = br_feature_state(attempt->agent, &br_feature_join);
+    struct br_blob first = BR_BLOB_EMPTY;
+    for (uint32_t i = 0; i < joined->count && first.size == 0; i++)
+        if (joined->results[i].error != 0)
+            describe_failure(&first, &joined->results[i]);
+    const char *prefix = joined->contacted == 0 ? "" : first.size == 0 ? ONLY_ITSELF : ONLY_ITSELF "; ";
+    (void)snprintf(joins->reason, sizeof joins->reason, "%s%s", prefix, br_blob_string(&first));
+    br_blob_release(&first);
+    memcpy(joins->targets, attempt->targets, sizeof joins->targets);
+    joins->is_retried = attempt->join.is_retried;
+    joins->failure_count++;
+    return joins->reason;
+}
+
+/* Forgets the failed joins once there is another member, whichever side made the contact. */
+static void forget_failures(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct joins *joins = br_feature_state(agent, &br_feature_join);
+    if (event->type == BRUIT_EVENT_STATUS && bruit_member_alive_count(agent->engine) > 1)
+        joins->failure_count = 0;
+}
+
+void br_join_write_stats(const struct br_agent *agent, struct br_blob *out)
+{
+    const struct joins *joins = br_feature_state(agent, &br_feature_join);
+    if (joins->failure_count == 0 || bruit_member_alive_count(agent->engine) > 1)
+        return;
+    br_pack_map(out, "join", 4);
+    br_rpc_write_decimal(out, "attempts", joins->failure_count);
+    br_pack_string(out, "last_error", joins->reason);
+    br_pack_string(out, "state", joins->is_retried ? "retrying" : "failed");
+    br_pack_string(out, "targets", joins->targets);
+}
+
 /* Logs the result of a join, and passes it to the caller of br_join_start(). */
 static void on_attempt_done(struct bruit_uv *uv, void *context, const struct bruit_uv_joined *joined)
 {
@@ -83,8 +180,14 @@ static void on_attempt_done(struct bruit_uv *uv, void *context, const struct bru
     if (agent->state == BR_AGENT_STOPPED)
         return;
     BR_ASSERT(uv == agent->uv);
+    result.has_joined = has_reached_another(agent, joined);
+    result.has_failures = joined->contacted < joined->count;
+    result.reason = result.has_joined ? NULL : remember_failure(&attempt, joined);
     if (joined->contacted > 0) {
         BR_LOG(agent, INFO, "joined: %u nodes", joined->contacted);
+        if (!result.has_joined)
+            br_log(&agent->log, result.has_failures ? BRUIT_TRACE_WARN : BRUIT_TRACE_INFO, "agent",
+                   "The join %s", result.reason);
     } else {
         result.error = agent->state >= BR_AGENT_LEAVING ? TOO_LATE : describe_failures(&message, joined);
         BR_LOG(agent, WARN, "error joining: %s", result.error);
@@ -102,16 +205,18 @@ void br_join_start(struct br_agent *agent, const struct br_join *join)
     for (size_t i = 0; i < join->count; i++)
         br_blob_printf(&list, "%s%s", i == 0 ? "" : " ", BR_ESCAPED(br_bytes_string(join->names[i])));
     BR_LOG(agent, INFO, "joining: [%s] replay: %s", br_blob_string(&list), join->replay ? "true" : "false");
-    br_blob_release(&list);
     if (error == 0) {
-        *attempt = (struct attempt){agent, *join};
+        *attempt = (struct attempt){.agent = agent, .join = *join};
+        (void)snprintf(attempt->targets, sizeof attempt->targets, "%s", br_blob_string(&list));
         error = bruit_uv_join_names(agent->uv, join->names, join->count,
                                     join->replay ? 0 : BRUIT_JOIN_IGNORE_OLD, on_attempt_done, attempt);
     }
+    br_blob_release(&list);
     if (error != 0) {
         const char *message = error == BRUIT_ECLOSED ? TOO_LATE : bruit_strerror(error);
         free(attempt);
-        join->done(agent, &(struct br_join_result){.id = join->id, .error = message});
+        join->done(agent, &(struct br_join_result){
+                              .id = join->id, .error = message, .has_failures = true, .reason = message});
     }
 }
 
@@ -119,35 +224,75 @@ void br_join_start(struct br_agent *agent, const struct br_join *join)
 
 static void on_retry_join_done(struct br_agent *agent, const struct br_join_result *result);
 
-/* Makes one attempt with the addresses of -retry-join. */
+bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited)
+{
+    bruit_time interval = agent->options.retry_interval, delay = interval;
+    if (*waited < interval)
+        delay = br_time_min(*waited == 0 ? BRUIT_SECOND : *waited, interval - *waited);
+    *waited = br_time_add(*waited, delay);
+    return delay;
+}
+
+/* Makes one attempt with the addresses of an option. */
 static void on_retry_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
-    const struct br_values *names = &agent->options.retry_join;
-    bool replay = agent->options.replay;
+    struct joins *joins = br_feature_state(agent, &br_feature_join);
+    struct retry *retry = (struct retry *)timer;
+    struct br_join join = {retry->names->items,
+                           retry->names->count,
+                           agent->options.replay,
+                           on_retry_join_done,
+                           .id = (uint64_t)(retry - joins->retries),
+                           .is_retried = true};
     if (agent->state != BR_AGENT_RUNNING)
         return;
-    BR_LOG(agent, INFO, "Joining cluster...(replay: %s)", replay ? "true" : "false");
-    br_join_start(agent, &(struct br_join){names->items, names->count, replay, .done = on_retry_join_done});
+    BR_LOG(agent, INFO, "Joining cluster...(replay: %s)", join.replay ? "true" : "false");
+    br_join_start(agent, &join);
 }
 
-/* Schedules the next attempt after a failure. The agent stops when the first and -retry-max more have failed. */
+/* Schedules the next attempt, or stops the agent after -retry-max intervals in which no address answered. */
+static void retry_later(struct br_agent *agent, struct retry *retry, const struct br_join_result *result)
+{
+    char text[32];
+    retry->has_reached_itself |= result->error == NULL;
+    retry->failures += retry->waited == 0 || retry->waited >= agent->options.retry_interval;
+    if (!retry->has_reached_itself && agent->options.retry_max > 0 &&
+        retry->failures > agent->options.retry_max) {
+        BR_LOG(agent, ERROR, "maximum retry join attempts made, exiting");
+        br_agent_stop(agent, 1);
+        return;
+    }
+    bruit_time delay = br_join_retry_delay(agent, &retry->waited);
+    br_duration_format(delay, text);
+    if (result->error != NULL)
+        BR_LOG(agent, WARN, "Join failed: %s, retrying in %s", result->error, text);
+    else
+        BR_LOG(agent, INFO, "No other member has answered yet, retrying in %s", text);
+    br_agent_start_timer(agent, &retry->timer, on_retry_timer, delay);
+}
+
+/*
+ * Whether a list of addresses needs no further attempt. A list that names only this agent is tried as long as the
+ * agent is alone, because a host name may get more addresses.
+ */
+static bool is_join_complete(const struct br_agent *agent, const struct br_join_result *result)
+{
+    return result->has_joined || (!result->has_failures && bruit_member_alive_count(agent->engine) > 1);
+}
+
+/* Ends or continues the attempts. A sole seed also logs Serf's line, once, because start scripts wait for it. */
 static void on_retry_join_done(struct br_agent *agent, const struct br_join_result *result)
 {
     struct joins *joins = br_feature_state(agent, &br_feature_join);
-    char interval[32];
+    BR_ASSERT(result->id < OPTION_COUNT);
+    struct retry *retry = &joins->retries[result->id];
     if (agent->state != BR_AGENT_RUNNING)
         return;
-    if (result->error == NULL) {
+    if (result->has_joined || (!result->has_failures && !retry->has_reached_itself))
         BR_LOG(agent, INFO, "Join completed. Synced with %u initial agents", result->contacted);
-    } else if (++joins->retry_failures > agent->options.retry_max && agent->options.retry_max > 0) {
-        BR_LOG(agent, ERROR, "maximum retry join attempts made, exiting");
-        br_agent_stop(agent, 1);
-    } else {
-        br_duration_format(agent->options.retry_interval, interval);
-        BR_LOG(agent, WARN, "Join failed: %s, retrying in %s", result->error, interval);
-        br_agent_start_timer(agent, &joins->retry_timer, on_retry_timer, agent->options.retry_interval);
-    }
+    if (!is_join_complete(agent, result))
+        retry_later(agent, retry, result);
 }
 
 /* ------------------------------------------------------------------ -join */
@@ -161,13 +306,16 @@ static void finish_startup(struct br_agent *agent)
     br_log_note(&agent->log, "Log data will now stream in as it occurs:");
     br_log_blank(&agent->log);
     br_log_release(&agent->log);
+    joins->retries[JOIN_OPTION].names = &agent->options.join;
+    joins->retries[RETRY_JOIN_OPTION].names = &agent->options.retry_join;
     if (agent->options.retry_join.count > 0)
-        br_agent_start_timer(agent, &joins->retry_timer, on_retry_timer, 0);
+        br_agent_start_timer(agent, &joins->retries[RETRY_JOIN_OPTION].timer, on_retry_timer, 0);
 }
 
 /* Continues the start after -join, or stops the agent if no address answered. */
 static void on_startup_join_done(struct br_agent *agent, const struct br_join_result *result)
 {
+    struct joins *joins = br_feature_state(agent, &br_feature_join);
     if (agent->state != BR_AGENT_STARTING)
         return;
     if (result->error != NULL) {
@@ -177,6 +325,8 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
     }
     br_log_detail(&agent->log, "Join completed. Synced with %u initial agents", result->contacted);
     finish_startup(agent);
+    if (!is_join_complete(agent, result))
+        retry_later(agent, &joins->retries[JOIN_OPTION], result);
 }
 
 /* Joins the addresses of -join, if there are any, as the last step of the start. */
@@ -189,7 +339,8 @@ static void join_at_startup(struct br_agent *agent)
         return;
     }
     br_log_note(&agent->log, "Joining cluster...(replay: %s)", replay ? "true" : "false");
-    br_join_start(agent, &(struct br_join){names->items, names->count, replay, .done = on_startup_join_done});
+    br_join_start(agent, &(struct br_join){names->items, names->count, replay, on_startup_join_done,
+                                           .is_retried = true});
 }
 
 /* ------------------------------------------------------------------ the command */
@@ -221,7 +372,7 @@ static const char *execute_join(struct br_request *request)
     struct join_args *args = request->args;
     struct joins *joins = request->state;
     const char *names[BR_JOIN_NAMES_MAX];
-    struct br_join join = {names, 0, args->replay, on_client_join_done, ++joins->last_call_id};
+    struct br_join join = {names, 0, args->replay, on_client_join_done, .id = ++joins->last_call_id};
     struct br_writer w;
     if (args->names.count > BR_JOIN_NAMES_MAX)
         return "Too many addresses to join: give at most 1024";
@@ -247,4 +398,8 @@ static const struct br_rpc_command commands[] = {
     {"join", execute_join, BR_RPC_BODY(join_fields), .write_error_body = write_empty_join_body}, {0}};
 
 const struct br_feature br_feature_join = {
-    .state_size = sizeof(struct joins), .commands = commands, .start = join_at_startup};
+    .state_size = sizeof(struct joins),
+    .commands = commands,
+    .start = join_at_startup,
+    .engine_event = forget_failures,
+};

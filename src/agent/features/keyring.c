@@ -136,6 +136,19 @@ static void on_keys_event(struct br_agent *agent, const struct bruit_event *even
         count_key_answer(&keyring->tally, &answer);
 }
 
+/* Warns when a change of keys cannot reach the whole cluster. Serf's answer counts only the live members. */
+static void warn_of_missing_members(struct br_agent *agent)
+{
+    struct bruit_status_counts counts;
+    bruit_status_counts(agent->engine, &counts);
+    if (counts.failed > 0)
+        BR_LOG(agent, WARN,
+               "%zu failed member(s) will miss this change of keys: repeat it when they are back",
+               (size_t)counts.failed);
+    else if (bruit_member_alive_count(agent->engine) <= 1)
+        BR_LOG(agent, WARN, "This agent is alone, so only its own keys change");
+}
+
 /* Sends a key command to the cluster, and leaves the request open. Returns NULL or an error message. */
 static const char *send_key_command(struct br_request *request, enum bruit_keys_command command,
                                     struct bruit_bytes key)
@@ -148,6 +161,8 @@ static const char *send_key_command(struct br_request *request, enum bruit_keys_
         error = bruit_keys_ask(request->agent->engine, command, key, &id, br_agent_now(request->agent));
     if (error != 0)
         return error == BRUIT_EBUSY ? "another change of keys is under way" : bruit_strerror(error);
+    if (command != BRUIT_KEYS_LIST)
+        warn_of_missing_members(request->agent);
     clear_tally(tally);
     if (command == BRUIT_KEYS_LIST && (tally->keys = calloc(LISTED_MAX, sizeof *tally->keys)) == NULL)
         return bruit_strerror(BRUIT_ENOMEM);

@@ -20,6 +20,9 @@ struct br_join_result {
     uint64_t id;        /* from the br_join */
     uint32_t contacted; /* addresses that answered */
     const char *error;  /* Serf's message if none did, else NULL */
+    bool has_joined;    /* another member answered, and not only this agent itself */
+    bool has_failures;  /* some address did not answer */
+    const char *reason; /* without has_joined: why not, in one line */
 };
 
 struct br_join {
@@ -27,11 +30,21 @@ struct br_join {
     size_t count;
     bool replay; /* deliver the past user events that the cluster remembers */
     void (*done)(struct br_agent *agent, const struct br_join_result *result);
-    uint64_t id; /* the caller's */
+    uint64_t id;     /* the caller's */
+    bool is_retried; /* the caller tries again after a failure */
 };
 
 /* join.c: starts a join and logs it. `done` follows unless the agent stops; after an early error, within this call. */
 void br_join_start(struct br_agent *agent, const struct br_join *join);
+
+/* join.c: writes the map "join" of `stats`, if this agent is alone because its latest join failed. */
+void br_join_write_stats(const struct br_agent *agent, struct br_blob *out);
+
+/*
+ * join.c: the delay before the next attempt of a repeated join. `*waited` sums the delays, and starts at 0. Attempts
+ * come after 1, 2, 4, ... seconds until -retry-interval has passed, and from then on once in each interval.
+ */
+bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited);
 
 /* leave.c: begins a graceful leave, after which the agent stops. Returns 0 or the engine's error. */
 int br_leave_start(struct br_agent *agent);

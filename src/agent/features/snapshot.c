@@ -16,7 +16,8 @@
 
 struct snapshot {
     struct br_snapshot *file; /* NULL without -snapshot */
-    uv_timer_t flush_timer;
+    uv_timer_t flush_timer, rejoin_timer;
+    bruit_time rejoin_waited;
     struct previous_member {
         char *name, *addr;
     } * previous; /* the other members at the start, in the order in which we try them */
@@ -131,25 +132,51 @@ static void log_rejoin(struct br_agent *agent, const char *action, const struct 
            BR_ESCAPED(br_bytes_string(member->name)), BR_ESCAPED(br_bytes_string(member->addr)));
 }
 
-/* Tries the previous members one after the other until one answers. `joined` is the last result, NULL at first. */
-static void continue_rejoin(struct bruit_uv *uv, void *context, const struct bruit_uv_joined *joined)
+static void on_rejoin_timer(uv_timer_t *timer);
+
+/* Whether another round over the previous members is useful. They are given up as late as failed members are. */
+static bool should_repeat_rejoin(const struct br_agent *agent, const struct snapshot *snapshot)
 {
-    struct br_agent *agent = context;
+    return bruit_member_alive_count(agent->engine) <= 1 &&
+           snapshot->rejoin_waited < agent->options.reconnect_timeout;
+}
+
+/* Ends the rejoin, or goes on with the next member. After the last one it pauses: the network may come up later. */
+static void on_rejoin_done(struct br_agent *agent, const struct br_join_result *result)
+{
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
+    bruit_time delay = 0;
+    BR_ASSERT(snapshot->tried_count < snapshot->previous_count);
+    if (result->has_joined) {
+        log_rejoin(agent, "Re-joined to", &snapshot->previous[snapshot->tried_count]);
+        return;
+    }
+    if (++snapshot->tried_count == snapshot->previous_count) {
+        br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "Failed to re-join any previously known node");
+        if (!should_repeat_rejoin(agent, snapshot))
+            return;
+        snapshot->tried_count = 0;
+        delay = br_join_retry_delay(agent, &snapshot->rejoin_waited);
+    }
+    br_agent_start_timer(agent, &snapshot->rejoin_timer, on_rejoin_timer, delay);
+}
+
+/* Tries to join the next of the previous members. The events that we missed are replayed. */
+static void rejoin_next_member(struct br_agent *agent)
+{
+    struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
+    const struct previous_member *member = &snapshot->previous[snapshot->tried_count];
+    const char *addr = member->addr;
     if (agent->state >= BR_AGENT_LEAVING)
         return;
-    if (joined != NULL && joined->contacted > 0) {
-        BR_ASSERT(snapshot->tried_count > 0);
-        log_rejoin(agent, "Re-joined to", &snapshot->previous[snapshot->tried_count - 1]);
-        return;
-    }
-    while (snapshot->tried_count < snapshot->previous_count) {
-        const struct previous_member *member = &snapshot->previous[snapshot->tried_count++];
-        log_rejoin(agent, "Attempting re-join to", member);
-        if (bruit_uv_join_names(uv, (const char *[]){member->addr}, 1, 0, continue_rejoin, agent) == 0)
-            return;
-    }
-    br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "Failed to re-join any previously known node");
+    log_rejoin(agent, "Attempting re-join to", member);
+    br_join_start(agent,
+                  &(struct br_join){&addr, 1, .replay = true, .done = on_rejoin_done, .is_retried = true});
+}
+
+static void on_rejoin_timer(uv_timer_t *timer)
+{
+    rejoin_next_member(timer->data);
 }
 
 /* Starts the periodic flush, and the rejoin in the background. */
@@ -159,7 +186,7 @@ static void start_snapshot(struct br_agent *agent)
     if (snapshot->file != NULL)
         br_agent_start_timer(agent, &snapshot->flush_timer, on_snapshot_timer, BR_SNAPSHOT_FLUSH);
     if (snapshot->previous_count > 0)
-        continue_rejoin(agent->uv, agent, NULL);
+        rejoin_next_member(agent);
 }
 
 /* Writes the last clock and the buffered lines to the disk, and closes the file. */

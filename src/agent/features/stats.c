@@ -129,6 +129,7 @@ static const char *execute_stats(struct br_request *request)
     br_pack_string(out, "name", agent->options.name);
     write_drop_stats(out, &stats);
     write_handler_stats(out, &agent->options.scripts);
+    br_join_write_stats(agent, out);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);
     write_serf_stats(out, agent, &stats);
