@@ -13,6 +13,7 @@ itself run alone, afterwards. The last line is `N passed, N failed`; the exit co
 import argparse
 import glob
 import importlib
+import inspect
 import os
 import re
 import selectors
@@ -109,7 +110,7 @@ def run_one(options):
     test = next(test for test in support.TESTS if test.name == options.one)
     lab = None
     try:
-        if test.area in ("network", "discover", "doctor", "host"):
+        if "network" in inspect.signature(test.function).parameters:
             # Before the first thread: a process with threads cannot get a user namespace.
             test.arguments = dict(test.arguments, network=support.Network())
         lab = support.Lab({"real": options.serf, "ours": options.bruit})

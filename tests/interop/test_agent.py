@@ -100,3 +100,16 @@ def test_commands_at_a_lone_agent_say_that_it_is_alone(lab):
                                  "targets": agent.address}
     agent.rpc().call("install-key", {"Key": random_key(16)}, has_answer=True)
     await_log(agent, "only its own keys change")
+
+
+# A discovered agent has the wrong key at first. It comes back without it, and no longer announces itself.
+@interop(**OURS)
+def test_failed_join_of_a_discovered_agent_is_repeated(lab, network):
+    def start(host, *flags):
+        return lab.agent("ours", address=network.add_address(1, host), namespace=network.sides[0], flags=flags)
+    first = start(1, "-discover=late", "-encrypt=" + random_key(16))
+    await_log(start(2, "-discover=late"), "agent.mdns: Failed to join")
+    first.kill()
+    first.flags = []
+    first.start()
+    lab.agree(30)
