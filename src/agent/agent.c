@@ -3,11 +3,47 @@
 
 #include "agent/features/list.h"
 
+#include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
+
+/* The limit of open files that the agent asks for: twice the maximum number of RPC clients. */
+#define FILES_WANTED ((rlim_t)2 * BR_RPC_CLIENTS_MAX)
+
+/* Opens /dev/null for a closed stdin, stdout or stderr. Otherwise sockets and pipes would get their numbers. */
+static bool open_standard_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+            return false;
+    return true;
+}
+
+/*
+ * Sizes libuv's thread pool, and raises the soft limit of open files as Go does. Handlers must inherit neither: Node.js
+ * reads the same variable, and select() breaks above 1,024 files. So their shell undoes both first.
+ */
+static void set_process_limits(struct br_agent *agent)
+{
+    struct rlimit files;
+    size_t size = 0;
+    if (getenv("UV_THREADPOOL_SIZE") == NULL)
+        size =
+            (size_t)snprintf(agent->shell_prelude, sizeof agent->shell_prelude, "unset UV_THREADPOOL_SIZE; ");
+    /* One thread resolves names. The disk gets a second one, so that it never waits for a name server. */
+    (void)setenv("UV_THREADPOOL_SIZE", br_options_has_data(&agent->options) ? "2" : "1", 0);
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur >= FILES_WANTED)
+        return;
+    unsigned inherited = (unsigned)files.rlim_cur;
+    files.rlim_cur = files.rlim_max < FILES_WANTED ? files.rlim_max : FILES_WANTED;
+    if (setrlimit(RLIMIT_NOFILE, &files) == 0)
+        (void)snprintf(agent->shell_prelude + size, sizeof agent->shell_prelude - size, "ulimit -S -n %u; ",
+                       inherited);
+}
 
 /* Keeps the process small: all threads share one arena, and memory that a burst needed goes back to the system. */
 static void tune_allocator(void)
@@ -60,8 +96,7 @@ static bool run_agent(struct br_agent *agent)
     size_t handles;
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN); /* a file size limit counts as a full disk */
-    /* One thread resolves names. The disk gets a second one, so that it never waits for a name server. */
-    (void)setenv("UV_THREADPOOL_SIZE", br_options_has_data(&agent->options) ? "2" : "1", 0);
+    set_process_limits(agent);
     agent->log.level = agent->options.level;
     agent->log.sink = agent->syslog.fd < 0 ? NULL : br_syslog_line;
     agent->log.sink_context = &agent->syslog;
@@ -81,6 +116,8 @@ static bool run_agent(struct br_agent *agent)
 int br_agent_main(int argc, char **argv)
 {
     struct br_agent agent = {.argc = argc, .argv = argv, .syslog.fd = -1};
+    if (!open_standard_descriptors())
+        return 1;
     tune_allocator();
     br_log_init(&agent.log, STDOUT_FILENO, BRUIT_TRACE_INFO);
     bool is_resolving = read_options(&agent) && !run_agent(&agent);

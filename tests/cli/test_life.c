@@ -490,10 +490,10 @@ static void test_two_agents_meet_and_part(void **state)
 
 /*
  * Two that know each other, and a third with the name of one of them: asked whose it is, both say the older one's, and
- * the newcomer ends, with 0 and without a goodbye that would take the name away.
+ * the newcomer ends, with 1 and without a goodbye that would take the name away.
  */
 /* conformance: agent 5 */
-static void test_the_newcomer_that_loses_its_name_ends_with_0(void **state)
+static void test_the_newcomer_that_loses_its_name_ends_with_1(void **state)
 {
     char bind[64], flag[96];
     (void)state;
@@ -505,7 +505,7 @@ static void test_the_newcomer_that_loses_its_name_ends_with_0(void **state)
     expect(first, "EventMemberJoin: second 127.0.0.1\n");
     struct process *thief = start(WORDS("-node", "second", flag));
     expect(thief, "minority in name conflict resolution");
-    expect_end(thief, 0);
+    expect_end(thief, 1);
     (void)kill(second->pid, SIGINT);
     expect_end(second, 0);
     (void)kill(first->pid, SIGINT);
@@ -689,7 +689,7 @@ int main(void)
         cmocka_unit_test(test_failed_start_join_ends_with_1),
         cmocka_unit_test(test_retry_join_makes_one_attempt_more_than_its_maximum),
         cmocka_unit_test(test_two_agents_meet_and_part),
-        cmocka_unit_test(test_the_newcomer_that_loses_its_name_ends_with_0),
+        cmocka_unit_test(test_the_newcomer_that_loses_its_name_ends_with_1),
         cmocka_unit_test(test_second_leave_over_rpc_kills_the_agent),
         cmocka_unit_test(test_hangup_does_not_end_a_leave),
         cmocka_unit_test(test_tags_change_over_rpc_and_come_back_with_hangup),

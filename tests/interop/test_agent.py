@@ -1,8 +1,14 @@
 """The agent in daily life: late networks, unusual parents, and handlers that must see every member."""
+import os
 import pathlib
+import resource
+import socket
+import subprocess
 import tempfile
+import threading
 
-from support import interop, random_key, until
+import msgpack
+from support import LIBC, RPC_PORT, Agent, Rpc, die_with_parent, inside, interop, random_key, until
 
 OURS = {"ours_only": True, "needs_serf": False}
 
@@ -113,3 +119,60 @@ def test_failed_join_of_a_discovered_agent_is_repeated(lab, network):
     first.flags = []
     first.start()
     lab.agree(30)
+
+
+def start_prepared(lab, prepare, *flags):
+    """Starts an agent whose process calls `prepare` first."""
+    address = lab.block.address(len(lab.agents))
+    agent = Agent(lab, "ours", "prepared", address, 7946, (address, RPC_PORT), {}, flags, None, None)
+    agent.process = subprocess.Popen(agent.argv(None), stdout=subprocess.DEVNULL,
+                                     preexec_fn=lambda: (die_with_parent(), prepare()))
+    lab.agents.append(agent)
+    agent.wait_ready()
+    return agent
+
+
+# Over ssh an agent starts with closed standard descriptors. Its handlers run, and it leaves with exit code 0.
+@interop({"stdin": {"count": 1}, "all": {"count": 3}}, **OURS)
+def test_closed_standard_descriptors_are_like_dev_null(lab, count):
+    ran = scratch_file(lab)
+    agent = start_prepared(lab, lambda: os.closerange(0, count), f"-event-handler=user=cat >>{ran}")
+    agent.rpc().call("event", {"Name": "e", "Payload": b"ran"})
+    await_text(ran, "ran")
+    assert agent.leave("rpc") == 0
+
+
+# The agent raises its soft limit of files and sizes its thread pool. Its handlers inherit neither.
+@interop(**OURS)
+def test_settings_of_the_process_stay_inside(lab):
+    seen = scratch_file(lab)
+    os.environ.pop("UV_THREADPOOL_SIZE", None)
+    agent = start_prepared(lab, lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (64, 512)),
+                           f"-event-handler=user=echo $(ulimit -n) $(env | grep -c UV_THREADPOOL) >>{seen}")
+    lab.kept += [Rpc(agent.rpc_address) for _ in range(100)]
+    agent.rpc().call("event", {"Name": "e"})
+    await_text(seen, "64 0\n")
+
+
+# Like PID 1 of a container, a subreaper inherits the orphans of its handlers. None stays as a zombie.
+@interop(**OURS)
+def test_orphans_of_handlers_are_reaped(lab):
+    pids, set_child_subreaper = scratch_file(lab), 36
+    orphan = "(while kill -0 $$; do sleep 0.01; done) >/dev/null 2>&1"
+    agent = start_prepared(lab, lambda: LIBC.prctl(set_child_subreaper, 1),
+                           f"-event-handler=user={orphan} & echo $! >>{pids}")
+    for _ in range(10):
+        agent.rpc().call("event", {"Name": "e"})
+    until(lambda: len(pids.read_text().split()) == 10, 20, "ten runs")
+    until(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in pids.read_text().split()), 10, "no zombies")
+
+
+# An RPC address without a host serves IPv4 and IPv6, and takes a crowd that arrives while the agent is stalled.
+@interop(**OURS)
+def test_rpc_listener_is_dual_stack_with_a_long_backlog(lab, network):
+    side = network.sides[0]
+    agent = lab.agent("ours", address=network.add_address(1, 1), namespace=side, flags=[f"-rpc-addr=:{RPC_PORT}"])
+    Rpc(("::1", RPC_PORT), side).close()
+    agent.pause()
+    with inside(side):
+        lab.kept += [socket.create_connection(agent.rpc_address, 10) for _ in range(400)]

@@ -64,6 +64,7 @@ struct br_agent {
     int exit_code;
     int argc; /* a reload parses the command line again */
     char **argv;
+    char shell_prelude[64]; /* shell commands that give a child the settings which the agent inherited */
     struct br_options options;
     struct br_log log;
     struct br_syslog syslog;

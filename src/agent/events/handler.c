@@ -74,6 +74,7 @@ static void start_script(struct br_handlers *handlers, struct br_handler_queue *
     BR_ASSERT(queue->running == NULL);
     queue->running = dequeue_event(queue);
     queue->process = (struct br_process){.log = handlers->log, .on_done = on_script_done, .context = queue};
+    queue->process.prelude = handlers->prelude;
     queue->process.command = queue->script.command;
     queue->process.timeout = handlers->timeout;
     handlers->stats.running++;
@@ -234,10 +235,23 @@ void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member
     schedule_queues(handlers);
 }
 
-/* Counts and logs a run that did not succeed. */
+/* The last line of `text` that is not empty, without its line end. */
+static struct bruit_bytes last_line(struct bruit_bytes text)
+{
+    while (text.size > 0 && text.data[text.size - 1] == '\n')
+        text.size--;
+    const uint8_t *end = text.size == 0 ? NULL : memrchr(text.data, '\n', text.size);
+    return end == NULL ? text : br_bytes(end + 1, text.size - (size_t)(end + 1 - text.data));
+}
+
+/* Counts and logs a run that did not succeed, with the last line of its output, which usually has the cause. */
 static void report_failure(struct br_handlers *handlers, const struct br_process *process)
 {
-    char reason[96], timeout[32];
+    char reason[96], timeout[32], line[BR_LOG_SHOWN_MAX];
+    const char *advice = process->exit_status == 126   ? " (not executable: try chmod +x)"
+                         : process->exit_status == 127 ? " (not found: check the path and the #! line)"
+                                                       : "";
+    (void)br_log_shown(last_line(br_blob_bytes(&process->output)), line);
     br_duration_format(handlers->timeout, timeout);
     if (process->error == UV_ETIMEDOUT)
         (void)snprintf(reason, sizeof reason, "it did not end within %s", timeout);
@@ -246,10 +260,11 @@ static void report_failure(struct br_handlers *handlers, const struct br_process
     else if (process->signal != 0)
         (void)snprintf(reason, sizeof reason, "signal: %s", strsignal(process->signal));
     else
-        (void)snprintf(reason, sizeof reason, "exit status %d", process->exit_status);
+        (void)snprintf(reason, sizeof reason, "exit status %d%s", process->exit_status, advice);
     handlers->stats.killed += process->error == UV_ETIMEDOUT;
     handlers->stats.failed += process->error != UV_ETIMEDOUT;
-    LOG(handlers, ERROR, "Error invoking script '%.300s': %s", process->command, reason);
+    LOG(handlers, ERROR, "Error invoking script '%.300s': %s%s%s", process->command, reason,
+        line[0] != 0 ? "; last output: " : "", line);
 }
 
 /* Logs the result of a run. The output of a successful run for a query is the response. */

@@ -31,7 +31,8 @@ struct br_handlers {
     /* The caller sets these, and zeroes the rest. */
     uv_loop_t *loop;
     struct br_log *log;
-    bruit_time timeout; /* of one run; 0: none */
+    const char *prelude; /* shell commands that precede each script, or NULL */
+    bruit_time timeout;  /* of one run; 0: none */
     /* Receives the output of a script that ran for a query, succeeded and printed something. */
     void (*respond)(void *context, uint64_t query, struct bruit_bytes name, struct bruit_bytes output);
     /* Receives the duration of each run; may be NULL. */

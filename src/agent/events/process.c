@@ -154,24 +154,27 @@ static int open_pipe(uv_pipe_t *handle, int ours)
 /* Starts `/bin/sh -c COMMAND` with pipes for its input and output. Returns 0 or libuv's error. */
 static int spawn_shell(struct br_process *process, uv_loop_t *loop, const struct br_script_input *input)
 {
+    struct br_blob script = BR_BLOB_EMPTY;
+    br_blob_printf(&script, "%s%s%c", process->prelude != NULL ? process->prelude : "", process->command, 0);
     int in = open_pipe(&process->input_pipe, 1), out = open_pipe(&process->output_pipe, 0);
     uv_stdio_container_t stdio[] = {
         {UV_INHERIT_FD, {.fd = in}}, {UV_INHERIT_FD, {.fd = out}}, {UV_INHERIT_FD, {.fd = out}}};
     uv_process_options_t options = {
         .exit_cb = on_shell_exit,
         .file = "/bin/sh",
-        .args = (char *[]){"/bin/sh", "-c", (char *)process->command, NULL},
+        .args = (char *[]){"/bin/sh", "-c", (char *)script.data, NULL},
         .env = br_script_environment(input),
         .flags = UV_PROCESS_DETACHED, /* a process group of its own */
         .stdio_count = 3,
         .stdio = stdio,
     };
-    int error = in < 0 ? in : out < 0 ? out : options.env == NULL ? UV_ENOMEM : 0;
+    int error = in < 0 ? in : out < 0 ? out : options.env == NULL || script.failed ? UV_ENOMEM : 0;
     if (error == 0) {
         error = uv_spawn(loop, &process->shell, &options);
         process->shell.data = process; /* the handle must be closed even after an error */
     }
     free(options.env);
+    br_blob_release(&script);
     for (size_t i = 0; i < 2; i++)
         if (stdio[i].data.fd >= 0)
             (void)close(stdio[i].data.fd);

@@ -26,6 +26,7 @@ enum br_process_state {
 struct br_process {
     /* The caller sets these, and zeroes the rest. */
     struct br_log *log;
+    const char *prelude; /* shell commands that precede the command, or NULL */
     const char *command;
     bruit_time timeout; /* 0: none */
     void (*on_done)(struct br_process *process);

@@ -25,6 +25,7 @@ static int open_handlers(struct br_agent *agent)
 {
     struct br_handlers *handlers = br_feature_state(agent, &br_feature_handlers);
     *handlers = (struct br_handlers){.loop = &agent->loop, .log = &agent->log, .context = agent};
+    handlers->prelude = agent->shell_prelude;
     handlers->timeout = agent->options.handler_timeout;
     handlers->respond = respond_with_output;
     handlers->measure = measure_script;

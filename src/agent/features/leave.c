@@ -83,7 +83,11 @@ static void on_leave_event(struct br_agent *agent, const struct bruit_event *eve
         br_call_finish(br_calls_find(&leave->force_leave_calls, NULL, event->request),
                        event->error == 0 ? NULL : "timed out broadcasting node removal", NULL);
     } else if (event->type == BRUIT_EVENT_NAME_LOST) {
-        br_agent_stop(agent, 0); /* a leave would remove the member that keeps the name */
+        br_log_note(&agent->log,
+                    "Another address has the name '%s': choose another -node, or, if this machine has "
+                    "a new address, start again when its old one has failed",
+                    agent->options.name);
+        br_agent_stop(agent, 1); /* a leave would remove the member that keeps the name */
     }
 }
 

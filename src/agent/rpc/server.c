@@ -10,9 +10,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Serf has no limit. An idle client costs about 1 KiB. */
-#define CLIENTS_MAX 512
-
 /* Counts a refused connection. To keep the log short, it reports the first, the second, the fourth, and so on. */
 static void count_refusal(struct br_rpc *rpc, const char *reason)
 {
@@ -40,8 +37,8 @@ static void on_connection(void *owner, int fd)
 static size_t client_limit(void)
 {
     struct rlimit files;
-    bool is_few = getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / 2 < CLIENTS_MAX;
-    return is_few ? (size_t)files.rlim_cur / 2 : CLIENTS_MAX;
+    bool is_few = getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / 2 < BR_RPC_CLIENTS_MAX;
+    return is_few ? (size_t)files.rlim_cur / 2 : BR_RPC_CLIENTS_MAX;
 }
 
 /* Go's words for a failed bind, with advice. */

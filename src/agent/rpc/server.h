@@ -13,6 +13,9 @@
 
 #include <uv.h>
 
+/* Maximum number of clients. Serf has no limit. An idle client costs about 1 KiB. */
+#define BR_RPC_CLIENTS_MAX 4096
+
 struct br_rpc_options {
     struct bruit_addr bind;
     const char *auth; /* the token, borrowed; NULL or "": clients need none */

@@ -519,6 +519,20 @@ static void test_flood_of_user_events_does_not_displace_a_member_event(void **st
     assert_int_equal(handlers.stats.dropped, 1);
 }
 
+static void test_failure_is_logged_with_its_cause(void **state)
+{
+    (void)state;
+    add("echo first; touch $OUT; $OUT");
+    begin_with(0);
+    user("e", "");
+    settle();
+    const char *line =
+        strstr(br_blob_string(&logged), "exit status 126 (not executable: try chmod +x); last output: ");
+    assert_non_null(line);
+    assert_non_null(strstr(line, "Permission denied"));
+    assert_null(strstr(line, "first"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -538,6 +552,7 @@ int main(void)
         TEST(test_closing_lets_what_runs_end),
         TEST(test_member_events_of_one_script_keep_their_order),
         TEST(test_flood_of_user_events_does_not_displace_a_member_event),
+        TEST(test_failure_is_logged_with_its_cause),
     };
     (void)signal(SIGPIPE, SIG_IGN); /* as the agent does */
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -79,6 +79,7 @@ static void test_streams_and_connections_are_bounded(void **state)
     static struct client many[600];
     (void)state;
     start("");
+    f.rpc->clients_max = 512;
     struct client client = open_client(0);
     handshake(&client);
     for (unsigned i = 1; i <= 65; i++)
