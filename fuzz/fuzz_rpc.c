@@ -89,6 +89,7 @@ static struct result decode(const uint8_t *data, size_t size, size_t piece, bool
                 abort();
             if (result.step == 0)
                 look_at(&request, &result, is_first);
+            br_blob_release(&request.converted);
             start += consumed;
             free(copy);
         } while (result.step == 0);

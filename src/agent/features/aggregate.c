@@ -251,7 +251,7 @@ static const char *execute_agg_checksum(struct br_request *request)
 {
     struct aggregates *state = request->state;
     if (state->survey_calls.count == SURVEY_CALLS_MAX)
-        return bruit_strerror(BRUIT_EBUSY);
+        return br_request_error(request, "At most %d requests can wait for a checksum", SURVEY_CALLS_MAX);
     int error = bruit_aggregate_survey(request->agent->engine, br_agent_now(request->agent));
     if (error != 0 && error != BRUIT_EBUSY)
         return aggregate_error(error);

@@ -376,8 +376,10 @@ static const char *execute_join(struct br_request *request)
     struct br_writer w;
     if (args->names.count > BR_JOIN_NAMES_MAX)
         return "Too many addresses to join: give at most 1024";
-    if (args->names.count == 0)
+    if (args->names.count == 0) {
+        BR_LOG(request->agent, INFO, "joining: [] replay: %s", args->replay ? "true" : "false");
         return NULL;
+    }
     /* Each encoded name has a head of at least one byte, which leaves room for its final zero. */
     uint8_t *strings = malloc(args->names.items.size);
     if (strings == NULL)

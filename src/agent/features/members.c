@@ -105,10 +105,13 @@ static const char *execute_members_filtered(struct br_request *request)
 {
     struct filter filter = {.cost = 0};
     br_alloc_init(&filter.alloc, NULL, 0);
-    if (compile_filter(&filter, request->args))
+    if (compile_filter(&filter, request->args)) {
         list_members(request, &filter);
-    else
+    } else {
         br_client_close(request->client);
+        br_client_log_refusal(request->client, "Failed to compile regex: a pattern is invalid or too large, "
+                                               "or there are more than 64 for tags");
+    }
     br_pattern_free(filter.name);
     br_pattern_free(filter.status);
     for (size_t i = 0; i < filter.tag_count; i++)

@@ -87,7 +87,11 @@ static const char *execute_query(struct br_request *request)
     if (is_reserved_query(&args->params))
         return "Queries cannot contain the '_serf_' prefix";
     if (!br_calls_have_room(queries, request->client, limits.running_max))
-        return bruit_strerror(BRUIT_EBUSY);
+        return br_request_error(
+            request,
+            "Too many queries: %zu of at most %u are running, and one client may use half "
+            "of the free places; wait, or use shorter timeouts",
+            queries->count, limits.running_max);
     BR_LOG(agent, DEBUG, "Requesting query send: %s. Payload: \"%s\"", BR_ESCAPED(args->params.name),
            BR_ESCAPED(args->params.payload));
     int error = start_query(agent, args, &id);

@@ -84,7 +84,8 @@ static const char *execute_stream(struct br_request *request)
     if (!is_valid_filter(args->filter))
         return "Invalid event filter";
     if (br_calls_count(&state->streams, request->client) >= BR_RPC_STREAMS_MAX)
-        return "Too many streams on one connection";
+        return br_request_error(request, "Too many streams on one connection: at most %d",
+                                BR_RPC_STREAMS_MAX);
     br_call_open_filtered(request, &state->streams, args->filter);
     return NULL;
 }

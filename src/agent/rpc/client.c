@@ -59,7 +59,7 @@ static void set_client_state(struct br_client *client, enum br_client_state stat
         (void)uv_timer_start(&client->rpc->turn_timer, on_turn_timer, 1, 1);
 }
 
-struct br_client *br_client_new(struct br_rpc *rpc, int fd)
+struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
 {
     union br_sockaddr name;
     struct bruit_addr peer;
@@ -75,7 +75,8 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd)
     br_list_init(&client->turn_link);
     br_list_init(&client->calls);
     br_list_push_back(&rpc->clients, &client->link);
-    rpc->stats.clients++;
+    client->is_surplus = is_surplus;
+    *(is_surplus ? &rpc->surplus_count : &rpc->stats.clients) += 1;
     rpc->handle_count++;
     if (uv_tcp_open(&client->tcp, fd) != 0) {
         br_client_close(client);
@@ -86,6 +87,8 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd)
     (void)uv_read_start((uv_stream_t *)&client->tcp, on_allocate, on_read);
     if (getpeername(fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name))
         br_addr_format(&peer, client->peer);
+    if (is_surplus)
+        return client;
     rpc->stats.accepted++;
     br_log(rpc->options.log, BRUIT_TRACE_INFO, "agent.ipc", "Accepted client: %s", client->peer);
     return client;
@@ -115,7 +118,7 @@ void br_client_close(struct br_client *client)
     if (client->state == BR_CLIENT_CLOSED)
         return;
     set_client_state(client, BR_CLIENT_CLOSED);
-    client->rpc->stats.clients--;
+    *(client->is_surplus ? &client->rpc->surplus_count : &client->rpc->stats.clients) -= 1;
     br_client_report_drops(client, "is gone");
     uv_close((uv_handle_t *)&client->tcp, on_client_closed);
 }
@@ -127,6 +130,12 @@ void br_client_cut_off(struct br_client *client, uint64_t *counter, const char *
     (*counter)++;
     br_client_close(client); /* first, because the client may monitor the log */
     br_log(client->rpc->options.log, BRUIT_TRACE_ERROR, "agent.ipc", "Closed client %s: %s", client->peer,
+           reason);
+}
+
+void br_client_log_refusal(const struct br_client *client, const char *reason)
+{
+    br_log(client->rpc->options.log, BRUIT_TRACE_ERROR, "agent.ipc", "Failed to evaluate request: %s",
            reason);
 }
 
@@ -189,7 +198,13 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
     else if (result == BRUIT_ETOOBIG)
         br_client_reject_oversized(client, "a request larger than 1 MiB");
     else if (result != BR_MP_MORE)
-        br_client_cut_off(client, &client->rpc->stats.cut_malformed, "failed to decode a request");
+        br_client_cut_off(client, &client->rpc->stats.cut_malformed,
+                          client->decoder.expects_body
+                              ? br_request_error(&request,
+                                                 "failed to decode a request: the body of '%s' is invalid",
+                                                 client->decoder.command->name)
+                              : "failed to decode a request");
+    br_blob_release(&request.converted);
     client->rpc->turn_spent += uv_hrtime() - start;
     return result == 0;
 }

@@ -18,7 +18,8 @@ struct br_rpc {
     struct br_rpc_stats stats;
     struct br_list clients; /* including closed ones that are not freed yet */
     size_t clients_max;
-    size_t handle_count; /* listener, timer and clients; closing the last one frees the server */
+    size_t surplus_count; /* connections beyond clients_max, which stats.clients does not count */
+    size_t handle_count;  /* listener, timer and clients; closing the last one frees the server */
     uv_timer_t turn_timer;
     struct br_client *executing; /* the client whose input is being processed, or NULL */
     struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */
@@ -41,6 +42,7 @@ struct br_client {
     struct br_rpc *rpc;
     struct br_list link, turn_link;
     enum br_client_state state;
+    bool is_surplus; /* its first request is answered with the limit of clients */
     bool is_authenticated;
     char peer[BRUIT_ADDR_TEXT_MAX];
     struct br_rpc_decoder decoder;
@@ -66,7 +68,7 @@ extern const struct br_rpc_command br_rpc_session_commands[];
 void br_client_execute(struct br_client *client, struct br_request *request);
 
 /* client.c: serves a new connection and takes over `fd`. Returns NULL without memory; the caller then keeps `fd`. */
-struct br_client *br_client_new(struct br_rpc *rpc, int fd);
+struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus);
 
 /* client.c: closes the connection of a client at fault, increments `counter` and logs `reason`. */
 void br_client_cut_off(struct br_client *client, uint64_t *counter, const char *reason);

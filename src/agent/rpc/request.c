@@ -26,6 +26,8 @@ static void select_command(struct br_rpc_decoder *decoder, struct bruit_bytes na
                 return;
     }
     decoder->command = NULL;
+    (void)snprintf(decoder->unknown_name, sizeof decoder->unknown_name, "%.*s", (int)name.size,
+                   name.size == 0 ? "" : (const char *)name.data);
 }
 
 /* Decodes {Command, Seq}. Go also accepts a struct as an array of its fields. */
@@ -46,6 +48,49 @@ static bool decode_header(struct br_rpc_decoder *decoder, struct bruit_bytes obj
     return !r.failed;
 }
 
+/* Copies the next value for a field of `kind`. Bytes that came as an array of numbers become binary data. */
+static void convert_value(struct br_blob *out, struct br_reader *r, uint8_t kind)
+{
+    enum br_mp_type type = br_mp_peek(r);
+    struct br_reader ahead = *r;
+    if (kind == BR_MP_BYTES && type == BR_MP_ARRAY) {
+        struct br_blob bytes = BR_BLOB_EMPTY;
+        for (uint32_t left = br_mp_read_array(r); left > 0 && !r->failed; left--)
+            br_blob_add(&bytes, br_bytes(&(uint8_t){(uint8_t)br_mp_read_uint(r, UINT8_MAX)}, 1));
+        br_pack_bin(out, NULL, br_blob_bytes(&bytes));
+        out->failed |= bytes.failed;
+        br_blob_release(&bytes);
+    } else if ((kind == BR_MP_LIST && type == BR_MP_MAP && br_mp_read_map(&ahead) == 0) ||
+               (kind == BR_MP_PAIRS && type == BR_MP_ARRAY && br_mp_read_array(&ahead) == 0)) {
+        br_mp_skip(r);
+        br_pack_nil(out, NULL); /* some languages do not tell an empty list from an empty map */
+    } else {
+        br_blob_add(out, br_mp_read_raw(r));
+    }
+}
+
+/* Rewrites a body whose fields have forms that Go accepts and codec/msgpack.h does not. Returns false if invalid. */
+static bool convert_body(struct br_blob *out, const struct br_rpc_command *command, struct bruit_bytes object)
+{
+    struct br_reader r;
+    br_reader_init(&r, object);
+    bool is_array = br_mp_peek(&r) == BR_MP_ARRAY;
+    uint32_t count = is_array ? br_mp_read_array(&r) : br_mp_read_map(&r);
+    (is_array ? br_pack_array : br_pack_map)(out, NULL, count);
+    for (uint32_t i = 0; i < count && !r.failed; i++) {
+        struct bruit_bytes key = is_array ? br_bytes_text("") : br_mp_read_bytes(&r);
+        uint8_t kind = BR_MP_RAW;
+        for (const struct br_mp_field *field = command->fields;
+             field < command->fields + command->field_count; field++)
+            if (is_array ? field->position == i : br_bytes_equal(key, br_bytes(field->key, field->key_size)))
+                kind = field->kind;
+        if (!is_array)
+            br_pack_text(out, NULL, key);
+        convert_value(out, &r, kind);
+    }
+    return !r.failed && !out->failed;
+}
+
 /* Decodes a body into request->args. Lists and maps are checked here, so that commands can walk them unchecked. */
 static bool decode_body(const struct br_rpc_command *command, struct bruit_bytes object,
                         struct br_request *request)
@@ -54,6 +99,10 @@ static bool decode_body(const struct br_rpc_command *command, struct bruit_bytes
     struct br_mp_list list;
     br_reader_init(&r, object);
     br_mp_read_struct(&r, command->fields, command->field_count, request->args);
+    if (r.failed && convert_body(&request->converted, command, object)) {
+        br_reader_init(&r, br_blob_bytes(&request->converted));
+        br_mp_read_struct(&r, command->fields, command->field_count, request->args);
+    }
     for (size_t i = 0; i < command->field_count && !r.failed; i++) {
         const struct br_mp_field *field = &command->fields[i];
         BR_ASSERT(field->offset + sizeof list <= sizeof request->args_storage);
@@ -63,6 +112,8 @@ static bool decode_body(const struct br_rpc_command *command, struct bruit_bytes
         for (br_reader_init(&r, list.items); br_reader_left(&r) > 0;)
             (void)br_mp_read_bytes(&r);
     }
+    if (r.failed)
+        br_blob_release(&request->converted);
     return !r.failed;
 }
 
@@ -70,6 +121,7 @@ int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, siz
                   struct br_request *out)
 {
     *consumed = 0;
+    out->converted = BR_BLOB_EMPTY;
     out->args = memset(out->args_storage, 0, sizeof out->args_storage);
     do {
         size_t size;

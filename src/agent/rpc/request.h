@@ -67,6 +67,8 @@ struct br_request {
     bool has_call;        /* a call answers instead of the server */
     char why[BR_WHY_MAX]; /* room for an error message */
     uint64_t args_storage[32];
+    struct br_blob
+        converted; /* the body, if it came in an unusual form; the caller of br_rpc_decode() releases it */
 };
 
 struct br_rpc_decoder {
@@ -76,6 +78,7 @@ struct br_rpc_decoder {
     const struct br_rpc_command *command;
     size_t group;
     uint64_t seq;
+    char unknown_name[32]; /* the start of the name, if `command` is NULL */
     bool expects_body;
     bool has_handshake; /* set by the caller; before, only the body of a handshake is awaited */
 };

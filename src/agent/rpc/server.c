@@ -19,17 +19,22 @@ static void count_refusal(struct br_rpc *rpc, const char *reason)
                reason, refused);
 }
 
-/* Serves or refuses a new connection. `fd` is -1 if the listener had no descriptor for it. */
+/*
+ * Serves or refuses a new connection. A few beyond the limit stay open, so that they can be told the limit. `fd` is -1
+ * if the listener had no descriptor for the connection.
+ */
 static void on_connection(void *owner, int fd)
 {
     struct br_rpc *rpc = owner;
     char reason[48] = "no memory is left";
-    if (rpc->stats.clients >= rpc->clients_max)
+    bool is_surplus = rpc->stats.clients >= rpc->clients_max;
+    bool has_place = fd >= 0 && (!is_surplus || rpc->surplus_count <= rpc->clients_max / 16);
+    bool is_open = has_place && br_client_new(rpc, fd, is_surplus) != NULL;
+    if (is_surplus)
         (void)snprintf(reason, sizeof reason, "%zu are connected", rpc->stats.clients);
-    else if (fd >= 0 && br_client_new(rpc, fd) != NULL)
-        return;
-    count_refusal(rpc, fd < 0 ? "no more files may be open (ulimit -n)" : reason);
-    if (fd >= 0)
+    if (is_surplus || !is_open)
+        count_refusal(rpc, fd < 0 ? "no more files may be open (ulimit -n)" : reason);
+    if (fd >= 0 && !is_open)
         (void)close(fd);
 }
 

@@ -58,4 +58,7 @@ void br_client_close(struct br_client *client);
 /* The same for a request that exceeds a limit: counts the disconnection, and logs `reason`. */
 void br_client_reject_oversized(struct br_client *client, const char *reason);
 
+/* Logs, in Serf's words, why a request ends its connection. */
+void br_client_log_refusal(const struct br_client *client, const char *reason);
+
 #endif

@@ -42,6 +42,7 @@ const struct br_rpc_command br_rpc_session_commands[] = {
     {0},
 };
 
+/* Answers with an error, and ends the connection once the client can have read it. */
 static void refuse_and_disconnect(struct br_client *client, uint64_t seq, const char *error)
 {
     br_client_answer(client, NULL, seq, error, NULL);
@@ -72,12 +73,24 @@ void br_client_execute(struct br_client *client, struct br_request *request)
     bool is_auth = request->command != NULL && request->command->execute == execute_auth;
     BR_ASSERT(client->state == BR_CLIENT_READING);
     client->rpc->stats.commands++;
-    if (!client->decoder.has_handshake && !is_handshake)
+    if (client->is_surplus) {
+        size_t max = client->rpc->clients_max;
+        br_request_error(request, "Too many clients: this agent serves %zu at once; close some%s", max,
+                         max < BR_RPC_CLIENTS_MAX ? ", or raise its limit of open files (ulimit -Hn)" : "");
+        refuse_and_disconnect(client, request->seq, request->why);
+    } else if (!client->decoder.has_handshake && !is_handshake) {
         refuse_and_disconnect(client, request->seq, "Handshake required");
-    else if (!client->is_authenticated && !is_handshake && !is_auth)
+        br_client_log_refusal(client, "Handshake required");
+    } else if (!client->is_authenticated && !is_handshake && !is_auth) {
         br_client_answer(client, NULL, request->seq, "Authentication required", NULL);
-    else if (request->command == NULL)
+        br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
+               "Client sending commands before auth");
+    } else if (request->command == NULL) {
+        char name[BR_LOG_SHOWN_MAX];
+        (void)br_log_shown(br_bytes_string(client->decoder.unknown_name), name);
         refuse_and_disconnect(client, request->seq, "Unsupported command");
-    else
+        br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
+    } else {
         dispatch_request(client, request);
+    }
 }

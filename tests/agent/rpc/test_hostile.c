@@ -87,7 +87,7 @@ static void test_streams_and_connections_are_bounded(void **state)
     receive(&client);
     for (unsigned i = 1; i <= 64; i++)
         expect_header(&client, i, "");
-    expect_header(&client, 65, "Too many streams on one connection");
+    expect_header(&client, 65, "Too many streams on one connection: at most 64");
     for (unsigned i = 0; i < 600; i++) {
         many[i] = open_client(0);
         turn();

@@ -318,6 +318,7 @@ static void test_damaged_requests_do_no_harm(void **state)
         int step = br_rpc_decode(&decoder, br_bytes(copy, size), &consumed, &request);
         assert_true(step == 0 || step == BR_MP_MORE || step == BRUIT_EFORMAT);
         assert_true(consumed <= size);
+        br_blob_release(&request.converted);
         free(copy);
     }
 }
@@ -382,6 +383,27 @@ static void test_the_largest_member_fits(void **state)
     }
 }
 
+/* Rust's client sends a payload as an array of numbers, and others confuse empty lists and maps. Go accepts both. */
+static void test_unusual_forms_of_payloads_and_filters_are_accepted(void **state)
+{
+    (void)state;
+    header("query", 1);
+    br_mp_write_map(&w, 4);
+    pair("Name", "up");
+    br_mp_write_key(&w, "FilterNodes");
+    br_mp_write_map(&w, 0);
+    br_mp_write_key(&w, "FilterTags");
+    br_mp_write_array(&w, 0);
+    br_mp_write_key(&w, "Payload");
+    br_write_bytes(&w, br_bytes_text("\x92h\xcd\x00\xff"));
+    decode_all();
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Payload"), br_bytes_text("h\xff")));
+    assert_true(br_bytes_equal(ARG(struct bruit_bytes, "Name"), br_bytes_text("up")));
+    br_blob_release(&request.converted);
+    w.at[-2] = 1; /* 511 is not a byte */
+    assert_int_equal(error_of(br_writer_bytes(&w)), BRUIT_EFORMAT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -397,6 +419,7 @@ int main(void)
         cmocka_unit_test_setup(test_damaged_requests_do_no_harm, setup),
         cmocka_unit_test_setup(test_member_is_written_as_serf_writes_it, setup),
         cmocka_unit_test_setup(test_the_largest_member_fits, setup),
+        cmocka_unit_test_setup(test_unusual_forms_of_payloads_and_filters_are_accepted, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

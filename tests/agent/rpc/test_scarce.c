@@ -97,6 +97,12 @@ static void test_clients_leave_descriptors_for_others(void **state)
     }
     br_rpc_stats_get(f.rpc, &stats);
     assert_int_equal(stats.clients, 50);
+    command(&many[50], "handshake", 7, "x", "y");
+    expect_header(&many[50], 7,
+                  "Too many clients: this agent serves 50 at once; close some, "
+                  "or raise its limit of open files (ulimit -Hn)");
+    expect_end(&many[50]);
+    expect_end(&many[99]);
     for (unsigned i = 0; i < 100; i++)
         close_client(&many[i]);
 }
@@ -149,7 +155,10 @@ static void test_one_client_leaves_room_for_the_queries_of_others(void **state)
     receive(&greedy);
     assert_int_equal(f.query, 128);
     for (unsigned i = 1; i <= 256; i++)
-        expect_header(&greedy, i, i <= 128 ? "" : bruit_strerror(BRUIT_EBUSY));
+        expect_header(&greedy, i,
+                      i <= 128 ? ""
+                               : "Too many queries: 128 of at most 256 are running, and one client may "
+                                 "use half of the free places; wait, or use shorter timeouts");
     command(&other, "query", 1, "Name", "up");
     receive(&other);
     expect_header(&other, 1, "");

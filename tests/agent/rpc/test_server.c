@@ -576,6 +576,44 @@ static void test_stop_ends_streams_and_monitor(void **state)
     close_client(&client);
 }
 
+/* An operator who monitors the log sees why a client's requests fail. */
+static void test_refused_requests_are_logged(void **state)
+{
+    (void)state;
+    start("sekrit");
+    struct client early = open_client(0), client = open_client(0);
+    command(&early, "members", 1, NULL, NULL);
+    handshake(&client);
+    command(&client, "members", 1, NULL, NULL);
+    command(&client, "auth", 2, "AuthKey", "sekrit");
+    command(&client, "join", 3, "x", "y");
+    command(&client, "bogus", 4, NULL, NULL);
+    expect_end(&early);
+    expect_end(&client);
+    assert_int_equal(lines_with("[ERR] agent.ipc: Failed to evaluate request: Handshake required"), 1);
+    assert_int_equal(lines_with("[WARN] agent.ipc: Client sending commands before auth"), 1);
+    assert_int_equal(lines_with("agent: joining: [] replay: false"), 1);
+    assert_int_equal(lines_with("Failed to evaluate request: command 'bogus' not recognized"), 1);
+    close_client(&early);
+    close_client(&client);
+}
+
+/* A client whose network has died must not keep its place for ever. */
+static void test_connections_have_keepalive(void **state)
+{
+    int fd = -1, is_on = 0, idle_s = 0;
+    (void)state;
+    start("");
+    struct client client = open_client(0);
+    handshake(&client);
+    (void)uv_fileno((uv_handle_t *)&BR_LIST_OF(f.rpc->clients.next, struct br_client, link)->tcp, &fd);
+    (void)getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, &(socklen_t){sizeof is_on});
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &(socklen_t){sizeof idle_s});
+    assert_true(is_on);
+    assert_int_equal(idle_s, 15);
+    close_client(&client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -599,6 +637,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_join_of_nobody_and_of_too_many, setup, teardown),
         cmocka_unit_test_setup_teardown(test_streams_and_monitor_share_a_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stop_ends_streams_and_monitor, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_refused_requests_are_logged, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_connections_have_keepalive, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
