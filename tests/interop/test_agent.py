@@ -176,3 +176,14 @@ def test_rpc_listener_is_dual_stack_with_a_long_backlog(lab, network):
     agent.pause()
     with inside(side):
         lab.kept += [socket.create_connection(agent.rpc_address, 10) for _ in range(400)]
+
+
+# A client sends 2,000 events at once, far more than gossip carries. Each one that is confirmed arrives.
+@interop(**OURS)
+def test_burst_of_events_arrives_whole(lab):
+    _, (sender, receiver) = lab.cluster(real=0, ours=2, seed="ours")
+    request = msgpack.pack({"Command": "event", "Seq": 9}) + msgpack.pack({"Name": "e", "Payload": b"x" * 20})
+    receiver.stream("user")
+    threading.Thread(target=sender.rpc().socket.sendall, args=(request * 2000,), daemon=True).start()
+    assert all(sender.rpc().read()["Error"] == "" for _ in range(2000))
+    until(lambda: len(lab.reports("user")) == 2000, 10, lambda: f"all events, not {len(lab.reports('user'))}")

@@ -7,11 +7,23 @@
 
 #include "agent/events/coalesce.h"
 #include "base/time.h"
+#include "engine/backlog.h"
+
+/*
+ * Gossip sends the newest events first, and members ignore an event that is 512 behind the newest. So after this many
+ * events during one backlog, senders wait for their answer until the backlog is gone.
+ */
+#define BURST_MAX 128
+#define BACKLOG_POLL (2 * BRUIT_MILLISECOND)
+
+#define OVERLOADED "The event is queued, but members may miss it: gossip cannot keep up; send fewer events"
 
 struct events {
     struct br_coalescer members;
     struct br_user_coalescer users;
-    uv_timer_t flush_timer;
+    uv_timer_t flush_timer, backlog_timer;
+    size_t burst;              /* events sent since gossip last had no backlog */
+    struct br_calls throttled; /* `id` is the time at which the wait fails */
 };
 
 struct event_args {
@@ -71,15 +83,38 @@ static void route_event(struct br_agent *agent, const struct bruit_event *event)
         br_agent_ensure_timer(agent, &events->flush_timer, on_flush_timer, BR_COALESCE_QUIET);
 }
 
-/* `event`: sends a user event to the cluster. */
+/* Answers the throttled senders: all once the backlog is gone, and with an error those that have waited too long. */
+static void on_backlog_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    struct events *events = br_feature_state(agent, &br_feature_events);
+    bool has_backlog = br_engine_has_backlog(agent->engine);
+    while (events->throttled.first != NULL &&
+           (!has_backlog || events->throttled.first->id <= br_agent_now(agent)))
+        br_call_finish(events->throttled.first, has_backlog ? OVERLOADED : NULL, NULL);
+    if (!has_backlog)
+        events->burst = 0;
+    if (events->throttled.count > 0)
+        br_agent_start_timer(agent, timer, on_backlog_timer, BACKLOG_POLL);
+}
+
+/* `event`: sends a user event to the cluster. A sender that is faster than gossip gets its answer later. */
 static const char *execute_event(struct br_request *request)
 {
     const struct event_args *args = request->args;
     struct br_agent *agent = request->agent;
+    struct events *events = request->state;
+    if (!br_engine_has_backlog(agent->engine))
+        events->burst = 0;
     BR_LOG(agent, DEBUG, "Requesting user event send: %s. Coalesced: %s. Payload: \"%s\"",
            BR_ESCAPED(args->name), args->coalesce ? "true" : "false", BR_ESCAPED(args->payload));
     int error =
         bruit_user_event(agent->engine, args->name, args->payload, args->coalesce, br_agent_now(agent));
+    if (error == 0 && ++events->burst >= BURST_MAX) {
+        bruit_time deadline = br_time_add(br_agent_now(agent), agent->options.broadcast_timeout);
+        br_call_open(request, &events->throttled, BR_CALL_BLOCKING, deadline);
+        br_agent_ensure_timer(agent, &events->backlog_timer, on_backlog_timer, BACKLOG_POLL);
+    }
     if (error == 0)
         return NULL;
     if (bruit_user_event_check(agent->engine, args->name, args->payload, request->why, BR_WHY_MAX) == 0)

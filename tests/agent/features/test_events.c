@@ -1,0 +1,48 @@
+/* Clients that send user events faster than gossip carries them. */
+#include "agent/rpc/lab.h"
+
+static bool has_backlog;
+
+bool __wrap_br_engine_has_backlog(const struct bruit_engine *engine);
+
+bool __wrap_br_engine_has_backlog(const struct bruit_engine *engine)
+{
+    (void)engine;
+    return has_backlog;
+}
+
+/* Sends events during a backlog, up to the one whose answer is held back. */
+static void send_burst(struct client *client)
+{
+    has_backlog = true;
+    for (uint64_t seq = 1; seq <= 128; seq++)
+        command(client, "event", seq, "Name", "e");
+    for (uint64_t seq = 1; seq < 128; seq++)
+        expect_header(client, seq, "");
+    assert_non_null(blocking_call());
+}
+
+/* The sender goes on when gossip has caught up, and gets an error when it has not within the broadcast timeout. */
+static void test_fast_sender_waits_and_learns_of_overload(void **state)
+{
+    (void)state;
+    start("");
+    struct client client = open_client(0);
+    handshake(&client);
+    send_burst(&client);
+    has_backlog = false;
+    expect_header(&client, 128, "");
+    send_burst(&client);
+    f.now += f.agent.options.broadcast_timeout;
+    expect_header(&client, 128,
+                  "The event is queued, but members may miss it: gossip cannot keep up; send fewer events");
+    close_client(&client);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_fast_sender_waits_and_learns_of_overload, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
