@@ -12,7 +12,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define TOO_LATE "Serf can't Join after Leave or Shutdown"
 
@@ -99,6 +98,23 @@ static const char *describe_failures(struct br_blob *out, const struct bruit_uv_
     return br_blob_string(out);
 }
 
+/* Whether an unmapped address belongs to this host. */
+static bool is_local_ip(const struct bruit_addr *addr)
+{
+    uv_interface_address_t *interfaces = NULL;
+    struct bruit_addr local;
+    int count = 0;
+    bool is_local = addr->size == 4 && addr->ip[0] == 127;
+    (void)uv_interface_addresses(&interfaces, &count); /* the list is empty after an error */
+    for (int i = 0; i < count && !is_local; i++) {
+        union br_sockaddr name;
+        memcpy(&name, &interfaces[i].address, sizeof interfaces[i].address);
+        is_local = br_sockaddr_read(&local, &name) && br_bytes_equal(br_addr_ip(&local), br_addr_ip(addr));
+    }
+    uv_free_interface_addresses(interfaces, count);
+    return is_local;
+}
+
 /* Whether an address leads to this agent: the advertised one, the bound one, or a local one under a wildcard. */
 static bool is_own_address(const struct br_agent *agent, struct bruit_addr addr)
 {
@@ -108,19 +124,8 @@ static bool is_own_address(const struct br_agent *agent, struct bruit_addr addr)
     bound = br_addr_unmapped(&bound);
     if (br_addr_equal(&addr, &advertised) || br_addr_equal(&addr, &bound))
         return true;
-    if (addr.port != bound.port || memcmp(bound.ip, (uint8_t[16]){0}, bound.size) != 0)
-        return false;
-    /* The route to a local address has that address as its source. Connecting a UDP socket sends nothing. */
-    union br_sockaddr name;
-    struct bruit_addr source = {.size = 0};
-    socklen_t size = br_sockaddr_write(&name, &addr, addr.size == 4 ? AF_INET : AF_INET6);
-    int fd = socket(name.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return false;
-    if (connect(fd, &name.any, size) == 0 && getsockname(fd, &name.any, &size) == 0)
-        (void)br_sockaddr_read(&source, &name);
-    (void)close(fd);
-    return br_bytes_equal(br_addr_ip(&source), br_addr_ip(&addr)) || (addr.size == 4 && addr.ip[0] == 127);
+    return addr.port == bound.port && memcmp(bound.ip, (uint8_t[16]){0}, bound.size) == 0 &&
+           is_local_ip(&addr);
 }
 
 /* Whether a join has reached another member. If we are still alone, even a foreign address has led back to us. */
