@@ -130,3 +130,16 @@ def test_the_log_file_rotates(lab):
 
     code, output, _ = lab.command("ours", *agent.argv(None)[1:])
     assert code == 1 and f"Failed to open the log file '{log}'" in output, output
+
+
+# The generation file is lost, and a peer remembers a higher number. The agent takes one above that, and saves it.
+@interop(needs_serf=False, long=True)
+def test_a_raised_generation_is_saved(lab):
+    folder = Folder(lab)
+    peer = lab.agent("ours", flags=["-detector=heartbeat"])
+    agent = lab.agent("ours", join=peer, flags=["-detector=heartbeat", "-generation-file=" + folder.file("g", "40")])
+    lab.agree()
+    agent.kill()
+    os.remove(folder.file("g"))
+    agent.start(join=peer)
+    until(lambda: int(folder.text("g")) > 41, 60, "a generation above 41 in the file")
