@@ -138,6 +138,7 @@ class Case:
     def said(self):
         text = self.text.replace(self.folder, "@").replace("Bruit agent", "Serf agent")
         text = re.sub(r"\b127\.%s\.%s\." % tuple(self.net.split(".")[1:3]), "127.0.4.", text)
+        text = re.sub(r"(exit status \d+)[ ;].*", r"\1", text)  # ours adds why a handler failed
         if self.port:
             text = text.replace(":%d'" % self.port, ":7946'")
         if "-node" not in self.vector["args"]:
