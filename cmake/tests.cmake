@@ -225,3 +225,11 @@ if(EXISTS ${BRUIT_VECTORS}/decode.py AND NOT BRUIT_FUZZ)
     set_tests_properties(vectors/memberlist vectors/serf PROPERTIES LABELS "unit;vectors" TIMEOUT 600
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
+
+# With sanitizers, optimising takes four times as long as compiling. It pays only for the code in which tests spend
+# their time: the core, the simulated world and the models.
+if(BRUIT_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+    get_directory_property(targets BUILDSYSTEM_TARGETS)
+    list(FILTER targets INCLUDE REGEX "^(test-|bench-|fuzz_|br-(agent|cli|text|uv|sim-tool)$)")
+    set_property(TARGET ${targets} APPEND PROPERTY COMPILE_OPTIONS -O0)
+endif()
