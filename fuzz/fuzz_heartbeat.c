@@ -43,13 +43,13 @@ static struct bruit_engine *member_of(uint8_t choice)
     return engine;
 }
 
-static void encode(struct br_writer *w, int type, const struct br_beat_block *block)
+static void encode(struct br_writer *w, int type, const struct br_heartbeat_block *block)
 {
     switch (type) {
-    case BR_BEAT_BLOCK_ENTRY: br_beat_entry_encode(w, &block->entry); break;
-    case BR_BEAT_BLOCK_BEATS: br_beat_beats_encode(w, &block->bucket); break;
-    case BR_BEAT_BLOCK_NEWER: br_beat_newer_encode(w, &block->bucket); break;
-    default: br_beat_list_encode(w, &block->bucket); break;
+    case BR_HEARTBEAT_BLOCK_ENTRY: br_heartbeat_entry_encode(w, &block->entry); break;
+    case BR_HEARTBEAT_BLOCK_COUNTERS: br_heartbeat_counters_encode(w, &block->bucket); break;
+    case BR_HEARTBEAT_BLOCK_NEWER: br_heartbeat_newer_encode(w, &block->bucket); break;
+    default: br_heartbeat_list_encode(w, &block->bucket); break;
     }
 }
 
@@ -57,19 +57,19 @@ static void encode(struct br_writer *w, int type, const struct br_beat_block *bl
 static void decode(struct bruit_bytes blocks)
 {
     static uint8_t again[sizeof copy];
-    struct br_beat_block block;
+    struct br_heartbeat_block block;
     struct br_reader r;
     br_reader_init(&r, blocks);
-    for (int type; (type = br_beat_block_decode(&block, &r)) > 0;) {
+    for (int type; (type = br_heartbeat_block_decode(&block, &r)) > 0;) {
         struct br_writer w;
         struct br_writer v;
         struct br_reader s;
-        struct br_beat_block second;
+        struct br_heartbeat_block second;
         br_writer_init(&w, copy, sizeof copy);
         encode(&w, type, &block);
         BR_ASSERT(!w.failed);
         br_reader_init(&s, br_writer_bytes(&w));
-        BR_ASSERT(br_beat_block_decode(&second, &s) == type);
+        BR_ASSERT(br_heartbeat_block_decode(&second, &s) == type);
         br_writer_init(&v, again, sizeof again);
         encode(&v, type, &second);
         BR_ASSERT(br_bytes_equal(br_writer_bytes(&w), br_writer_bytes(&v)));
@@ -78,13 +78,13 @@ static void decode(struct bruit_bytes blocks)
 
 static void check_answer(struct bruit_bytes packet)
 {
-    struct br_beat_header header;
+    struct br_heartbeat_header header;
     struct br_reader r;
     if (packet.size == 0 || packet.data[0] != BR_HEARTBEAT)
         return; /* a compound, or modules' news */
     br_reader_init(&r, br_bytes(packet.data + 1, packet.size - 1));
-    BR_ASSERT(br_beat_header_decode(&header, &r) == 0);
-    BR_ASSERT(br_beat_check(r) == 0);
+    BR_ASSERT(br_heartbeat_header_decode(&header, &r) == 0);
+    BR_ASSERT(br_heartbeat_check(r) == 0);
 }
 
 static void pull(struct bruit_engine *engine, bruit_time now)
@@ -112,7 +112,7 @@ static void tell(struct bruit_engine *engine, struct bruit_bytes message, bruit_
     struct bruit_bytes whole = br_bytes(copy, message.size + 1);
     (void)bruit_recv_datagram(engine, &from, whole, now);
     pull(engine, now);
-    if (message.size > 1 && message.data[1] == BR_BEAT_STATE &&
+    if (message.size > 1 && message.data[1] == BR_HEARTBEAT_STATE &&
         bruit_stream_accepted(engine, &from, &stream, now) == 0) {
         (void)bruit_recv_stream(engine, stream, whole, now);
         pull(engine, now);

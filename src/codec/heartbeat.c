@@ -9,7 +9,7 @@
 static const uint8_t id_key[16] = {0xad, 0xf8, 0x54, 0x58, 0xa2, 0xbb, 0x4a, 0x9a,
                                    0xaf, 0xdc, 0x56, 0x20, 0x27, 0x3d, 0x3c, 0xf1};
 
-uint64_t br_beat_id(struct bruit_bytes name)
+uint64_t br_heartbeat_id(struct bruit_bytes name)
 {
     return br_siphash13(id_key, name);
 }
@@ -72,7 +72,7 @@ static void write_long(struct br_writer *w, struct bruit_bytes bytes)
 
 /* ---- items ---- */
 
-static void read_item(struct br_reader *r, struct br_beat_item *out)
+static void read_item(struct br_reader *r, struct br_heartbeat_item *out)
 {
     out->version = read_number(r);
     uint8_t deleted = br_read_u8(r);
@@ -80,12 +80,12 @@ static void read_item(struct br_reader *r, struct br_beat_item *out)
     out->ttl = read_number(r);
     out->key = read_short(r);
     out->value = read_long(r);
-    if (deleted > 1 || out->key.size == 0 || out->key.size > BR_BEAT_KEY_MAX ||
-        out->value.size > BR_BEAT_VALUE_MAX)
+    if (deleted > 1 || out->key.size == 0 || out->key.size > BR_HEARTBEAT_KEY_MAX ||
+        out->value.size > BR_HEARTBEAT_VALUE_MAX)
         br_reader_fail(r);
 }
 
-void br_beat_item_encode(struct br_writer *w, const struct br_beat_item *item)
+void br_heartbeat_item_encode(struct br_writer *w, const struct br_heartbeat_item *item)
 {
     write_number(w, item->version);
     br_write_u8(w, item->is_deleted);
@@ -94,13 +94,13 @@ void br_beat_item_encode(struct br_writer *w, const struct br_beat_item *item)
     write_long(w, item->value);
 }
 
-size_t br_beat_item_size(const struct br_beat_item *item)
+size_t br_heartbeat_item_size(const struct br_heartbeat_item *item)
 {
     return number_size(item->version) + 1 + number_size(item->ttl) + 1 + item->key.size + 2 +
            item->value.size;
 }
 
-bool br_beat_item_next(struct bruit_bytes *items, struct br_beat_item *out)
+bool br_heartbeat_item_next(struct bruit_bytes *items, struct br_heartbeat_item *out)
 {
     struct br_reader r;
     if (items->size == 0)
@@ -115,7 +115,7 @@ bool br_beat_item_next(struct bruit_bytes *items, struct br_beat_item *out)
 static struct bruit_bytes read_items(struct br_reader *r, uint8_t count)
 {
     struct bruit_bytes from = br_reader_rest(r);
-    struct br_beat_item item;
+    struct br_heartbeat_item item;
     uint32_t last = 0;
     for (unsigned i = 0; i < count && !r->failed; i++) {
         read_item(r, &item);
@@ -152,28 +152,29 @@ static void write_identity(struct br_writer *w, const struct br_alive *identity)
     write_long(w, identity->meta);
 }
 
-static void read_entry(struct br_reader *r, struct br_beat_entry *out)
+static void read_entry(struct br_reader *r, struct br_heartbeat_entry *out)
 {
-    *out = (struct br_beat_entry){.id = br_read_u64(r), .flags = br_read_u8(r)};
+    *out = (struct br_heartbeat_entry){.id = br_read_u64(r), .flags = br_read_u8(r)};
     out->generation = read_number(r);
     out->heartbeat = read_number(r);
     out->version = read_number(r);
     out->tag = br_read_u16(r);
-    if (out->flags & (BR_BEAT_WANTED | BR_BEAT_ITEMS))
+    if (out->flags & (BR_HEARTBEAT_WANTED | BR_HEARTBEAT_ITEMS))
         out->floor = read_number(r);
-    if (out->flags & BR_BEAT_IDENTITY)
+    if (out->flags & BR_HEARTBEAT_IDENTITY)
         read_identity(r, &out->identity);
-    if (out->flags & BR_BEAT_ITEMS) {
+    if (out->flags & BR_HEARTBEAT_ITEMS) {
         out->item_count = br_read_u8(r);
-        if (out->item_count > BR_BEAT_ITEMS_MAX)
+        if (out->item_count > BR_HEARTBEAT_ITEMS_MAX)
             br_reader_fail(r);
         out->items = read_items(r, out->item_count);
     }
-    if (out->flags & ~BR_BEAT_FLAGS || (out->flags & BR_BEAT_RESET && !(out->flags & BR_BEAT_ITEMS)))
+    if (out->flags & ~BR_HEARTBEAT_FLAGS ||
+        (out->flags & BR_HEARTBEAT_RESET && !(out->flags & BR_HEARTBEAT_ITEMS)))
         br_reader_fail(r);
 }
 
-static void write_entry(struct br_writer *w, const struct br_beat_entry *entry)
+static void write_entry(struct br_writer *w, const struct br_heartbeat_entry *entry)
 {
     br_write_u64(w, entry->id);
     br_write_u8(w, entry->flags);
@@ -181,64 +182,67 @@ static void write_entry(struct br_writer *w, const struct br_beat_entry *entry)
     write_number(w, entry->heartbeat);
     write_number(w, entry->version);
     br_write_u16(w, entry->tag);
-    if (entry->flags & (BR_BEAT_WANTED | BR_BEAT_ITEMS))
+    if (entry->flags & (BR_HEARTBEAT_WANTED | BR_HEARTBEAT_ITEMS))
         write_number(w, entry->floor);
-    if (entry->flags & BR_BEAT_IDENTITY)
+    if (entry->flags & BR_HEARTBEAT_IDENTITY)
         write_identity(w, &entry->identity);
-    if (entry->flags & BR_BEAT_ITEMS) {
+    if (entry->flags & BR_HEARTBEAT_ITEMS) {
         br_write_u8(w, entry->item_count);
         br_write_bytes(w, entry->items);
     }
 }
 
-void br_beat_entry_encode(struct br_writer *w, const struct br_beat_entry *entry)
+void br_heartbeat_entry_encode(struct br_writer *w, const struct br_heartbeat_entry *entry)
 {
-    br_write_u8(w, BR_BEAT_BLOCK_ENTRY);
+    br_write_u8(w, BR_HEARTBEAT_BLOCK_ENTRY);
     write_entry(w, entry);
 }
 
 /* ---- headers ---- */
 
-int br_beat_header_decode(struct br_beat_header *out, struct br_reader *r)
+int br_heartbeat_header_decode(struct br_heartbeat_header *out, struct br_reader *r)
 {
-    *out = (struct br_beat_header){0};
+    *out = (struct br_heartbeat_header){0};
     uint8_t format = br_read_u8(r);
     uint8_t kind = br_read_u8(r);
     read_entry(r, &out->sender);
-    out->kind = (enum br_beat_kind)kind;
-    bool is_plain = (out->sender.flags & (BR_BEAT_FLAGS & ~(BR_BEAT_LEFT | BR_BEAT_IDENTITY))) == 0;
-    return r->failed || format != BR_BEAT_FORMAT || kind > BR_BEAT_PULL || !is_plain ? BRUIT_EFORMAT : 0;
+    out->kind = (enum br_heartbeat_kind)kind;
+    bool is_plain =
+        (out->sender.flags & (BR_HEARTBEAT_FLAGS & ~(BR_HEARTBEAT_LEFT | BR_HEARTBEAT_IDENTITY))) == 0;
+    return r->failed || format != BR_HEARTBEAT_FORMAT || kind > BR_HEARTBEAT_PULL || !is_plain ? BRUIT_EFORMAT
+                                                                                               : 0;
 }
 
-void br_beat_header_encode(struct br_writer *w, enum br_beat_kind kind, const struct br_beat_entry *sender)
+void br_heartbeat_header_encode(struct br_writer *w, enum br_heartbeat_kind kind,
+                                const struct br_heartbeat_entry *sender)
 {
     br_write_u8(w, BR_HEARTBEAT);
-    br_write_u8(w, BR_BEAT_FORMAT);
+    br_write_u8(w, BR_HEARTBEAT_FORMAT);
     br_write_u8(w, (uint8_t)kind);
     write_entry(w, sender);
 }
 
-int br_beat_state_decode(struct br_beat_header *out, struct bruit_bytes growing, size_t *size)
+int br_heartbeat_state_decode(struct br_heartbeat_header *out, struct bruit_bytes growing, size_t *size)
 {
     struct br_reader r;
-    if (growing.size < BR_BEAT_STATE_HEADER - 1)
+    if (growing.size < BR_HEARTBEAT_STATE_HEADER - 1)
         return BR_MP_MORE;
     br_reader_init(&r, growing);
     uint8_t format = br_read_u8(&r);
     uint8_t kind = br_read_u8(&r);
     uint8_t join = br_read_u8(&r);
-    *out = (struct br_beat_header){.kind = BR_BEAT_STATE, .join = join == 1};
+    *out = (struct br_heartbeat_header){.kind = BR_HEARTBEAT_STATE, .join = join == 1};
     out->blocks_size = br_read_u32(&r);
     out->document_size = br_read_u32(&r);
-    *size = BR_BEAT_STATE_HEADER - 1;
-    return format != BR_BEAT_FORMAT || kind != BR_BEAT_STATE || join > 1 ? BRUIT_EFORMAT : 0;
+    *size = BR_HEARTBEAT_STATE_HEADER - 1;
+    return format != BR_HEARTBEAT_FORMAT || kind != BR_HEARTBEAT_STATE || join > 1 ? BRUIT_EFORMAT : 0;
 }
 
-void br_beat_state_encode(struct br_writer *w, const struct br_beat_header *header)
+void br_heartbeat_state_encode(struct br_writer *w, const struct br_heartbeat_header *header)
 {
     br_write_u8(w, BR_HEARTBEAT);
-    br_write_u8(w, BR_BEAT_FORMAT);
-    br_write_u8(w, BR_BEAT_STATE);
+    br_write_u8(w, BR_HEARTBEAT_FORMAT);
+    br_write_u8(w, BR_HEARTBEAT_STATE);
     br_write_u8(w, header->join);
     br_write_u32(w, header->blocks_size);
     br_write_u32(w, header->document_size);
@@ -249,35 +253,35 @@ void br_beat_state_encode(struct br_writer *w, const struct br_beat_header *head
 /* In the byte of the depth: residues are wide. */
 #define WIDE 0x80
 
-static uint32_t modulus(const struct br_beat_bucket *bucket)
+static uint32_t modulus(const struct br_heartbeat_bucket *bucket)
 {
     return bucket->is_wide ? UINT16_MAX : UINT8_MAX;
 }
 
-uint16_t br_beat_residue(const struct br_beat_bucket *bucket, uint32_t heartbeat)
+uint16_t br_heartbeat_residue(const struct br_heartbeat_bucket *bucket, uint32_t heartbeat)
 {
     return (uint16_t)(heartbeat % modulus(bucket));
 }
 
 /* Of two that are as near the greater one; below 0 and beyond 32 bits there is nothing, and the checksum tells. */
-uint32_t br_beat_whole(const struct br_beat_bucket *bucket, uint16_t residue, uint32_t near)
+uint32_t br_heartbeat_whole(const struct br_heartbeat_bucket *bucket, uint16_t residue, uint32_t near)
 {
     uint32_t m = modulus(bucket);
     uint32_t above = (residue + m - near % m) % m;
     return above <= m / 2 ? near + above : near - (m - above);
 }
 
-static void read_place(struct br_reader *r, struct br_beat_bucket *out)
+static void read_place(struct br_reader *r, struct br_heartbeat_bucket *out)
 {
     uint8_t depth = br_read_u8(r);
     out->is_wide = (depth & WIDE) != 0;
     out->depth = depth & (WIDE - 1);
     out->index = read_number(r);
-    if (out->depth > BR_BEAT_DEPTH_MAX || out->index >> out->depth != 0)
+    if (out->depth > BR_HEARTBEAT_DEPTH_MAX || out->index >> out->depth != 0)
         br_reader_fail(r);
 }
 
-static void write_place(struct br_writer *w, uint8_t type, const struct br_beat_bucket *bucket)
+static void write_place(struct br_writer *w, uint8_t type, const struct br_heartbeat_bucket *bucket)
 {
     br_write_u8(w, type);
     br_write_u8(w, (uint8_t)(bucket->depth | (bucket->is_wide ? WIDE : 0)));
@@ -285,12 +289,12 @@ static void write_place(struct br_writer *w, uint8_t type, const struct br_beat_
 }
 
 /* The modulus itself says that nothing is said; more than it nobody writes. */
-static uint16_t read_residue(struct br_reader *r, const struct br_beat_bucket *bucket)
+static uint16_t read_residue(struct br_reader *r, const struct br_heartbeat_bucket *bucket)
 {
     return bucket->is_wide ? br_read_u16(r) : br_read_u8(r);
 }
 
-static void write_residue(struct br_writer *w, const struct br_beat_bucket *bucket, uint16_t residue)
+static void write_residue(struct br_writer *w, const struct br_heartbeat_bucket *bucket, uint16_t residue)
 {
     if (bucket->is_wide)
         br_write_u16(w, residue);
@@ -298,12 +302,12 @@ static void write_residue(struct br_writer *w, const struct br_beat_bucket *buck
         br_write_u8(w, (uint8_t)residue);
 }
 
-static size_t set_size(const struct br_beat_bucket *bucket)
+static size_t set_size(const struct br_heartbeat_bucket *bucket)
 {
     return ((size_t)bucket->count + 7) / 8;
 }
 
-static void read_beats(struct br_reader *r, struct br_beat_bucket *out)
+static void read_counters(struct br_reader *r, struct br_heartbeat_bucket *out)
 {
     read_place(r, out);
     out->checksum = br_read_u32(r);
@@ -314,21 +318,21 @@ static void read_beats(struct br_reader *r, struct br_beat_bucket *out)
         bool is_said = residue != modulus(out);
         out->residues[i] = is_said ? residue : 0;
         if (is_said)
-            br_beat_bucket_add(out, i);
+            br_heartbeat_bucket_add(out, i);
     }
 }
 
-void br_beat_beats_encode(struct br_writer *w, const struct br_beat_bucket *bucket)
+void br_heartbeat_counters_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket)
 {
-    write_place(w, BR_BEAT_BLOCK_BEATS, bucket);
+    write_place(w, BR_HEARTBEAT_BLOCK_COUNTERS, bucket);
     br_write_u32(w, bucket->checksum);
     br_write_u8(w, bucket->count);
     for (unsigned i = 0; i < bucket->count; i++)
         write_residue(w, bucket,
-                      br_beat_bucket_has(bucket, i) ? bucket->residues[i] : (uint16_t)modulus(bucket));
+                      br_heartbeat_bucket_has(bucket, i) ? bucket->residues[i] : (uint16_t)modulus(bucket));
 }
 
-static void read_newer(struct br_reader *r, struct br_beat_bucket *out)
+static void read_newer(struct br_reader *r, struct br_heartbeat_bucket *out)
 {
     read_place(r, out);
     out->checksum = br_read_u32(r);
@@ -338,58 +342,58 @@ static void read_newer(struct br_reader *r, struct br_beat_bucket *out)
     if (set.size > 0)
         memcpy(out->set, set.data, set.size);
     for (unsigned i = 0; i < out->count; i++)
-        out->residues[i] = br_beat_bucket_has(out, i) ? read_residue(r, out) : 0;
+        out->residues[i] = br_heartbeat_bucket_has(out, i) ? read_residue(r, out) : 0;
 }
 
-void br_beat_newer_encode(struct br_writer *w, const struct br_beat_bucket *bucket)
+void br_heartbeat_newer_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket)
 {
-    write_place(w, BR_BEAT_BLOCK_NEWER, bucket);
+    write_place(w, BR_HEARTBEAT_BLOCK_NEWER, bucket);
     br_write_u32(w, bucket->checksum);
     br_write_u8(w, bucket->count);
     br_write_bytes(w, br_bytes(bucket->set, set_size(bucket)));
     for (unsigned i = 0; i < bucket->count; i++)
-        if (br_beat_bucket_has(bucket, i))
+        if (br_heartbeat_bucket_has(bucket, i))
             write_residue(w, bucket, bucket->residues[i]);
 }
 
-static void read_list(struct br_reader *r, struct br_beat_bucket *out)
+static void read_list(struct br_reader *r, struct br_heartbeat_bucket *out)
 {
     read_place(r, out);
     out->count = br_read_u8(r);
 }
 
-void br_beat_list_encode(struct br_writer *w, const struct br_beat_bucket *bucket)
+void br_heartbeat_list_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket)
 {
-    write_place(w, BR_BEAT_BLOCK_LIST, bucket);
+    write_place(w, BR_HEARTBEAT_BLOCK_LIST, bucket);
     br_write_u8(w, bucket->count);
 }
 
 /* ---- blocks ---- */
 
-int br_beat_block_decode(struct br_beat_block *out, struct br_reader *r)
+int br_heartbeat_block_decode(struct br_heartbeat_block *out, struct br_reader *r)
 {
     if (br_reader_left(r) == 0 && !r->failed)
-        return BR_BEAT_END;
+        return BR_HEARTBEAT_END;
     uint8_t type = br_read_u8(r);
     switch (type) {
-    case BR_BEAT_BLOCK_ENTRY: read_entry(r, &out->entry); break;
-    case BR_BEAT_BLOCK_BEATS: read_beats(r, &out->bucket); break;
-    case BR_BEAT_BLOCK_NEWER: read_newer(r, &out->bucket); break;
-    case BR_BEAT_BLOCK_LIST: read_list(r, &out->bucket); break;
+    case BR_HEARTBEAT_BLOCK_ENTRY: read_entry(r, &out->entry); break;
+    case BR_HEARTBEAT_BLOCK_COUNTERS: read_counters(r, &out->bucket); break;
+    case BR_HEARTBEAT_BLOCK_NEWER: read_newer(r, &out->bucket); break;
+    case BR_HEARTBEAT_BLOCK_LIST: read_list(r, &out->bucket); break;
     default: return BRUIT_EFORMAT;
     }
     return r->failed ? BRUIT_EFORMAT : type;
 }
 
-int br_beat_check(struct br_reader r)
+int br_heartbeat_check(struct br_reader r)
 {
-    struct br_beat_block block;
+    struct br_heartbeat_block block;
     int type;
     unsigned listed = 0; /* entries that a list announced and that have not come */
-    while ((type = br_beat_block_decode(&block, &r)) > 0) {
-        if (listed > 0 && type != BR_BEAT_BLOCK_ENTRY)
+    while ((type = br_heartbeat_block_decode(&block, &r)) > 0) {
+        if (listed > 0 && type != BR_HEARTBEAT_BLOCK_ENTRY)
             return BRUIT_EFORMAT;
-        listed = type == BR_BEAT_BLOCK_LIST ? block.bucket.count : listed > 0 ? listed - 1 : 0;
+        listed = type == BR_HEARTBEAT_BLOCK_LIST ? block.bucket.count : listed > 0 ? listed - 1 : 0;
     }
     return type < 0 || listed > 0 ? BRUIT_EFORMAT : 0;
 }

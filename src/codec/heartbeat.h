@@ -29,39 +29,39 @@
 
 #include "codec/pushpull.h"
 
-#define BR_BEAT_FORMAT 1
+#define BR_HEARTBEAT_FORMAT 1
 
 /* The most members of a bucket, since the count is a byte. The members of a larger one are sent as entries. */
-#define BR_BEAT_BUCKET_MAX 255
+#define BR_HEARTBEAT_BUCKET_MAX 255
 
 /* Leading bits of an id that a bucket may have; 2^20 buckets are more than there can be members. */
-#define BR_BEAT_DEPTH_MAX 20
+#define BR_HEARTBEAT_DEPTH_MAX 20
 
 /* Bounds for the items of one entry. */
-#define BR_BEAT_KEY_MAX 64
-#define BR_BEAT_VALUE_MAX 512
-#define BR_BEAT_ITEMS_MAX 64
+#define BR_HEARTBEAT_KEY_MAX 64
+#define BR_HEARTBEAT_VALUE_MAX 512
+#define BR_HEARTBEAT_ITEMS_MAX 64
 
-enum br_beat_kind {
-    BR_BEAT_SYN = 0,   /* push-pull: answered with an ACK */
-    BR_BEAT_ACK = 1,   /* answered with an ACK2 when the other side lacks something */
-    BR_BEAT_ACK2 = 2,  /* answered with a DELTA when something is wanted */
-    BR_BEAT_DELTA = 3, /* what was wanted; never answered */
-    BR_BEAT_PULL = 4,  /* a SYN that tells nothing: answered with an ACK2 */
-    BR_BEAT_STATE = 5, /* on streams: everything */
+enum br_heartbeat_kind {
+    BR_HEARTBEAT_SYN = 0,   /* push-pull: answered with an ACK */
+    BR_HEARTBEAT_ACK = 1,   /* answered with an ACK2 when the other side lacks something */
+    BR_HEARTBEAT_ACK2 = 2,  /* answered with a DELTA when something is wanted */
+    BR_HEARTBEAT_DELTA = 3, /* what was wanted; never answered */
+    BR_HEARTBEAT_PULL = 4,  /* a SYN that tells nothing: answered with an ACK2 */
+    BR_HEARTBEAT_STATE = 5, /* on streams: everything */
 };
 
-enum br_beat_flag {
-    BR_BEAT_LEFT = 1,     /* the member has left */
-    BR_BEAT_WANTED = 2,   /* a question: send me what is above `version`, and deletions above `floor` */
-    BR_BEAT_IDENTITY = 4, /* the identity follows */
-    BR_BEAT_ITEMS = 8,    /* items follow, in the order of their versions */
-    BR_BEAT_RESET = 16,   /* with ITEMS: drop all earlier items first */
-    BR_BEAT_FLAGS = 31,
+enum br_heartbeat_flag {
+    BR_HEARTBEAT_LEFT = 1,     /* the member has left */
+    BR_HEARTBEAT_WANTED = 2,   /* a question: send me what is above `version`, and deletions above `floor` */
+    BR_HEARTBEAT_IDENTITY = 4, /* the identity follows */
+    BR_HEARTBEAT_ITEMS = 8,    /* items follow, in the order of their versions */
+    BR_HEARTBEAT_RESET = 16,   /* with ITEMS: drop all earlier items first */
+    BR_HEARTBEAT_FLAGS = 31,
 };
 
 /* An item that a member publishes about itself. `ttl` is its remaining lifetime in seconds; 0: it does not expire. */
-struct br_beat_item {
+struct br_heartbeat_item {
     uint32_t version;
     uint32_t ttl;
     bool is_deleted;
@@ -69,7 +69,7 @@ struct br_beat_item {
     struct bruit_bytes value;
 };
 
-struct br_beat_entry {
+struct br_heartbeat_entry {
     uint64_t id;
     uint32_t generation;
     uint32_t heartbeat;
@@ -80,36 +80,36 @@ struct br_beat_entry {
     uint8_t flags;
     uint8_t item_count;
     struct br_alive identity; /* with IDENTITY; its incarnation is the version at which it was last changed */
-    struct bruit_bytes items; /* of the message: br_beat_item_next() */
+    struct bruit_bytes items; /* of the message: br_heartbeat_item_next() */
 };
 
-enum br_beat_block_type {
-    BR_BEAT_END = 0,
-    BR_BEAT_BLOCK_ENTRY = 1,
-    BR_BEAT_BLOCK_BEATS = 2,
-    BR_BEAT_BLOCK_NEWER = 3,
-    BR_BEAT_BLOCK_LIST = 4,
+enum br_heartbeat_block_type {
+    BR_HEARTBEAT_END = 0,
+    BR_HEARTBEAT_BLOCK_ENTRY = 1,
+    BR_HEARTBEAT_BLOCK_COUNTERS = 2,
+    BR_HEARTBEAT_BLOCK_NEWER = 3,
+    BR_HEARTBEAT_BLOCK_LIST = 4,
 };
 
-struct br_beat_bucket {
+struct br_heartbeat_bucket {
     uint8_t depth;
     uint8_t count;
     bool is_wide;   /* residues of two bytes */
     uint32_t index; /* its leading `depth` bits */
     uint32_t checksum;
-    uint8_t set[32];                       /* a bit for each member about which something is said */
-    uint16_t residues[BR_BEAT_BUCKET_MAX]; /* by place in the bucket; of those not in the set: 0 */
+    uint8_t set[32];                            /* a bit for each member about which something is said */
+    uint16_t residues[BR_HEARTBEAT_BUCKET_MAX]; /* by place in the bucket; of those not in the set: 0 */
 };
 
-struct br_beat_block {
-    struct br_beat_entry entry;
-    struct br_beat_bucket bucket;
+struct br_heartbeat_block {
+    struct br_heartbeat_entry entry;
+    struct br_heartbeat_bucket bucket;
 };
 
-struct br_beat_header {
-    enum br_beat_kind kind;
-    struct br_beat_entry sender; /* datagrams */
-    bool join;                   /* streams */
+struct br_heartbeat_header {
+    enum br_heartbeat_kind kind;
+    struct br_heartbeat_entry sender; /* datagrams */
+    bool join;                        /* streams */
     uint32_t blocks_size;
     uint32_t document_size;
 };
@@ -117,56 +117,57 @@ struct br_beat_header {
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
 /* The header of a datagram's message, `r` behind it then: 0, or BRUIT_EFORMAT. */
-int br_beat_header_decode(struct br_beat_header *out, struct br_reader *r);
+int br_heartbeat_header_decode(struct br_heartbeat_header *out, struct br_reader *r);
 
 /*
- * The next block: an enum br_beat_block_type (END at the end), or BRUIT_EFORMAT. Only the member of `out` that the
+ * The next block: an enum br_heartbeat_block_type (END at the end), or BRUIT_EFORMAT. Only the member of `out` that the
  * type names is filled. What it borrows lives as long as the message.
  */
-int br_beat_block_decode(struct br_beat_block *out, struct br_reader *r);
+int br_heartbeat_block_decode(struct br_heartbeat_block *out, struct br_reader *r);
 
 /* Whether all blocks can be decoded: 0, or BRUIT_EFORMAT. `r` is where it was. */
-int br_beat_check(struct br_reader r);
+int br_heartbeat_check(struct br_reader r);
 
 /* The next item of an entry, from `items`, which was checked with the entry: false at the end. */
-bool br_beat_item_next(struct bruit_bytes *items, struct br_beat_item *out);
+bool br_heartbeat_item_next(struct bruit_bytes *items, struct br_heartbeat_item *out);
 
 /*
  * The header of a STATE, from the body (what follows the type byte) as far as it has come: 0 with its size in *size,
  * BR_MP_MORE, or BRUIT_EFORMAT.
  */
-int br_beat_state_decode(struct br_beat_header *out, struct bruit_bytes growing, size_t *size);
+int br_heartbeat_state_decode(struct br_heartbeat_header *out, struct bruit_bytes growing, size_t *size);
 
 /* ---- writing ------------------------------------------------------------------------------------------- */
 
 /* The type byte and the header; a full writer says so itself, here and below. */
-void br_beat_header_encode(struct br_writer *w, enum br_beat_kind kind, const struct br_beat_entry *sender);
-void br_beat_state_encode(struct br_writer *w, const struct br_beat_header *header);
-#define BR_BEAT_STATE_HEADER 12 /* bytes of it, type byte included */
+void br_heartbeat_header_encode(struct br_writer *w, enum br_heartbeat_kind kind,
+                                const struct br_heartbeat_entry *sender);
+void br_heartbeat_state_encode(struct br_writer *w, const struct br_heartbeat_header *header);
+#define BR_HEARTBEAT_STATE_HEADER 12 /* bytes of it, type byte included */
 
 /* An entry; with IDENTITY the identity is `identity`, with ITEMS the items are `items` as they are. */
-void br_beat_entry_encode(struct br_writer *w, const struct br_beat_entry *entry);
-void br_beat_item_encode(struct br_writer *w, const struct br_beat_item *item);
-size_t br_beat_item_size(const struct br_beat_item *item);
-void br_beat_beats_encode(struct br_writer *w, const struct br_beat_bucket *bucket);
-void br_beat_newer_encode(struct br_writer *w, const struct br_beat_bucket *bucket);
-void br_beat_list_encode(struct br_writer *w, const struct br_beat_bucket *bucket);
+void br_heartbeat_entry_encode(struct br_writer *w, const struct br_heartbeat_entry *entry);
+void br_heartbeat_item_encode(struct br_writer *w, const struct br_heartbeat_item *item);
+size_t br_heartbeat_item_size(const struct br_heartbeat_item *item);
+void br_heartbeat_counters_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket);
+void br_heartbeat_newer_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket);
+void br_heartbeat_list_encode(struct br_writer *w, const struct br_heartbeat_bucket *bucket);
 
-static inline bool br_beat_bucket_has(const struct br_beat_bucket *bucket, unsigned place)
+static inline bool br_heartbeat_bucket_has(const struct br_heartbeat_bucket *bucket, unsigned place)
 {
     return ((unsigned)bucket->set[place / 8] >> (place % 8) & 1u) != 0;
 }
 
-static inline void br_beat_bucket_add(struct br_beat_bucket *bucket, unsigned place)
+static inline void br_heartbeat_bucket_add(struct br_heartbeat_bucket *bucket, unsigned place)
 {
     bucket->set[place / 8] = (uint8_t)(bucket->set[place / 8] | 1u << (place % 8));
 }
 
 /* The residue of a heartbeat; and the heartbeat with this residue that is nearest to `near`. */
-uint16_t br_beat_residue(const struct br_beat_bucket *bucket, uint32_t heartbeat);
-uint32_t br_beat_whole(const struct br_beat_bucket *bucket, uint16_t residue, uint32_t near);
+uint16_t br_heartbeat_residue(const struct br_heartbeat_bucket *bucket, uint32_t heartbeat);
+uint32_t br_heartbeat_whole(const struct br_heartbeat_bucket *bucket, uint16_t residue, uint32_t near);
 
 /* The id of a member: the hash of its name with a fixed key, the same on every machine. */
-uint64_t br_beat_id(struct bruit_bytes name);
+uint64_t br_heartbeat_id(struct bruit_bytes name);
 
 #endif

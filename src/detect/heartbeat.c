@@ -50,15 +50,15 @@ static uint32_t add(uint32_t heartbeat, uint64_t count)
     return count > UINT32_MAX - heartbeat ? UINT32_MAX : heartbeat + (uint32_t)count;
 }
 
-static void add_beats(struct br_heartbeat *hb, uint64_t count)
+static void add_counters(struct br_heartbeat *hb, uint64_t count)
 {
     uint32_t *own = &hb->core->pulse.heartbeat[hb->core->self];
     *own = add(*own, count);
 }
 
-void br_heartbeat_beat(struct br_heartbeat *hb)
+void br_heartbeat_increment(struct br_heartbeat *hb)
 {
-    add_beats(hb, 1);
+    add_counters(hb, 1);
 }
 
 void br_heartbeat_begin(struct br_heartbeat *hb, uint32_t slot)
@@ -95,7 +95,7 @@ double br_heartbeat_phi(const struct br_heartbeat *hb, uint32_t slot)
 void br_heartbeat_delay(struct br_heartbeat *hb, bruit_time gap)
 {
     hb->stalled = br_time_add(hb->stalled, gap);
-    add_beats(hb, gap / hb->core->config.heartbeat.interval);
+    add_counters(hb, gap / hb->core->config.heartbeat.interval);
 }
 
 /* ---- claims ---- */
@@ -105,29 +105,29 @@ static bool is_too_far(uint32_t claimed, uint32_t known, uint32_t step)
     return claimed > known && claimed - known > step;
 }
 
-enum br_beat_relation br_heartbeat_relation(const struct br_heartbeat *hb, uint32_t slot,
-                                            const struct br_beat_entry *claim)
+enum br_heartbeat_relation br_heartbeat_relation(const struct br_heartbeat *hb, uint32_t slot,
+                                                 const struct br_heartbeat_entry *claim)
 {
     const struct br_core *core = hb->core;
     uint32_t generation = core->view.incarnation[slot];
     uint32_t heartbeat = core->pulse.heartbeat[slot];
     bool has_left = core->view.state[slot] == BRUIT_LEFT;
     if (claim->generation < generation)
-        return BR_BEAT_OLDER;
+        return BR_HEARTBEAT_OLDER;
     if (claim->generation > BR_HEARTBEAT_GENERATION_MAX ||
         is_too_far(claim->generation, generation, BR_HEARTBEAT_GENERATION_STEP))
-        return BR_BEAT_FORGED;
+        return BR_HEARTBEAT_FORGED;
     if (claim->generation > generation)
-        return BR_BEAT_REBORN;
+        return BR_HEARTBEAT_REBORN;
     if (is_too_far(claim->heartbeat, heartbeat, BR_HEARTBEAT_STEP))
-        return BR_BEAT_FORGED;
+        return BR_HEARTBEAT_FORGED;
     if (has_left)
-        return claim->flags & BR_BEAT_LEFT ? BR_BEAT_SAME : BR_BEAT_OLDER;
-    if (claim->flags & BR_BEAT_LEFT) /* a dead member does not become a left one */
-        return core->view.state[slot] == BRUIT_ALIVE ? BR_BEAT_GONE : BR_BEAT_SAME;
+        return claim->flags & BR_HEARTBEAT_LEFT ? BR_HEARTBEAT_SAME : BR_HEARTBEAT_OLDER;
+    if (claim->flags & BR_HEARTBEAT_LEFT) /* a dead member does not become a left one */
+        return core->view.state[slot] == BRUIT_ALIVE ? BR_HEARTBEAT_GONE : BR_HEARTBEAT_SAME;
     if (claim->heartbeat == heartbeat)
-        return BR_BEAT_SAME;
-    return claim->heartbeat > heartbeat ? BR_BEAT_NEWER : BR_BEAT_OLDER;
+        return BR_HEARTBEAT_SAME;
+    return claim->heartbeat > heartbeat ? BR_HEARTBEAT_NEWER : BR_HEARTBEAT_OLDER;
 }
 
 /*
@@ -228,7 +228,7 @@ static uint32_t new_grave(struct br_heartbeat *hb)
 void br_heartbeat_bury(struct br_heartbeat *hb, uint32_t slot)
 {
     const struct br_core *core = hb->core;
-    uint64_t id = br_beat_id(br_core_name(core, slot));
+    uint64_t id = br_heartbeat_id(br_core_name(core, slot));
     uint32_t index = find_grave(hb, id);
     if (index == BR_TABLE_NONE) {
         if (br_table_reserve(&hb->grave_by_id, 1) != 0 || (index = new_grave(hb)) == BR_TABLE_NONE)
@@ -246,7 +246,7 @@ void br_heartbeat_bury(struct br_heartbeat *hb, uint32_t slot)
  * there was time for, as with dead members that we still know: br_heartbeat_lives().
  */
 static bool is_old(const struct br_heartbeat *hb, const struct br_grave *grave,
-                   const struct br_beat_entry *claim)
+                   const struct br_heartbeat_entry *claim)
 {
     bruit_time age = br_time_since(grave->since, hb->core->now);
     if (claim->generation != grave->generation || age > BR_GRAVE_TIME)
@@ -255,7 +255,8 @@ static bool is_old(const struct br_heartbeat *hb, const struct br_grave *grave,
     return claim->heartbeat <= grave->heartbeat || claim->heartbeat - grave->heartbeat < rounds / 4;
 }
 
-const struct br_grave *br_heartbeat_grave(const struct br_heartbeat *hb, const struct br_beat_entry *claim)
+const struct br_grave *br_heartbeat_grave(const struct br_heartbeat *hb,
+                                          const struct br_heartbeat_entry *claim)
 {
     uint32_t index = find_grave(hb, claim->id);
     return index != BR_TABLE_NONE && is_old(hb, &hb->graves[index], claim) ? &hb->graves[index] : NULL;

@@ -67,13 +67,13 @@ struct br_heartbeat {
 };
 
 /* How a claim compares with what we know of the member. */
-enum br_beat_relation {
-    BR_BEAT_OLDER,
-    BR_BEAT_SAME,
-    BR_BEAT_NEWER,  /* a greater heartbeat of the same generation */
-    BR_BEAT_GONE,   /* the member has left, which is new to us */
-    BR_BEAT_REBORN, /* a greater generation */
-    BR_BEAT_FORGED, /* too far above what we know */
+enum br_heartbeat_relation {
+    BR_HEARTBEAT_OLDER,
+    BR_HEARTBEAT_SAME,
+    BR_HEARTBEAT_NEWER,  /* a greater heartbeat of the same generation */
+    BR_HEARTBEAT_GONE,   /* the member has left, which is new to us */
+    BR_HEARTBEAT_REBORN, /* a greater generation */
+    BR_HEARTBEAT_FORGED, /* too far above what we know */
 };
 
 void br_heartbeat_init(struct br_heartbeat *hb, struct br_core *core);
@@ -82,7 +82,7 @@ void br_heartbeat_fini(struct br_heartbeat *hb);
 int br_heartbeat_reserve(struct br_heartbeat *hb, uint32_t capacity);
 
 /* Increments our own heartbeat. */
-void br_heartbeat_beat(struct br_heartbeat *hb);
+void br_heartbeat_increment(struct br_heartbeat *hb);
 
 /* A member is alive from now on; and a greater heartbeat of it has arrived. */
 void br_heartbeat_begin(struct br_heartbeat *hb, uint32_t slot);
@@ -98,8 +98,8 @@ double br_heartbeat_phi(const struct br_heartbeat *hb, uint32_t slot);
 void br_heartbeat_delay(struct br_heartbeat *hb, bruit_time gap);
 
 /* Compares a claim with what we know of the member at `slot`. */
-enum br_beat_relation br_heartbeat_relation(const struct br_heartbeat *hb, uint32_t slot,
-                                            const struct br_beat_entry *claim);
+enum br_heartbeat_relation br_heartbeat_relation(const struct br_heartbeat *hb, uint32_t slot,
+                                                 const struct br_heartbeat_entry *claim);
 /* Is this heartbeat of a dead member great enough to show that it lives? */
 bool br_heartbeat_lives(const struct br_heartbeat *hb, uint32_t slot, uint32_t heartbeat);
 
@@ -135,6 +135,7 @@ bool br_heartbeat_is_young(const struct br_heartbeat *hb);
 /* The view is about to forget a member: keeps its numbers as a grave. Does nothing without memory. */
 void br_heartbeat_bury(struct br_heartbeat *hb, uint32_t slot);
 /* The grave of the member that an entry claims is alive, if the claim is no newer than the grave; else NULL. */
-const struct br_grave *br_heartbeat_grave(const struct br_heartbeat *hb, const struct br_beat_entry *claim);
+const struct br_grave *br_heartbeat_grave(const struct br_heartbeat *hb,
+                                          const struct br_heartbeat_entry *claim);
 
 #endif

@@ -356,8 +356,8 @@ int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity)
 {
     struct br_core *core = &engine->core;
     struct br_alive alive = *identity;
-    if (br_beat_is_on(engine))
-        return br_beat_self(engine, identity);
+    if (br_heartbeat_is_on(engine))
+        return br_heartbeat_self(engine, identity);
     if (core->incarnation == UINT32_MAX)
         return BRUIT_EFULL;
     alive.incarnation = core->incarnation + 1;
@@ -489,8 +489,8 @@ void br_claim_reap(struct bruit_engine *engine)
             continue;
         }
         br_hosts_changed(engine, slot, BRUIT_CHANGE_FORGOTTEN);
-        if (br_beat_is_on(engine))
-            br_beat_forget(engine, slot);
+        if (br_heartbeat_is_on(engine))
+            br_heartbeat_forget(engine, slot);
         br_view_remove(&core->view, slot);
     }
 }

@@ -74,7 +74,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
     br_rng_init(&engine->rng, core->config.seed, "members");
-    br_beat_init(engine, now);
+    br_engine_heartbeat_init(engine, now);
     br_awareness_init(&engine->awareness, core);
     br_suspicion_init(&engine->suspicion, core);
     br_probe_init(&engine->probe, core, &engine->awareness, now);
@@ -240,7 +240,7 @@ void bruit_engine_free(struct bruit_engine *engine)
         return;
     free_modules(engine);
     free_queues(engine);
-    br_beat_fini(engine);
+    br_engine_heartbeat_fini(engine);
     br_streams_fini(engine);
     br_join_fini(&engine->join);
     br_broadcast_fini(&engine->broadcast);

@@ -115,7 +115,7 @@ struct bruit_engine {
     /* With BRUIT_DETECTOR_HEARTBEAT only; then awareness, suspicion, probe and answer are idle. */
     struct br_heartbeat heartbeat;
     struct br_digest digest;
-    struct br_ring beat_sends; /* struct br_user_send: answers */
+    struct br_ring heartbeat_sends; /* struct br_user_send: answers */
     struct br_awareness awareness;
     struct br_suspicion suspicion;
     struct br_probe probe;
@@ -216,42 +216,42 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
 /* ---- engine/heartbeat/round.c ---- */
 
-static inline bool br_beat_is_on(const struct bruit_engine *engine)
+static inline bool br_heartbeat_is_on(const struct bruit_engine *engine)
 {
     return engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT;
 }
 
-void br_beat_init(struct bruit_engine *engine, bruit_time now);
-void br_beat_fini(struct bruit_engine *engine);
+void br_engine_heartbeat_init(struct bruit_engine *engine, bruit_time now);
+void br_engine_heartbeat_fini(struct bruit_engine *engine);
 
 /* As br_claim_self(), with heartbeats. */
-int br_beat_self(struct bruit_engine *engine, const struct br_alive *identity);
+int br_heartbeat_self(struct bruit_engine *engine, const struct br_alive *identity);
 
 /* Begins a round when it is due: our heartbeat grows, silent members are declared dead, old dead ones forgotten. */
-void br_beat_tick(struct bruit_engine *engine);
+void br_heartbeat_tick(struct bruit_engine *engine);
 /* The view is about to forget a member. */
-void br_beat_forget(struct bruit_engine *engine, uint32_t slot);
+void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot);
 /* We are leaving: begins to tell it. */
-void br_beat_leave(struct bruit_engine *engine);
+void br_heartbeat_leave(struct bruit_engine *engine);
 /* The part of br_engine_preload() for heartbeats; new members have the slots from `from` on. */
-int br_beat_preload(struct bruit_engine *engine, uint32_t from);
+int br_heartbeat_preload(struct bruit_engine *engine, uint32_t from);
 
 /* A message of the other detector came: counts it, and tells the log once a minute. */
-void br_beat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
+void br_heartbeat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
 
 /* ---- engine/heartbeat/input.c ---- */
 
 /* The message of a datagram, without its type byte: 0, or BRUIT_ENOMEM. */
-int br_beat_take(struct bruit_engine *engine, struct bruit_bytes body);
+int br_heartbeat_take(struct bruit_engine *engine, struct bruit_bytes body);
 
 /* ---- engine/heartbeat/exchange.c ---- */
 
 /* Writes the message of a stream: with `join` all we know, else only the document of the modules. */
-int br_beat_state_write(struct bruit_engine *engine, bool join, struct br_buffer *out,
-                        struct bruit_bytes *message);
+int br_heartbeat_state_write(struct bruit_engine *engine, bool join, struct br_buffer *out,
+                             struct bruit_bytes *message);
 /* Merges it. `rest` is what follows the header. 0, BRUIT_EFORMAT or BRUIT_ENOMEM. */
-int br_beat_state_merge(struct bruit_engine *engine, const struct br_beat_header *header,
-                        struct bruit_bytes rest, bool active);
+int br_heartbeat_state_merge(struct bruit_engine *engine, const struct br_heartbeat_header *header,
+                             struct bruit_bytes rest, bool active);
 
 /* ---- exchange.c ---- */
 

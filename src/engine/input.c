@@ -38,7 +38,7 @@ static void give_back_stall(struct bruit_engine *engine, bruit_time gap)
     br_probe_delay(&engine->probe, gap);
     br_suspicion_delay(&engine->suspicion, gap);
     br_answer_delay(&engine->answer, gap);
-    if (br_beat_is_on(engine))
+    if (br_heartbeat_is_on(engine))
         br_heartbeat_delay(&engine->heartbeat, gap);
 }
 
@@ -51,7 +51,7 @@ static void notice_stall(struct bruit_engine *engine)
     const struct br_core *core = &engine->core;
     bruit_time missed = br_time_max(bruit_deadline(engine), engine->stalled_until);
     bruit_time gap = br_time_since(missed, core->now);
-    bool has_detector = core->config.probe_interval > 0 || br_beat_is_on(engine);
+    bool has_detector = core->config.probe_interval > 0 || br_heartbeat_is_on(engine);
     if (gap > stall_threshold(core) && has_detector && core->config.stall_guard)
         give_back_stall(engine, gap);
 }
@@ -60,7 +60,8 @@ static void notice_stall(struct bruit_engine *engine)
 __attribute__((noinline)) static void pass_time_with_checks(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
-    if (BR_UNLIKELY(now == BRUIT_NEVER)) /* a tick at the deadline of an idle engine, at which nothing is due */
+    if (BR_UNLIKELY(now ==
+                    BRUIT_NEVER)) /* a tick at the deadline of an idle engine, at which nothing is due */
         now = core->now;
     br_misuse_check(engine, now);
     bruit_time silence = br_time_since(core->now, now);
@@ -199,8 +200,8 @@ static int take_leaf(void *context, enum br_message_type type, struct bruit_byte
 {
     struct bruit_engine *engine = context;
     engine->core.stats.messages_in++;
-    if (BR_UNLIKELY((type == BR_HEARTBEAT) != br_beat_is_on(engine)) && type != BR_USER) {
-        br_beat_differs(engine, engine->packet_from, false);
+    if (BR_UNLIKELY((type == BR_HEARTBEAT) != br_heartbeat_is_on(engine)) && type != BR_USER) {
+        br_heartbeat_differs(engine, engine->packet_from, false);
         return 0;
     }
     switch (type) {
@@ -211,7 +212,7 @@ static int take_leaf(void *context, enum br_message_type type, struct bruit_byte
     case BR_ALIVE: return take_alive(engine, body);
     case BR_SUSPECT: return take_suspect(engine, body);
     case BR_DEAD: return take_dead(engine, body);
-    case BR_HEARTBEAT: return br_beat_take(engine, body);
+    case BR_HEARTBEAT: return br_heartbeat_take(engine, body);
     case BR_USER: br_hosts_user_message(engine, body, engine->packet_from); return 0;
     default: /* the codec lets no other type through */ return 0;
     }
@@ -307,7 +308,7 @@ static void tick_sync(struct bruit_engine *engine)
 {
     uint32_t slot;
     while ((slot = br_sync_tick(&engine->sync, engine->core.now)) != 0) {
-        if (br_beat_is_on(engine) && !engine->has_document)
+        if (br_heartbeat_is_on(engine) && !engine->has_document)
             continue; /* heartbeat gossip spreads everything else */
         struct bruit_addr to = br_core_addr(&engine->core, slot);
         BR_TRACE(&engine->core.tracer, syncing, .name = br_core_name(&engine->core, slot), .addr = to);
@@ -323,8 +324,8 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     tick_suspicion(engine);
     tick_probe(engine);
     br_answer_tick(&engine->answer, engine->core.now);
-    if (br_beat_is_on(engine))
-        br_beat_tick(engine);
+    if (br_heartbeat_is_on(engine))
+        br_heartbeat_tick(engine);
     br_gossip_tick(&engine->gossip, engine->core.now);
     tick_sync(engine);
     br_streams_tick(engine);

@@ -111,7 +111,7 @@ static size_t budget_of(const struct bruit_engine *engine)
  */
 static bool takes_broadcasts(const struct bruit_engine *engine, const struct br_send *send)
 {
-    if (send->kind == BR_SEND_GOSSIP || send->kind == BR_SEND_BEAT)
+    if (send->kind == BR_SEND_GOSSIP || send->kind == BR_SEND_HEARTBEAT)
         return engine->core.view.state[send->slot] != BRUIT_DEAD;
     return send->kind != BR_SEND_PING && send->kind != BR_SEND_RELAYED;
 }
@@ -233,8 +233,8 @@ static size_t encode_user(struct bruit_engine *engine, const struct br_user_send
 /* ---- heartbeats ---- */
 
 /* The message of a round, and broadcasts of modules in the room that it leaves. */
-static size_t encode_beat(struct bruit_engine *engine, const struct br_send *send, uint8_t *buffer,
-                          size_t capacity, struct bruit_datagram *out)
+static size_t encode_heartbeat(struct bruit_engine *engine, const struct br_send *send, uint8_t *buffer,
+                               size_t capacity, struct bruit_datagram *out)
 {
     struct br_packet_builder builder;
     size_t budget = budget_of(engine);
@@ -250,24 +250,24 @@ static size_t encode_beat(struct bruit_engine *engine, const struct br_send *sen
 }
 
 /* Answers, which were written when the question came, and then this round's messages. */
-static size_t next_beat(struct bruit_engine *engine, uint8_t *buffer, size_t capacity,
-                        struct bruit_datagram *out)
+static size_t next_heartbeat(struct bruit_engine *engine, uint8_t *buffer, size_t capacity,
+                             struct bruit_datagram *out)
 {
     size_t size = 0;
     struct br_user_send *answer;
     struct br_send send;
-    while (size == 0 && (answer = br_ring_front(&engine->beat_sends)) != NULL) {
+    while (size == 0 && (answer = br_ring_front(&engine->heartbeat_sends)) != NULL) {
         struct br_packet_builder builder;
-        send = (struct br_send){.kind = BR_SEND_BEAT, .to = answer->to};
+        send = (struct br_send){.kind = BR_SEND_HEARTBEAT, .to = answer->to};
         br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity, false);
         if (br_packet_add(&builder, br_buf_bytes(answer->message)) == 0)
             size = finish(engine, &builder, &send, out);
         br_digest_spend(&engine->digest, size);
         br_buf_drop(&engine->core.alloc, answer->message);
-        br_ring_pop(&engine->beat_sends);
+        br_ring_pop(&engine->heartbeat_sends);
     }
     while (size == 0 && br_digest_next(&engine->digest, &send))
-        size = encode_beat(engine, &send, buffer, capacity, out);
+        size = encode_heartbeat(engine, &send, buffer, capacity, out);
     return size;
 }
 
@@ -299,7 +299,7 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
             br_probe_sent(&engine->probe, send.seq, engine->core.now);
     }
     if (size == 0)
-        size = next_beat(engine, buffer, capacity, out);
+        size = next_heartbeat(engine, buffer, capacity, out);
     if (size == 0)
         size = next_user(engine, buffer, capacity, out);
     while (size == 0 && br_gossip_next(&engine->gossip, &send))

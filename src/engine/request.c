@@ -83,9 +83,9 @@ static void leave_member(struct bruit_engine *engine)
     struct bruit_bytes name = br_core_name(core, core->self);
     core->leaving = true;
     engine->leave_stage = BR_LEAVE_MEMBER;
-    if (br_beat_is_on(engine)) {
+    if (br_heartbeat_is_on(engine)) {
         bool is_alone = !is_anybody_else_live(core);
-        br_beat_leave(engine);
+        br_heartbeat_leave(engine);
         engine->leave_deadline = br_time_add(core->now, engine->leave_timeout);
         if (is_alone)
             end_leave(engine, 0);
@@ -164,7 +164,7 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
         return status;
     br_requests_progress(engine); /* the news of an earlier change was displaced: it is done */
     engine->meta_watch = 0;
-    if (br_beat_is_on(engine) && is_anybody_else_live(core)) {
+    if (br_heartbeat_is_on(engine) && is_anybody_else_live(core)) {
         engine->meta_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
         return 0;
     }
@@ -178,7 +178,7 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
 }
 
 /* With heartbeats: enough rounds have told it. */
-static void beat_progress(struct bruit_engine *engine)
+static void heartbeat_progress(struct bruit_engine *engine)
 {
     uint64_t rounds = engine->digest.rounds;
     if (engine->meta_told != 0 && rounds >= engine->meta_told) {
@@ -209,7 +209,7 @@ void br_requests_progress(struct bruit_engine *engine)
     /* The last who could be told are gone: the rumour waits for others to come, and the program need not. */
     if (engine->meta_watch != 0 && !is_anybody_else_live(&engine->core))
         end_meta(engine);
-    beat_progress(engine);
+    heartbeat_progress(engine);
     if (engine->leave_deadline <= engine->core.now)
         leave_timed_out(engine);
 }

@@ -23,8 +23,8 @@ static int send_state(struct bruit_engine *engine, struct br_stream *stream, boo
     struct br_buffer buffer = {0};
     struct bruit_bytes message;
     bool dialled = stream->purpose != BR_STREAM_THEIRS;
-    int status = br_beat_is_on(engine) ? br_beat_state_write(engine, join, &buffer, &message)
-                                       : br_exchange_write(engine, join, &buffer, &message);
+    int status = br_heartbeat_is_on(engine) ? br_heartbeat_state_write(engine, join, &buffer, &message)
+                                            : br_exchange_write(engine, join, &buffer, &message);
     BR_ASSERT(stream->out.memory.data == NULL); /* it is what a stream says first */
     if (status == 0 && !br_frame_take(&engine->wire, &buffer, message, dialled, &stream->out))
         status = send_message(engine, stream, message);
@@ -155,15 +155,15 @@ static void read_user(struct bruit_engine *engine, struct br_stream *stream,
 /* A state that is all there: a push/pull, whose header the stream has, or with heartbeats one of ours. */
 struct their_state {
     struct bruit_bytes body;
-    const struct br_beat_header *beats; /* NULL: a push/pull */
+    const struct br_heartbeat_header *heartbeats; /* NULL: a push/pull */
     bool join;
 };
 
 static int merge_state(struct bruit_engine *engine, struct br_stream *stream, const struct their_state *state)
 {
     bool is_our_join = stream->purpose == BR_STREAM_JOIN;
-    if (state->beats != NULL)
-        return br_beat_state_merge(engine, state->beats, state->body, is_our_join);
+    if (state->heartbeats != NULL)
+        return br_heartbeat_state_merge(engine, state->heartbeats, state->body, is_our_join);
     return br_exchange_merge(engine, &stream->pushpull.header, state->body, &stream->versions, is_our_join);
 }
 
@@ -243,9 +243,9 @@ static void read_pushpull(struct bruit_engine *engine, struct br_stream *stream,
 static void read_heartbeat_state(struct bruit_engine *engine, struct br_stream *stream,
                                  const struct br_frame_message *message)
 {
-    struct br_beat_header header;
+    struct br_heartbeat_header header;
     size_t head = 0;
-    int step = br_beat_state_decode(&header, message->body, &head);
+    int step = br_heartbeat_state_decode(&header, message->body, &head);
     if (step < 0) {
         br_stream_drop(engine, stream, BRUIT_DROP_MALFORMED, BRUIT_EFORMAT);
         return;
@@ -258,14 +258,14 @@ static void read_heartbeat_state(struct bruit_engine *engine, struct br_stream *
     }
     if (!may_sync(engine, stream))
         return;
-    struct their_state state = {.body = rest, .beats = &header, .join = header.join};
+    struct their_state state = {.body = rest, .heartbeats = &header, .join = header.join};
     exchange_state(engine, stream, &state);
 }
 
 /* The peer uses the other detector. Whichever side dialled is told the reason. */
 static void refuse_detector(struct bruit_engine *engine, struct br_stream *stream)
 {
-    br_beat_differs(engine, &stream->peer, true);
+    br_heartbeat_differs(engine, &stream->peer, true);
     if (stream->purpose != BR_STREAM_THEIRS) {
         br_stream_end_with(engine, stream, BRUIT_EFORMAT,
                            br_bytes_string(bruit_drop_text(BRUIT_DROP_OTHER_DETECTOR)));
@@ -276,8 +276,9 @@ static void refuse_detector(struct bruit_engine *engine, struct br_stream *strea
 
 static bool is_of_other_detector(const struct bruit_engine *engine, uint8_t type)
 {
-    bool is_beat = type == BR_HEARTBEAT;
-    return is_beat != br_beat_is_on(engine) && (is_beat || type == BR_PUSHPULL || type == BR_PING);
+    bool is_heartbeat = type == BR_HEARTBEAT;
+    return is_heartbeat != br_heartbeat_is_on(engine) &&
+           (is_heartbeat || type == BR_PUSHPULL || type == BR_PING);
 }
 
 /* ---- reading: answers to ours ---- */

@@ -155,7 +155,8 @@ static bool make_room(struct br_items *items, struct br_items_owner *owner)
 }
 
 /* Would the owner have at most `times` what it may have, after this change? */
-static bool has_room(const struct br_items_owner *owner, const struct br_beat_item *change, uint32_t times)
+static bool has_room(const struct br_items_owner *owner, const struct br_heartbeat_item *change,
+                     uint32_t times)
 {
     uint32_t place = place_of(owner, change->key);
     uint32_t live = owner->live;
@@ -170,12 +171,12 @@ static bool has_room(const struct br_items_owner *owner, const struct br_beat_it
            bytes + change->key.size + change->value.size <= times * BR_ITEMS_BYTES_MAX;
 }
 
-bool br_items_may_change(const struct br_items_owner *owner, const struct br_beat_item *change)
+bool br_items_may_change(const struct br_items_owner *owner, const struct br_heartbeat_item *change)
 {
     return has_room(owner, change, 1);
 }
 
-int br_items_put(struct br_items *items, struct br_items_owner *owner, const struct br_beat_item *change,
+int br_items_put(struct br_items *items, struct br_items_owner *owner, const struct br_heartbeat_item *change,
                  bruit_time now)
 {
     BR_ASSERT(owner->count == 0 || change->version > owner->items[owner->count - 1].version);
@@ -227,16 +228,16 @@ uint8_t br_items_write(const struct br_items_owner *owner, uint32_t above, struc
         const struct br_item *item = &owner->items[i];
         if (item->version <= above)
             continue;
-        struct br_beat_item said = {.version = item->version,
-                                    .ttl = ttl_of(item, now),
-                                    .is_deleted = item->is_deleted,
-                                    .key = br_item_key(item),
-                                    .value = br_item_value(item)};
-        if (count == BR_BEAT_ITEMS_MAX || br_beat_item_size(&said) > br_writer_room(w)) {
+        struct br_heartbeat_item said = {.version = item->version,
+                                         .ttl = ttl_of(item, now),
+                                         .is_deleted = item->is_deleted,
+                                         .key = br_item_key(item),
+                                         .value = br_item_value(item)};
+        if (count == BR_HEARTBEAT_ITEMS_MAX || br_heartbeat_item_size(&said) > br_writer_room(w)) {
             *whole = false;
             return count;
         }
-        br_beat_item_encode(w, &said);
+        br_heartbeat_item_encode(w, &said);
         *last = item->version;
         count++;
     }

@@ -23,7 +23,7 @@
 #define BR_ITEMS_MAX 64
 #define BR_ITEMS_BYTES_MAX 8192
 /* The most bytes that all items of a member take in a message. */
-#define BR_ITEMS_ENCODED_MAX (BR_ITEMS_BYTES_MAX + 2 * BR_ITEMS_MAX * (16 + BR_BEAT_KEY_MAX))
+#define BR_ITEMS_ENCODED_MAX (BR_ITEMS_BYTES_MAX + 2 * BR_ITEMS_MAX * (16 + BR_HEARTBEAT_KEY_MAX))
 
 struct br_item {
     struct br_buf *data; /* key, then value */
@@ -62,12 +62,12 @@ struct br_items_owner *br_items_owner(struct br_items *items, uint32_t slot);
 void br_items_forget(struct br_items *items, uint32_t slot);
 
 /* Is this change within what an owner may have? */
-bool br_items_may_change(const struct br_items_owner *owner, const struct br_beat_item *change);
+bool br_items_may_change(const struct br_items_owner *owner, const struct br_heartbeat_item *change);
 /*
  * Applies a change, whose version must be above all that the owner has. Returns 0; or BRUIT_ENOMEM, or BRUIT_EFULL
  * beyond what others may hold, and then nothing has changed.
  */
-int br_items_put(struct br_items *items, struct br_items_owner *owner, const struct br_beat_item *change,
+int br_items_put(struct br_items *items, struct br_items_owner *owner, const struct br_heartbeat_item *change,
                  bruit_time now);
 /* The item with this key; NULL when there is none, or it is deleted or has expired. */
 const struct br_item *br_items_get(const struct br_items_owner *owner, struct bruit_bytes key,

@@ -114,7 +114,7 @@ static uint32_t name_new(struct br_roster *roster, struct bruit_bytes text, uint
     }
     memcpy(copy, text.data, text.size);
     roster->names[number] = (struct br_roster_name){
-        .text = copy, .text_size = (uint8_t)text.size, .holders = 1, .id = br_beat_id(text)};
+        .text = copy, .text_size = (uint8_t)text.size, .holders = 1, .id = br_heartbeat_id(text)};
     br_table_insert(&roster->by_name, hash, number);
     return number;
 }

@@ -17,7 +17,7 @@
 
 struct br_roster_name {
     uint8_t *text;    /* text_size bytes */
-    uint64_t id;      /* a hash that is the same on every machine: br_beat_id() */
+    uint64_t id;      /* a hash that is the same on every machine: br_heartbeat_id() */
     uint32_t holders; /* records count as holders */
     uint32_t first;   /* record, head of the chain of this name's records; of a free name: next free */
     uint8_t text_size;

@@ -16,9 +16,9 @@ enum br_send_kind {
     BR_SEND_RELAYED,  /* a ping to `to` that we send for somebody else; `about` when we know who is meant */
     BR_SEND_ACK,      /* an answer to `to`; `payload`: with what the modules put into acks */
     BR_SEND_NACK,
-    BR_SEND_GOSSIP, /* rumours to `slot` */
-    BR_SEND_USER,   /* a module's message to `to` */
-    BR_SEND_BEAT,   /* a round of heartbeat gossip to `slot` */
+    BR_SEND_GOSSIP,    /* rumours to `slot` */
+    BR_SEND_USER,      /* a module's message to `to` */
+    BR_SEND_HEARTBEAT, /* a round of heartbeat gossip to `slot` */
 };
 
 struct br_send {

@@ -173,17 +173,17 @@ void br_digest_forget_news(struct br_digest *d)
     d->news_count = 0;
 }
 
-struct br_beat_entry br_digest_entry(const struct br_core *core, uint32_t slot)
+struct br_heartbeat_entry br_digest_entry(const struct br_core *core, uint32_t slot)
 {
     const struct br_view *view = &core->view;
     uint32_t version = core->pulse.version[slot];
-    return (struct br_beat_entry){
+    return (struct br_heartbeat_entry){
         .id = id_of(core, slot),
         .generation = view->incarnation[slot],
         .heartbeat = core->pulse.heartbeat[slot],
         .version = version,
         .tag = version == 0 ? 0 : br_pulse_tag(view, slot),
-        .flags = view->state[slot] == BRUIT_LEFT ? BR_BEAT_LEFT : 0,
+        .flags = view->state[slot] == BRUIT_LEFT ? BR_HEARTBEAT_LEFT : 0,
     };
 }
 
@@ -196,9 +196,9 @@ void br_digest_write_news(struct br_digest *d, struct br_writer *w, size_t room)
         for (uint32_t i = 0; i < d->news_count && room >= ENTRY_MAX; i++) {
             if (d->news[i].told != told)
                 continue;
-            struct br_beat_entry entry = br_digest_entry(d->core, d->news[i].slot);
+            struct br_heartbeat_entry entry = br_digest_entry(d->core, d->news[i].slot);
             size_t before = br_writer_size(w);
-            br_beat_entry_encode(w, &entry);
+            br_heartbeat_entry_encode(w, &entry);
             room -= br_writer_size(w) - before;
             d->news[i].told = told + limit + 1; /* above `limit`: written into this message already */
         }
@@ -215,24 +215,24 @@ void br_digest_write_news(struct br_digest *d, struct br_writer *w, size_t room)
 
 /* ---- buckets ---- */
 
-static uint64_t first_id(const struct br_beat_bucket *bucket)
+static uint64_t first_id(const struct br_heartbeat_bucket *bucket)
 {
     return bucket->depth == 0 ? 0 : (uint64_t)bucket->index << (64 - bucket->depth);
 }
 
-static bool is_in(const struct br_beat_bucket *bucket, uint64_t id)
+static bool is_in(const struct br_heartbeat_bucket *bucket, uint64_t id)
 {
     return bucket->depth == 0 || id >> (64 - bucket->depth) == bucket->index;
 }
 
-uint32_t br_digest_size(const struct br_digest *d, const struct br_beat_bucket *bucket)
+uint32_t br_digest_size(const struct br_digest *d, const struct br_heartbeat_bucket *bucket)
 {
-    struct br_beat_bucket next = {.depth = bucket->depth, .index = bucket->index + 1};
+    struct br_heartbeat_bucket next = {.depth = bucket->depth, .index = bucket->index + 1};
     bool is_last = next.index >> bucket->depth != 0;
     return (is_last ? d->count : place_of(d, first_id(&next))) - place_of(d, first_id(bucket));
 }
 
-bool br_digest_run(const struct br_digest *d, const struct br_beat_bucket *bucket, bool whole,
+bool br_digest_run(const struct br_digest *d, const struct br_heartbeat_bucket *bucket, bool whole,
                    struct br_digest_run *out)
 {
     const struct br_core *core = d->core;
@@ -243,7 +243,7 @@ bool br_digest_run(const struct br_digest *d, const struct br_beat_bucket *bucke
             break;
         if (!whole && core->view.state[slot] == BRUIT_LEFT)
             continue;
-        if (out->count == BR_BEAT_BUCKET_MAX)
+        if (out->count == BR_HEARTBEAT_BUCKET_MAX)
             return false;
         out->slots[out->count++] = slot;
     }
@@ -255,49 +255,52 @@ static uint32_t checksum(const struct br_digest *d, const struct br_digest_run *
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < run->count; i++)
-        sum ^= br_pulse_digest(&d->core->pulse, &d->core->view, run->slots[i], run->beats[i]);
+        sum ^= br_pulse_digest(&d->core->pulse, &d->core->view, run->slots[i], run->counters[i]);
     return (uint32_t)(sum ^ sum >> 32);
 }
 
 /* Writes the heartbeats of `run` into a bucket, by place. */
 static void fill_from_run(const struct br_digest *d, const struct br_digest_run *run,
-                          struct br_beat_bucket *out)
+                          struct br_heartbeat_bucket *out)
 {
     out->count = (uint8_t)run->count;
     out->checksum = checksum(d, run);
     memset(out->set, 0, sizeof out->set);
     for (uint32_t i = 0; i < run->count; i++)
-        if (run->beats[i] != 0) {
-            br_beat_bucket_add(out, i);
-            out->residues[i] = br_beat_residue(out, run->beats[i]);
+        if (run->counters[i] != 0) {
+            br_heartbeat_bucket_add(out, i);
+            out->residues[i] = br_heartbeat_residue(out, run->counters[i]);
         }
 }
 
-bool br_digest_read(const struct br_digest *d, const struct br_beat_bucket *theirs, struct br_digest_run *out)
+bool br_digest_read(const struct br_digest *d, const struct br_heartbeat_bucket *theirs,
+                    struct br_digest_run *out)
 {
     if (!br_digest_run(d, theirs, false, out) || out->count != theirs->count)
         return false;
     for (uint32_t i = 0; i < out->count; i++) {
         uint32_t known = d->core->pulse.heartbeat[out->slots[i]];
-        out->beats[i] = br_beat_bucket_has(theirs, i) ? br_beat_whole(theirs, theirs->residues[i], known) : 0;
+        out->counters[i] =
+            br_heartbeat_bucket_has(theirs, i) ? br_heartbeat_whole(theirs, theirs->residues[i], known) : 0;
     }
     return checksum(d, out) == theirs->checksum;
 }
 
-bool br_digest_newer(const struct br_digest *d, const struct br_beat_bucket *theirs, bool is_digest,
-                     struct br_digest_run *run, struct br_beat_bucket *out)
+bool br_digest_newer(const struct br_digest *d, const struct br_heartbeat_bucket *theirs, bool is_digest,
+                     struct br_digest_run *run, struct br_heartbeat_bucket *out)
 {
     const struct br_core *core = d->core;
     bool is_any = false;
     for (uint32_t i = 0; i < run->count; i++) {
         uint32_t slot = run->slots[i];
         bool is_newer = core->view.state[slot] == BRUIT_ALIVE &&
-                        core->pulse.heartbeat[slot] > run->beats[i] && (is_digest || run->beats[i] != 0);
-        run->beats[i] = is_newer ? core->pulse.heartbeat[slot] : 0;
+                        core->pulse.heartbeat[slot] > run->counters[i] &&
+                        (is_digest || run->counters[i] != 0);
+        run->counters[i] = is_newer ? core->pulse.heartbeat[slot] : 0;
         is_any = is_any || is_newer;
     }
-    *out =
-        (struct br_beat_bucket){.depth = theirs->depth, .index = theirs->index, .is_wide = theirs->is_wide};
+    *out = (struct br_heartbeat_bucket){
+        .depth = theirs->depth, .index = theirs->index, .is_wide = theirs->is_wide};
     fill_from_run(d, run, out);
     return is_any;
 }
@@ -305,19 +308,20 @@ bool br_digest_newer(const struct br_digest *d, const struct br_beat_bucket *the
 static uint8_t depth_of(const struct br_digest *d)
 {
     uint8_t depth = 0;
-    while (d->core->view.state_count[BRUIT_ALIVE] >> depth > BR_DIGEST_BUCKET && depth < BR_BEAT_DEPTH_MAX)
+    while (d->core->view.state_count[BRUIT_ALIVE] >> depth > BR_DIGEST_BUCKET &&
+           depth < BR_HEARTBEAT_DEPTH_MAX)
         depth++;
     return depth;
 }
 
 /* The size of a bucket in a message; perhaps a byte or two too many. */
-static size_t bucket_size(const struct br_beat_bucket *bucket)
+static size_t bucket_size(const struct br_heartbeat_bucket *bucket)
 {
     return BUCKET_HEAD_MAX + (size_t)bucket->count * (bucket->is_wide ? 2 : 1);
 }
 
 /* Says nothing of dead members: others may have heard heartbeats that we did not hear, or did not believe. */
-static void fill_bucket(const struct br_digest *d, struct br_beat_bucket *bucket)
+static void fill_bucket(const struct br_digest *d, struct br_heartbeat_bucket *bucket)
 {
     struct br_digest_run run;
     bucket->count = 0;
@@ -325,7 +329,7 @@ static void fill_bucket(const struct br_digest *d, struct br_beat_bucket *bucket
         return;
     for (uint32_t i = 0; i < run.count; i++) {
         uint32_t slot = run.slots[i];
-        run.beats[i] = d->core->view.state[slot] == BRUIT_ALIVE ? d->core->pulse.heartbeat[slot] : 0;
+        run.counters[i] = d->core->view.state[slot] == BRUIT_ALIVE ? d->core->pulse.heartbeat[slot] : 0;
     }
     fill_from_run(d, &run, bucket);
 }
@@ -384,14 +388,14 @@ bruit_time br_digest_cycle(const struct br_digest *d)
 static void write_buckets(struct br_digest *d, struct br_writer *w, size_t room)
 {
     uint8_t depth = depth_of(d);
-    struct br_beat_bucket bucket = {.depth = depth, .is_wide = is_wide(d)};
+    struct br_heartbeat_bucket bucket = {.depth = depth, .is_wide = is_wide(d)};
     size_t end = br_writer_size(w) + room;
     for (uint32_t i = 0; i < UINT32_C(1) << depth; i++) {
         bucket.index = depth == 0 ? 0 : (uint32_t)(d->cursor >> (64 - depth));
         fill_bucket(d, &bucket);
         if (br_writer_size(w) + bucket_size(&bucket) > end)
             return;
-        br_beat_beats_encode(w, &bucket);
+        br_heartbeat_counters_encode(w, &bucket);
         if (depth > 0)
             d->cursor = (uint64_t)(bucket.index + 1) << (64 - depth);
     }
@@ -455,18 +459,18 @@ bool br_digest_next(struct br_digest *d, struct br_send *send)
         uint32_t slot = d->targets[d->target_next++];
         if (!br_view_is_listed(&d->core->view, slot))
             continue;
-        *send = (struct br_send){.kind = BR_SEND_BEAT, .slot = slot, .to = br_core_addr(d->core, slot)};
+        *send = (struct br_send){.kind = BR_SEND_HEARTBEAT, .slot = slot, .to = br_core_addr(d->core, slot)};
         return true;
     }
     return false;
 }
 
-static enum br_beat_kind kind_of(const struct br_digest *d)
+static enum br_heartbeat_kind kind_of(const struct br_digest *d)
 {
     switch (d->core->config.heartbeat.mode) {
-    case BRUIT_HEARTBEAT_PUSH: return BR_BEAT_ACK2;
-    case BRUIT_HEARTBEAT_PULL: return BR_BEAT_PULL;
-    default: return BR_BEAT_SYN;
+    case BRUIT_HEARTBEAT_PUSH: return BR_HEARTBEAT_ACK2;
+    case BRUIT_HEARTBEAT_PULL: return BR_HEARTBEAT_PULL;
+    default: return BR_HEARTBEAT_SYN;
     }
 }
 
@@ -481,9 +485,9 @@ static void write_some(struct br_digest *d, struct br_writer *w, size_t room)
     uint32_t place = place_of(d, d->cursor);
     for (uint32_t i = 0; i < PUSHED_ENTRIES && i < d->count && room >= ENTRY_MAX; i++) {
         uint32_t slot = d->order[(place + i) % d->count];
-        struct br_beat_entry entry = br_digest_entry(d->core, slot);
+        struct br_heartbeat_entry entry = br_digest_entry(d->core, slot);
         if (d->core->view.state[slot] != BRUIT_DEAD)
-            br_beat_entry_encode(w, &entry);
+            br_heartbeat_entry_encode(w, &entry);
         room -= ENTRY_MAX;
     }
 }
@@ -494,21 +498,21 @@ static void write_some(struct br_digest *d, struct br_writer *w, size_t room)
  */
 void br_digest_write(struct br_digest *d, struct br_writer *w, uint32_t slot, size_t room)
 {
-    struct br_beat_entry self = br_digest_entry(d->core, d->core->self);
+    struct br_heartbeat_entry self = br_digest_entry(d->core, d->core->self);
     bool is_alive = d->core->view.state[slot] == BRUIT_ALIVE;
     size_t most = is_alive ? share(d) : ROUND_MIN;
     size_t afford = br_digest_afford(d, d->core->now);
     if (most > room / 4 * 3)
         most = room / 4 * 3; /* even with a large budget, a part of the datagram is for news */
     room = room < most + afford ? room : most + afford;
-    br_beat_header_encode(w, kind_of(d), &self);
+    br_heartbeat_header_encode(w, kind_of(d), &self);
     size_t used = br_writer_size(w);
     if (used + most < room)
         br_digest_write_news(d, w, room - used - most);
     br_digest_spend(d, br_writer_size(w) - used);
     if (!is_alive) {
-        struct br_beat_entry entry = br_digest_entry(d->core, slot);
-        br_beat_entry_encode(w, &entry);
+        struct br_heartbeat_entry entry = br_digest_entry(d->core, slot);
+        br_heartbeat_entry_encode(w, &entry);
         return;
     }
     size_t end = br_writer_size(w) + most - used;

@@ -97,24 +97,24 @@ void br_digest_forget_news(struct br_digest *d);
  * takes much longer, and leads to more false verdicts. (With 1,000 members at 2 kB/s that never ended.)
  */
 struct br_digest_run {
-    uint32_t slots[BR_BEAT_BUCKET_MAX];
-    uint32_t beats[BR_BEAT_BUCKET_MAX]; /* their heartbeats; 0: nothing is said */
+    uint32_t slots[BR_HEARTBEAT_BUCKET_MAX];
+    uint32_t counters[BR_HEARTBEAT_BUCKET_MAX]; /* their heartbeats; 0: nothing is said */
     uint32_t count;
 };
-bool br_digest_run(const struct br_digest *d, const struct br_beat_bucket *bucket, bool whole,
+bool br_digest_run(const struct br_digest *d, const struct br_heartbeat_bucket *bucket, bool whole,
                    struct br_digest_run *out);
 /* How many members a bucket has, those that left included. Cheap. */
-uint32_t br_digest_size(const struct br_digest *d, const struct br_beat_bucket *bucket);
+uint32_t br_digest_size(const struct br_digest *d, const struct br_heartbeat_bucket *bucket);
 /* The members and heartbeats of a bucket that somebody sent; false when its checksum is not ours. */
-bool br_digest_read(const struct br_digest *d, const struct br_beat_bucket *theirs,
+bool br_digest_read(const struct br_digest *d, const struct br_heartbeat_bucket *theirs,
                     struct br_digest_run *out);
 /*
  * The answer to such a bucket: the greater heartbeats that we know; false when there are none. In a `digest`, the
  * bucket of a round, no heartbeat means that the sender holds the member dead, so ours is news to it. In an answer it
  * only means that the sender had nothing newer than we did.
  */
-bool br_digest_newer(const struct br_digest *d, const struct br_beat_bucket *theirs, bool is_digest,
-                     struct br_digest_run *run, struct br_beat_bucket *out);
+bool br_digest_newer(const struct br_digest *d, const struct br_heartbeat_bucket *theirs, bool is_digest,
+                     struct br_digest_run *run, struct br_heartbeat_bucket *out);
 
 /* ---- rounds ---- */
 
@@ -130,7 +130,7 @@ bruit_time br_digest_cycle(const struct br_digest *d);
 void br_digest_hurry(struct br_digest *d, bruit_time now);
 void br_digest_stop(struct br_digest *d);
 
-/* The next target (BR_SEND_BEAT); false when the round is over. */
+/* The next target (BR_SEND_HEARTBEAT); false when the round is over. */
 bool br_digest_next(struct br_digest *d, struct br_send *send);
 /* Writes the message for that target, at most `room` bytes. */
 void br_digest_write(struct br_digest *d, struct br_writer *w, uint32_t slot, size_t room);
@@ -142,7 +142,7 @@ size_t br_digest_afford(struct br_digest *d, bruit_time now);
 void br_digest_spend(struct br_digest *d, size_t size);
 
 /* The entry of a member, numbers only. */
-struct br_beat_entry br_digest_entry(const struct br_core *core, uint32_t slot);
+struct br_heartbeat_entry br_digest_entry(const struct br_core *core, uint32_t slot);
 /* News, as far as it fits into `room`; each entry is thereby told once more. */
 void br_digest_write_news(struct br_digest *d, struct br_writer *w, size_t room);
 

@@ -37,11 +37,11 @@ static int take(struct lab *lab, uint32_t slot, const char *key, const char *val
                 bruit_time now, bool is_owner)
 {
     struct br_items_owner *owner = br_items_owner(&lab->items, slot);
-    const struct br_beat_item change = {.version = ++lab->version,
-                                        .ttl = ttl,
-                                        .is_deleted = value == NULL,
-                                        .key = br_bytes_string(key),
-                                        .value = br_bytes_string(value == NULL ? "" : value)};
+    const struct br_heartbeat_item change = {.version = ++lab->version,
+                                             .ttl = ttl,
+                                             .is_deleted = value == NULL,
+                                             .key = br_bytes_string(key),
+                                             .value = br_bytes_string(value == NULL ? "" : value)};
     assert_non_null(owner);
     if (is_owner && !br_items_may_change(owner, &change))
         return BRUIT_EFULL;
@@ -88,7 +88,7 @@ static void test_bounds_hold(void **state)
 {
     struct lab lab;
     char key[16];
-    char value[BR_BEAT_VALUE_MAX + 1];
+    char value[BR_HEARTBEAT_VALUE_MAX + 1];
     (void)state;
     begin(&lab);
     for (unsigned i = 0; i < BR_ITEMS_MAX; i++) {
@@ -165,7 +165,7 @@ static void test_what_a_peer_lacks_comes_oldest_first(void **state)
     struct lab lab;
     uint8_t buffer[24];
     struct br_writer w;
-    struct br_beat_item item;
+    struct br_heartbeat_item item;
     uint32_t last;
     bool whole;
     (void)state;
@@ -177,9 +177,9 @@ static void test_what_a_peer_lacks_comes_oldest_first(void **state)
     assert_false(whole);
     assert_int_equal(last, 3);
     struct bruit_bytes left = br_writer_bytes(&w);
-    assert_true(br_beat_item_next(&left, &item));
+    assert_true(br_heartbeat_item_next(&left, &item));
     assert_true(br_bytes_equal(item.key, br_bytes_string("c")));
-    assert_false(br_beat_item_next(&left, &item));
+    assert_false(br_heartbeat_item_next(&left, &item));
     br_writer_init(&w, buffer, sizeof buffer);
     assert_int_equal(br_items_write(br_items_find(&lab.items, 1), 3, &w, S, &last, &whole), 1);
     assert_true(whole);

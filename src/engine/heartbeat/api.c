@@ -24,7 +24,7 @@ static int change_item(struct bruit_engine *engine, struct bruit_bytes key, stru
         return BRUIT_ENOMEM;
     if (*version == UINT32_MAX)
         return BRUIT_EFULL;
-    const struct br_beat_item change = {
+    const struct br_heartbeat_item change = {
         .version = *version + 1, .ttl = ttl, .is_deleted = is_deleted, .key = key, .value = value};
     if (!br_items_may_change(owner, &change))
         return BRUIT_EFULL;
@@ -40,7 +40,7 @@ int bruit_heartbeat_set(struct bruit_engine *engine, struct bruit_bytes key, str
                         uint32_t ttl_seconds, bruit_time now)
 {
     br_engine_input(engine, now);
-    if (!br_beat_is_on(engine))
+    if (!br_heartbeat_is_on(engine))
         return BRUIT_ENOSYS;
     if (key.size == 0 || key.size > BRUIT_HEARTBEAT_KEY_MAX)
         return BRUIT_EINVAL;
@@ -55,7 +55,7 @@ int bruit_heartbeat_delete(struct bruit_engine *engine, struct bruit_bytes key, 
 {
     br_engine_input(engine, now);
     const struct br_items_owner *owner = br_items_find(&engine->core.items, engine->core.self);
-    if (!br_beat_is_on(engine))
+    if (!br_heartbeat_is_on(engine))
         return BRUIT_ENOSYS;
     if (owner == NULL || br_items_get(owner, key, now) == NULL)
         return BRUIT_ENOENT;
@@ -80,7 +80,7 @@ static bool end_item(struct bruit_engine *engine, struct br_items_owner *owner)
     return false;
 }
 
-void br_beat_end_items(struct bruit_engine *engine)
+void br_heartbeat_end_items(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     struct br_items_owner *owner = br_items_find(&core->items, core->self);
@@ -92,14 +92,14 @@ void br_beat_end_items(struct bruit_engine *engine)
 
 uint64_t bruit_heartbeat_generation(const struct bruit_engine *engine)
 {
-    return br_beat_is_on(engine) ? engine->core.incarnation : 0;
+    return br_heartbeat_is_on(engine) ? engine->core.incarnation : 0;
 }
 
 int bruit_heartbeat_get(const struct bruit_engine *engine, bruit_node node, struct bruit_heartbeat_info *out)
 {
     const struct br_core *core = &engine->core;
     const struct br_heartbeat *hb = &engine->heartbeat;
-    if (!br_beat_is_on(engine))
+    if (!br_heartbeat_is_on(engine))
         return BRUIT_ENOSYS;
     if (!br_view_is_known(&core->view, node))
         return BRUIT_ENOENT;
@@ -129,7 +129,7 @@ int bruit_heartbeat_value(const struct bruit_engine *engine, bruit_node node, st
     const struct br_core *core = &engine->core;
     const struct br_items_owner *owner = br_items_find(&core->items, node);
     const struct br_item *item = owner == NULL ? NULL : br_items_get(owner, key, core->now);
-    if (!br_beat_is_on(engine))
+    if (!br_heartbeat_is_on(engine))
         return BRUIT_ENOSYS;
     if (item == NULL)
         return BRUIT_ENOENT;

@@ -22,19 +22,19 @@
  * tell its heartbeats from old ones that arrive late. So we answer with the heartbeat that we would expect. The member
  * sees that this is more than it ever said and takes a new generation, which everybody believes at once.
  */
-static void wake(struct br_beat_exchange *x, uint32_t generation, uint32_t heartbeat, bruit_time silence)
+static void wake(struct br_heartbeat_exchange *x, uint32_t generation, uint32_t heartbeat, bruit_time silence)
 {
-    if (x->kind != BR_BEAT_DELTA) /* which is never answered */
-        br_beat_answer_with(x,
-                            &(struct br_beat_entry){
-                                .id = x->sender,
-                                .generation = generation,
-                                .heartbeat = br_heartbeat_expected(&x->engine->heartbeat, heartbeat, silence),
-                                .version = 1}); /* not 0: we know its identity; see claim_self() */
+    if (x->kind != BR_HEARTBEAT_DELTA) /* which is never answered */
+        br_heartbeat_answer_with(
+            x, &(struct br_heartbeat_entry){
+                   .id = x->sender,
+                   .generation = generation,
+                   .heartbeat = br_heartbeat_expected(&x->engine->heartbeat, heartbeat, silence),
+                   .version = 1}); /* not 0: we know its identity; see claim_self() */
 }
 
 /* A heartbeat of a known member came. A greater one of a dead member brings it back, if it is great enough. */
-static void hear_beat(struct br_beat_exchange *x, uint32_t slot, uint32_t heartbeat)
+static void hear_heartbeat(struct br_heartbeat_exchange *x, uint32_t slot, uint32_t heartbeat)
 {
     struct bruit_engine *engine = x->engine;
     struct br_core *core = &engine->core;
@@ -50,11 +50,11 @@ static void hear_beat(struct br_beat_exchange *x, uint32_t slot, uint32_t heartb
     core->pulse.heartbeat[slot] = heartbeat;
     br_heartbeat_arrived(&engine->heartbeat, slot);
     if (was_dead)
-        br_beat_become(engine, slot, BRUIT_ALIVE);
+        br_heartbeat_become(engine, slot, BRUIT_ALIVE);
 }
 
 /* The member was restarted. That is believed whatever its state was, and the content of its former life is dropped. */
-static void be_reborn(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry)
+static void be_reborn(struct bruit_engine *engine, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
     struct br_core *core = &engine->core;
     BR_TRACE(&core->tracer, reborn, .node = br_core_name(core, slot), .generation = entry->generation);
@@ -66,18 +66,18 @@ static void be_reborn(struct bruit_engine *engine, uint32_t slot, const struct b
     br_heartbeat_begin(&engine->heartbeat, slot);
     if (core->view.state[slot] == BRUIT_ALIVE)
         br_digest_tell(&engine->digest, slot);
-    if (!(entry->flags & BR_BEAT_LEFT))
-        br_beat_become(engine, slot, BRUIT_ALIVE);
+    if (!(entry->flags & BR_HEARTBEAT_LEFT))
+        br_heartbeat_become(engine, slot, BRUIT_ALIVE);
     else if (core->view.state[slot] == BRUIT_ALIVE)
-        br_beat_become(engine, slot, BRUIT_LEFT);
+        br_heartbeat_become(engine, slot, BRUIT_LEFT);
 }
 
 /* Has the owner dropped tombstones that we never got? Then its entry replaces all items that we have. */
-static bool is_behind_floor(const struct br_core *core, uint32_t slot, const struct br_beat_entry *entry)
+static bool is_behind_floor(const struct br_core *core, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
     uint32_t version = core->pulse.version[slot];
     const struct br_items_owner *owner = br_items_find(&core->items, slot);
-    return entry->flags & BR_BEAT_RESET && version > 0 && version < entry->floor && owner != NULL &&
+    return entry->flags & BR_HEARTBEAT_RESET && version > 0 && version < entry->floor && owner != NULL &&
            entry->floor > owner->floor;
 }
 
@@ -85,7 +85,8 @@ static bool is_behind_floor(const struct br_core *core, uint32_t slot, const str
  * The content of a known member: takes it over if it is in the entry, or asks for it if the entry shows that we lack
  * some.
  */
-static int judge_content(struct br_beat_exchange *x, uint32_t slot, const struct br_beat_entry *entry)
+static int judge_content(struct br_heartbeat_exchange *x, uint32_t slot,
+                         const struct br_heartbeat_entry *entry)
 {
     const struct br_core *core = &x->engine->core;
     if (entry->generation != core->view.incarnation[slot])
@@ -97,21 +98,21 @@ static int judge_content(struct br_beat_exchange *x, uint32_t slot, const struct
     bool resets = is_behind_floor(core, slot, entry);
     if (resets && entry->version < entry->floor) {
         /* The entry does not have all items, or is a lie: start again from nothing. */
-        br_beat_forget_content(x->engine, slot);
-        br_beat_want(x, entry, 0);
+        br_heartbeat_forget_content(x->engine, slot);
+        br_heartbeat_want(x, entry, 0);
         return 0;
     }
-    if (entry->flags & BR_BEAT_IDENTITY && differs)
-        return br_beat_take_identity(x->engine, slot, entry);
-    if (entry->flags & (BR_BEAT_IDENTITY | BR_BEAT_ITEMS) && (entry->version > version || resets)) {
-        if (version == 0 && !(entry->flags & BR_BEAT_IDENTITY))
+    if (entry->flags & BR_HEARTBEAT_IDENTITY && differs)
+        return br_heartbeat_take_identity(x->engine, slot, entry);
+    if (entry->flags & (BR_HEARTBEAT_IDENTITY | BR_HEARTBEAT_ITEMS) && (entry->version > version || resets)) {
+        if (version == 0 && !(entry->flags & BR_HEARTBEAT_IDENTITY))
             return 0; /* items of a life whose identity we do not have yet */
-        return br_beat_take_content(x->engine, slot, entry);
+        return br_heartbeat_take_content(x->engine, slot, entry);
     }
     if (entry->version > version)
-        br_beat_want(x, entry, version);
+        br_heartbeat_want(x, entry, version);
     else if (differs)
-        br_beat_want(x, entry, 0); /* two members of one name: find out who the other one is */
+        br_heartbeat_want(x, entry, 0); /* two members of one name: find out who the other one is */
     return 0;
 }
 
@@ -119,7 +120,7 @@ static int judge_content(struct br_beat_exchange *x, uint32_t slot, const struct
  * Counts a forged claim. If the member itself made it, the log says so: the member is kept out for a while and cannot
  * know why.
  */
-static void refuse(struct br_beat_exchange *x, uint32_t slot, const struct br_beat_entry *entry)
+static void refuse(struct br_heartbeat_exchange *x, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
     struct bruit_engine *engine = x->engine;
     struct br_core *core = &engine->core;
@@ -132,29 +133,29 @@ static void refuse(struct br_beat_exchange *x, uint32_t slot, const struct br_be
              .generation = entry->generation, .known = known);
 }
 
-static int claim_known(struct br_beat_exchange *x, uint32_t slot, const struct br_beat_entry *entry)
+static int claim_known(struct br_heartbeat_exchange *x, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
     struct bruit_engine *engine = x->engine;
     struct br_core *core = &engine->core;
     switch (br_heartbeat_relation(&engine->heartbeat, slot, entry)) {
-    case BR_BEAT_FORGED: refuse(x, slot, entry); return 0;
-    case BR_BEAT_OLDER: br_beat_correct(x, slot, entry); break;
-    case BR_BEAT_REBORN: be_reborn(engine, slot, entry); break;
-    case BR_BEAT_GONE: br_beat_become(engine, slot, BRUIT_LEFT); break;
-    case BR_BEAT_NEWER: hear_beat(x, slot, entry->heartbeat); break;
-    case BR_BEAT_SAME: break;
+    case BR_HEARTBEAT_FORGED: refuse(x, slot, entry); return 0;
+    case BR_HEARTBEAT_OLDER: br_heartbeat_correct(x, slot, entry); break;
+    case BR_HEARTBEAT_REBORN: be_reborn(engine, slot, entry); break;
+    case BR_HEARTBEAT_GONE: br_heartbeat_become(engine, slot, BRUIT_LEFT); break;
+    case BR_HEARTBEAT_NEWER: hear_heartbeat(x, slot, entry->heartbeat); break;
+    case BR_HEARTBEAT_SAME: break;
     }
     int status = judge_content(x, slot, entry);
     if (status == 0 && entry->generation == core->view.incarnation[slot] &&
         entry->version < core->pulse.version[slot] && entry->heartbeat >= core->pulse.heartbeat[slot])
-        br_beat_correct(x, slot, entry); /* not done above, since the heartbeat was not older */
+        br_heartbeat_correct(x, slot, entry); /* not done above, since the heartbeat was not older */
     return status;
 }
 
 /* ---- ourselves ---- */
 
 /* Somebody claims more of us than we have said, from a former life of ours or by lying: takes a greater generation. */
-static void defend(struct bruit_engine *engine, const struct br_beat_entry *entry)
+static void defend(struct bruit_engine *engine, const struct br_heartbeat_entry *entry)
 {
     struct br_core *core = &engine->core;
     uint32_t generation = br_heartbeat_outbid(&engine->heartbeat, entry->generation);
@@ -187,17 +188,17 @@ static bool may_outbid(struct bruit_engine *engine, const struct br_alive *other
 }
 
 /* Does the entry claim more of us than we have said? A different identity counts only with our latest version. */
-static bool knows_more(const struct br_core *core, const struct br_beat_entry *entry)
+static bool knows_more(const struct br_core *core, const struct br_heartbeat_entry *entry)
 {
     uint32_t version = core->pulse.version[core->self];
     bool is_other = entry->tag != 0 && entry->tag != br_pulse_tag(&core->view, core->self);
     if (entry->generation != core->incarnation)
         return entry->generation > core->incarnation;
-    return entry->heartbeat > core->pulse.heartbeat[core->self] || entry->flags & BR_BEAT_LEFT ||
+    return entry->heartbeat > core->pulse.heartbeat[core->self] || entry->flags & BR_HEARTBEAT_LEFT ||
            entry->version > version || (entry->version == version && is_other);
 }
 
-static void claim_self(struct br_beat_exchange *x, const struct br_beat_entry *entry)
+static void claim_self(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry)
 {
     struct bruit_engine *engine = x->engine;
     struct br_core *core = &engine->core;
@@ -208,14 +209,14 @@ static void claim_self(struct br_beat_exchange *x, const struct br_beat_entry *e
     if (entry->generation > BR_HEARTBEAT_GENERATION_MAX) {
         br_core_drop(core, BRUIT_DROP_HEARTBEAT_FORGED);
     } else if (!knows_more(core, entry)) {
-        br_beat_correct(x, core->self, entry);
-    } else if (entry->flags & BR_BEAT_IDENTITY) {
+        br_heartbeat_correct(x, core->self, entry);
+    } else if (entry->flags & BR_HEARTBEAT_IDENTITY) {
         if (!br_claim_is_fit(engine, &identity) ||
             br_fragment_same_address(br_core_fragment(core, core->self), &identity) ||
             may_outbid(engine, &identity))
             defend(engine, entry);
     } else if (is_other && br_heartbeat_is_contested(&engine->heartbeat)) {
-        br_beat_want(x, entry, 0); /* first find out whether that is another member */
+        br_heartbeat_want(x, entry, 0); /* first find out whether that is another member */
     } else if (entry->version == 0 && br_heartbeat_is_contested(&engine->heartbeat) &&
                br_heartbeat_is_young(&engine->heartbeat)) {
         /* The sender does not know the identity behind its claim. Wait for somebody who does. */
@@ -231,7 +232,7 @@ static void claim_self(struct br_beat_exchange *x, const struct br_beat_entry *e
  * news. If the member itself sent it, it is told how to be believed; see wake(). But if that would take too many
  * generations, the numbers in the grave were forged by somebody, and the member is added at once.
  */
-static bool may_rise(struct br_beat_exchange *x, const struct br_beat_entry *entry,
+static bool may_rise(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry,
                      const struct br_grave *grave)
 {
     bool is_itself = entry->id == x->sender;
@@ -243,18 +244,18 @@ static bool may_rise(struct br_beat_exchange *x, const struct br_beat_entry *ent
     return false;
 }
 
-static int add_member(struct bruit_engine *engine, const struct br_beat_entry *entry,
+static int add_member(struct bruit_engine *engine, const struct br_heartbeat_entry *entry,
                       const struct br_alive *identity)
 {
     struct br_core *core = &engine->core;
     uint32_t record = br_roster_intern(core->roster, identity);
-    uint32_t slot = record == 0 ? 0 : br_beat_add(engine, record, entry->generation, entry->heartbeat);
+    uint32_t slot = record == 0 ? 0 : br_heartbeat_add(engine, record, entry->generation, entry->heartbeat);
     if (slot == 0) {
         if (record != 0)
             br_roster_drop(core->roster, record);
         return BRUIT_ENOMEM;
     }
-    int status = entry->flags & BR_BEAT_ITEMS ? br_beat_take_items(engine, slot, entry) : 0;
+    int status = entry->flags & BR_HEARTBEAT_ITEMS ? br_heartbeat_take_items(engine, slot, entry) : 0;
     core->pulse.version[slot] = status == 0 ? entry->version : 0;
     br_digest_tell(&engine->digest, slot);
     br_hosts_changed(engine, slot, BRUIT_CHANGE_JOINED);
@@ -262,7 +263,7 @@ static int add_member(struct bruit_engine *engine, const struct br_beat_entry *e
     return status == BRUIT_EFULL ? 0 : status;
 }
 
-static int claim_unknown(struct br_beat_exchange *x, const struct br_beat_entry *entry)
+static int claim_unknown(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry)
 {
     struct br_core *core = &x->engine->core;
     struct br_alive identity = entry->identity;
@@ -273,10 +274,10 @@ static int claim_unknown(struct br_beat_exchange *x, const struct br_beat_entry 
         br_core_drop(core, BRUIT_DROP_HEARTBEAT_FORGED);
         return 0;
     }
-    if (entry->flags & BR_BEAT_LEFT)
+    if (entry->flags & BR_HEARTBEAT_LEFT)
         return 0;
-    if (!(entry->flags & BR_BEAT_IDENTITY)) {
-        br_beat_want(x, entry, 0);
+    if (!(entry->flags & BR_HEARTBEAT_IDENTITY)) {
+        br_heartbeat_want(x, entry, 0);
         return 0;
     }
     if (!br_claim_is_fit(x->engine, &identity))
@@ -290,20 +291,20 @@ static int claim_unknown(struct br_beat_exchange *x, const struct br_beat_entry 
 
 /* ---- claims ---- */
 
-int br_beat_claim(struct br_beat_exchange *x, const struct br_beat_entry *entry)
+int br_heartbeat_claim(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry)
 {
     uint32_t slot = br_digest_find(&x->engine->digest, entry->id);
-    if (entry->flags & BR_BEAT_IDENTITY && br_beat_id(entry->identity.node) != entry->id) {
+    if (entry->flags & BR_HEARTBEAT_IDENTITY && br_heartbeat_id(entry->identity.node) != entry->id) {
         br_core_drop(&x->engine->core, BRUIT_DROP_BAD_ALIVE);
         return 0;
     }
-    if (entry->flags & BR_BEAT_WANTED) {
-        br_beat_answer_wanted(x, slot, entry);
+    if (entry->flags & BR_HEARTBEAT_WANTED) {
+        br_heartbeat_answer_wanted(x, slot, entry);
         return 0;
     }
-    if (x->kind == BR_BEAT_PULL) { /* they only ask */
+    if (x->kind == BR_HEARTBEAT_PULL) { /* they only ask */
         if (slot != 0)
-            br_beat_correct(x, slot, entry);
+            br_heartbeat_correct(x, slot, entry);
         return 0;
     }
     if (slot == 0)
@@ -314,19 +315,19 @@ int br_beat_claim(struct br_beat_exchange *x, const struct br_beat_entry *entry)
     return 0;
 }
 
-void br_beat_claim_heartbeat(struct br_beat_exchange *x, uint32_t slot, uint32_t heartbeat)
+void br_heartbeat_claim_counter(struct br_heartbeat_exchange *x, uint32_t slot, uint32_t heartbeat)
 {
     struct bruit_engine *engine = x->engine;
     const struct br_core *core = &engine->core;
-    const struct br_beat_entry claim = {.generation = core->view.incarnation[slot],
-                                        .heartbeat = heartbeat,
-                                        .version = core->pulse.version[slot]};
+    const struct br_heartbeat_entry claim = {.generation = core->view.incarnation[slot],
+                                             .heartbeat = heartbeat,
+                                             .version = core->pulse.version[slot]};
     if (heartbeat <= core->pulse.heartbeat[slot])
         return;
     if (slot == core->self)
         claim_self(x, &claim);
-    else if (br_heartbeat_relation(&engine->heartbeat, slot, &claim) == BR_BEAT_NEWER)
-        hear_beat(x, slot, heartbeat);
+    else if (br_heartbeat_relation(&engine->heartbeat, slot, &claim) == BR_HEARTBEAT_NEWER)
+        hear_heartbeat(x, slot, heartbeat);
     else
         br_core_drop(&engine->core, BRUIT_DROP_HEARTBEAT_FORGED);
 }

@@ -21,8 +21,8 @@ static uint32_t identity_version(const struct bruit_engine *engine, uint32_t slo
 }
 
 /* Adds the items above `version`; all of them if the peer may hold items whose tombstones have been dropped. */
-static void add_items(const struct bruit_engine *engine, struct br_beat_entry *entry, uint32_t slot,
-                      uint32_t version, uint32_t floor, size_t room, struct br_beat_content *content)
+static void add_items(const struct bruit_engine *engine, struct br_heartbeat_entry *entry, uint32_t slot,
+                      uint32_t version, uint32_t floor, size_t room, struct br_heartbeat_content *content)
 {
     const struct br_items_owner *owner = br_items_find(&engine->core.items, slot);
     struct br_writer w;
@@ -34,22 +34,23 @@ static void add_items(const struct bruit_engine *engine, struct br_beat_entry *e
     br_writer_init(&w, content->items, room < sizeof content->items ? room : sizeof content->items);
     entry->item_count = br_items_write(owner, resets ? 0 : version, &w, engine->core.now, &last, &whole);
     entry->items = br_writer_bytes(&w);
-    entry->flags |= BR_BEAT_ITEMS | (resets ? BR_BEAT_RESET : 0);
+    entry->flags |= BR_HEARTBEAT_ITEMS | (resets ? BR_HEARTBEAT_RESET : 0);
     entry->floor = owner->floor;
     if (!whole)
         entry->version = last;
 }
 
-struct br_beat_entry br_beat_content_of(const struct bruit_engine *engine, uint32_t slot, uint32_t version,
-                                        uint32_t floor, size_t room, struct br_beat_content *content)
+struct br_heartbeat_entry br_heartbeat_content_of(const struct bruit_engine *engine, uint32_t slot,
+                                                  uint32_t version, uint32_t floor, size_t room,
+                                                  struct br_heartbeat_content *content)
 {
     const struct br_core *core = &engine->core;
-    struct br_beat_entry entry = br_digest_entry(core, slot);
+    struct br_heartbeat_entry entry = br_digest_entry(core, slot);
     size_t used = ITEMS_AROUND;
     if (entry.version == 0)
         return entry; /* we have none of it ourselves */
     if (version < identity_version(engine, slot)) {
-        entry.flags |= BR_BEAT_IDENTITY;
+        entry.flags |= BR_HEARTBEAT_IDENTITY;
         entry.identity = br_fragment_alive(br_core_fragment(core, slot), 0);
         entry.identity.incarnation = identity_version(engine, slot);
         entry.identity.capabilities = core->view.capabilities[slot];
@@ -75,7 +76,8 @@ static bool may_stand(struct bruit_engine *engine, uint32_t slot, const struct b
     return is_reborn;
 }
 
-int br_beat_take_identity(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry)
+int br_heartbeat_take_identity(struct bruit_engine *engine, uint32_t slot,
+                               const struct br_heartbeat_entry *entry)
 {
     struct br_core *core = &engine->core;
     struct br_alive identity = entry->identity;
@@ -97,8 +99,8 @@ int br_beat_take_identity(struct bruit_engine *engine, uint32_t slot, const stru
 /* Adds encoded items and skips those that we have: 0, BRUIT_ENOMEM, or BRUIT_EFULL when there are too many. */
 static int put_items(struct br_core *core, struct br_items_owner *owner, struct bruit_bytes left)
 {
-    struct br_beat_item item;
-    while (br_beat_item_next(&left, &item)) {
+    struct br_heartbeat_item item;
+    while (br_heartbeat_item_next(&left, &item)) {
         if (owner->count > 0 && item.version <= owner->items[owner->count - 1].version)
             continue;
         int status = br_items_put(&core->items, owner, &item, core->now);
@@ -108,17 +110,18 @@ static int put_items(struct br_core *core, struct br_items_owner *owner, struct 
     return 0;
 }
 
-int br_beat_take_items(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry)
+int br_heartbeat_take_items(struct bruit_engine *engine, uint32_t slot,
+                            const struct br_heartbeat_entry *entry)
 {
     struct br_core *core = &engine->core;
     struct br_items_owner *owner = br_items_owner(&core->items, slot);
     if (owner == NULL)
         return BRUIT_ENOMEM;
-    if (entry->flags & BR_BEAT_IDENTITY)
+    if (entry->flags & BR_HEARTBEAT_IDENTITY)
         owner->identity_version = entry->identity.incarnation;
     else if (owner->identity_version == 0) /* its first items, after its identity */
         owner->identity_version = core->pulse.version[slot];
-    if (entry->flags & BR_BEAT_RESET)
+    if (entry->flags & BR_HEARTBEAT_RESET)
         br_items_reset(&core->items, owner);
     br_items_raise_floor(&core->items, owner, entry->floor);
     int status = put_items(core, owner, entry->items);
@@ -130,7 +133,7 @@ int br_beat_take_items(struct bruit_engine *engine, uint32_t slot, const struct 
     return status;
 }
 
-void br_beat_forget_content(struct bruit_engine *engine, uint32_t slot)
+void br_heartbeat_forget_content(struct bruit_engine *engine, uint32_t slot)
 {
     struct br_items_owner *owner = br_items_find(&engine->core.items, slot);
     if (owner != NULL)
@@ -138,13 +141,14 @@ void br_beat_forget_content(struct bruit_engine *engine, uint32_t slot)
     engine->core.pulse.version[slot] = 0;
 }
 
-int br_beat_take_content(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry)
+int br_heartbeat_take_content(struct bruit_engine *engine, uint32_t slot,
+                              const struct br_heartbeat_entry *entry)
 {
     int status = 0;
-    if (entry->flags & BR_BEAT_IDENTITY)
-        status = br_beat_take_identity(engine, slot, entry);
-    if (status == 0 && entry->flags & BR_BEAT_ITEMS)
-        status = br_beat_take_items(engine, slot, entry);
+    if (entry->flags & BR_HEARTBEAT_IDENTITY)
+        status = br_heartbeat_take_identity(engine, slot, entry);
+    if (status == 0 && entry->flags & BR_HEARTBEAT_ITEMS)
+        status = br_heartbeat_take_items(engine, slot, entry);
     if (status != 0 && status != BRUIT_EFULL)
         return status;
     engine->core.pulse.version[slot] = status == 0 ? entry->version : 0;

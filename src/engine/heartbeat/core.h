@@ -16,17 +16,17 @@
 #include "engine/engine.h"
 
 /* The largest answer. There is one for each message, so that nobody can make us send more datagrams than they do. */
-#define BR_BEAT_ANSWER_MAX 1400
+#define BR_HEARTBEAT_ANSWER_MAX 1400
 
 /* A message that came, and our answer to it. */
-struct br_beat_exchange {
+struct br_heartbeat_exchange {
     struct bruit_engine *engine;
-    enum br_beat_kind kind;  /* of the message */
-    uint64_t sender;         /* the id of its sender; 0 when it came over a stream */
-    struct br_writer answer; /* failed: there is no answer */
-    bool is_wanting;         /* the answer asks for something */
-    bool is_news;            /* the answer tells something */
-    uint32_t spoken_of;      /* how many members its buckets had so far, as far as we know */
+    enum br_heartbeat_kind kind; /* of the message */
+    uint64_t sender;             /* the id of its sender; 0 when it came over a stream */
+    struct br_writer answer;     /* failed: there is no answer */
+    bool is_wanting;             /* the answer asks for something */
+    bool is_news;                /* the answer tells something */
+    uint32_t spoken_of;          /* how many members its buckets had so far, as far as we know */
 };
 
 /* ---- round.c ---- */
@@ -34,24 +34,25 @@ struct br_beat_exchange {
 /*
  * Adds a live member and takes over the hold of `record`. Returns its slot; 0 without memory, when nothing has changed.
  */
-uint32_t br_beat_add(struct bruit_engine *engine, uint32_t record, uint32_t generation, uint32_t heartbeat);
+uint32_t br_heartbeat_add(struct bruit_engine *engine, uint32_t record, uint32_t generation,
+                          uint32_t heartbeat);
 /*
  * Changes the state of a member, and tells modules and the program. Other members are told as well, unless it is dead:
  * that is our own verdict.
  */
-void br_beat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state);
+void br_heartbeat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state);
 
 /* ---- claim.c ---- */
 
 /* An entry came, which claims something about a member or asks for it: 0, or BRUIT_ENOMEM. */
-int br_beat_claim(struct br_beat_exchange *x, const struct br_beat_entry *entry);
+int br_heartbeat_claim(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry);
 /* Only a heartbeat came: the sender and we agree on everything else about this member. */
-void br_beat_claim_heartbeat(struct br_beat_exchange *x, uint32_t slot, uint32_t heartbeat);
+void br_heartbeat_claim_counter(struct br_heartbeat_exchange *x, uint32_t slot, uint32_t heartbeat);
 
 /* ---- content.c ---- */
 
 /* Memory for encoded items until their entry is written. */
-struct br_beat_content {
+struct br_heartbeat_content {
     uint8_t items[BR_ITEMS_ENCODED_MAX];
 };
 
@@ -59,51 +60,58 @@ struct br_beat_content {
  * The entry of a member with its content, for a peer that has it up to `version` and its deletions up to `floor`; in
  * `room` bytes. It points into `content`.
  */
-struct br_beat_entry br_beat_content_of(const struct bruit_engine *engine, uint32_t slot, uint32_t version,
-                                        uint32_t floor, size_t room, struct br_beat_content *content);
+struct br_heartbeat_entry br_heartbeat_content_of(const struct bruit_engine *engine, uint32_t slot,
+                                                  uint32_t version, uint32_t floor, size_t room,
+                                                  struct br_heartbeat_content *content);
 
 /*
  * Takes over the content of an entry: 0, or BRUIT_ENOMEM. Then we have the member's content up to the entry's version.
  * If it was more than we keep of one member we have none of it, and will ask for all of it again.
  */
-int br_beat_take_content(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry);
+int br_heartbeat_take_content(struct bruit_engine *engine, uint32_t slot,
+                              const struct br_heartbeat_entry *entry);
 /* Drops the items of a member, so that all of its content is asked for again. */
-void br_beat_forget_content(struct bruit_engine *engine, uint32_t slot);
+void br_heartbeat_forget_content(struct bruit_engine *engine, uint32_t slot);
 /*
- * The two parts of br_beat_take_content(), which do not change the version. An identity that we must not accept is no
- * error. BRUIT_EFULL: there were too many items, and we have none of them now.
+ * The two parts of br_heartbeat_take_content(), which do not change the version. An identity that we must not accept
+ * is no error. BRUIT_EFULL: there were too many items, and we have none of them now.
  */
-int br_beat_take_identity(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry);
-int br_beat_take_items(struct bruit_engine *engine, uint32_t slot, const struct br_beat_entry *entry);
+int br_heartbeat_take_identity(struct bruit_engine *engine, uint32_t slot,
+                               const struct br_heartbeat_entry *entry);
+int br_heartbeat_take_items(struct bruit_engine *engine, uint32_t slot,
+                            const struct br_heartbeat_entry *entry);
 
 /* ---- answer.c ---- */
 
-/* Begins an answer. `buffer` has BR_BEAT_ANSWER_MAX bytes, and must live until br_beat_answer_send(). */
-void br_beat_answer_begin(struct br_beat_exchange *x, uint8_t *buffer);
+/* Begins an answer. `buffer` has BR_HEARTBEAT_ANSWER_MAX bytes, and must live until br_heartbeat_answer_send(). */
+void br_heartbeat_answer_begin(struct br_heartbeat_exchange *x, uint8_t *buffer);
 /* Queues the answer if there is anything in it. */
-void br_beat_answer_send(struct br_beat_exchange *x);
+void br_heartbeat_answer_send(struct br_heartbeat_exchange *x);
 
 /* Adds an entry. What does not fit, here and below, is left out, and comes up again in another round. */
-void br_beat_answer_with(struct br_beat_exchange *x, const struct br_beat_entry *entry);
+void br_heartbeat_answer_with(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry);
 /* Adds the content that they asked for. */
-void br_beat_answer_wanted(struct br_beat_exchange *x, uint32_t slot, const struct br_beat_entry *asked);
+void br_heartbeat_answer_wanted(struct br_heartbeat_exchange *x, uint32_t slot,
+                                const struct br_heartbeat_entry *asked);
 
 /* May the answer correct the sender? If not, the next three functions add nothing. */
-bool br_beat_may_correct(const struct br_beat_exchange *x);
+bool br_heartbeat_may_correct(const struct br_heartbeat_exchange *x);
 /* Adds what we know of a member and `entry` does not. */
-void br_beat_correct(struct br_beat_exchange *x, uint32_t slot, const struct br_beat_entry *entry);
+void br_heartbeat_correct(struct br_heartbeat_exchange *x, uint32_t slot,
+                          const struct br_heartbeat_entry *entry);
 /* Both sides agree on this bucket: adds the greater heartbeats that we know (br_digest_newer()). */
-void br_beat_correct_bucket(struct br_beat_exchange *x, const struct br_beat_bucket *theirs, bool is_digest,
-                            struct br_digest_run *run);
+void br_heartbeat_correct_bucket(struct br_heartbeat_exchange *x, const struct br_heartbeat_bucket *theirs,
+                                 bool is_digest, struct br_digest_run *run);
 /* The two sides disagree on this bucket: adds entries of all its members, dead and left ones included. */
-void br_beat_list_bucket(struct br_beat_exchange *x, const struct br_beat_bucket *theirs);
+void br_heartbeat_list_bucket(struct br_heartbeat_exchange *x, const struct br_heartbeat_bucket *theirs);
 
 /* Asks for the content above `version` of the member of `entry`, if the kind of the message allows questions. */
-void br_beat_want(struct br_beat_exchange *x, const struct br_beat_entry *entry, uint32_t version);
+void br_heartbeat_want(struct br_heartbeat_exchange *x, const struct br_heartbeat_entry *entry,
+                       uint32_t version);
 
 /* ---- api.c ---- */
 
 /* Deletes our own items that have expired, and drops our oldest tombstones. */
-void br_beat_end_items(struct bruit_engine *engine);
+void br_heartbeat_end_items(struct bruit_engine *engine);
 
 #endif

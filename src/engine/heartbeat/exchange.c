@@ -19,13 +19,14 @@ static bool is_told(const struct br_core *core, uint32_t slot)
 static void write_members(struct bruit_engine *engine, struct br_writer *w)
 {
     const struct br_core *core = &engine->core;
-    struct br_beat_content content;
+    struct br_heartbeat_content content;
     for (uint32_t slot = 1; slot < core->view.used; slot++) {
         if (!is_told(core, slot))
             continue;
-        struct br_beat_entry entry = br_beat_content_of(engine, slot, 0, 0, sizeof content.items, &content);
+        struct br_heartbeat_entry entry =
+            br_heartbeat_content_of(engine, slot, 0, 0, sizeof content.items, &content);
         if (entry.version != 0)
-            br_beat_entry_encode(w, &entry);
+            br_heartbeat_entry_encode(w, &entry);
     }
 }
 
@@ -42,27 +43,27 @@ static size_t members_size_max(const struct br_core *core)
     return size;
 }
 
-int br_beat_state_write(struct bruit_engine *engine, bool join, struct br_buffer *out,
-                        struct bruit_bytes *message)
+int br_heartbeat_state_write(struct bruit_engine *engine, bool join, struct br_buffer *out,
+                             struct bruit_bytes *message)
 {
     struct bruit_document document;
     int status = br_document_export(&document, engine, join);
-    size_t size = BR_BEAT_STATE_HEADER + document.size + (join ? members_size_max(&engine->core) : 0);
+    size_t size = BR_HEARTBEAT_STATE_HEADER + document.size + (join ? members_size_max(&engine->core) : 0);
     if (status == 0)
         status = br_buffer_reserve(out, &engine->core.alloc, size);
     if (status == 0) {
         struct br_writer w;
-        struct br_beat_header header = {.join = join, .document_size = (uint32_t)document.size};
+        struct br_heartbeat_header header = {.join = join, .document_size = (uint32_t)document.size};
         br_writer_init(&w, out->data, size);
-        br_beat_state_encode(&w, &header);
+        br_heartbeat_state_encode(&w, &header);
         if (join)
             write_members(engine, &w);
-        header.blocks_size = (uint32_t)(br_writer_size(&w) - BR_BEAT_STATE_HEADER);
+        header.blocks_size = (uint32_t)(br_writer_size(&w) - BR_HEARTBEAT_STATE_HEADER);
         br_write_bytes(&w, br_bytes(document.buffer.data, document.size));
         BR_ASSERT(!w.failed);
         *message = br_writer_bytes(&w);
         br_writer_rewind(&w, 0);
-        br_beat_state_encode(&w, &header);
+        br_heartbeat_state_encode(&w, &header);
         engine->sync.doc_size = (uint32_t)document.size;
     }
     br_document_free(&document);
@@ -71,14 +72,14 @@ int br_beat_state_write(struct bruit_engine *engine, bool join, struct br_buffer
 
 /* ---- merging ---- */
 
-int br_beat_state_merge(struct bruit_engine *engine, const struct br_beat_header *header,
-                        struct bruit_bytes rest, bool active)
+int br_heartbeat_state_merge(struct bruit_engine *engine, const struct br_heartbeat_header *header,
+                             struct bruit_bytes rest, bool active)
 {
-    struct br_beat_exchange x = {.engine = engine, .kind = BR_BEAT_DELTA};
-    struct br_beat_block block;
+    struct br_heartbeat_exchange x = {.engine = engine, .kind = BR_HEARTBEAT_DELTA};
+    struct br_heartbeat_block block;
     struct br_reader r;
     br_reader_init(&r, br_bytes(rest.data, header->blocks_size));
-    if (br_beat_check(r) != 0) {
+    if (br_heartbeat_check(r) != 0) {
         br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
         return BRUIT_EFORMAT;
     }
@@ -86,9 +87,9 @@ int br_beat_state_merge(struct bruit_engine *engine, const struct br_beat_header
     int type;
     br_writer_init(&x.answer, NULL, 0);
     br_writer_fail(&x.answer); /* there is no answer */
-    while (status == 0 && (type = br_beat_block_decode(&block, &r)) > 0)
-        if (type == BR_BEAT_BLOCK_ENTRY)
-            status = br_beat_claim(&x, &block.entry);
+    while (status == 0 && (type = br_heartbeat_block_decode(&block, &r)) > 0)
+        if (type == BR_HEARTBEAT_BLOCK_ENTRY)
+            status = br_heartbeat_claim(&x, &block.entry);
     if (status == 0 && header->document_size > 0)
         br_document_merge(engine, br_bytes(rest.data + header->blocks_size, header->document_size),
                           header->join, active);

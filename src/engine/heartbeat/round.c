@@ -21,7 +21,7 @@
 
 /* ---- start and end ---- */
 
-void br_beat_init(struct bruit_engine *engine, bruit_time now)
+void br_engine_heartbeat_init(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
     const struct bruit_heartbeat_config *config = &core->config.heartbeat;
@@ -30,17 +30,17 @@ void br_beat_init(struct bruit_engine *engine, bruit_time now)
     br_heartbeat_init(&engine->heartbeat, core);
     br_heartbeat_start(&engine->heartbeat, config->generation > 1, now);
     br_digest_init(&engine->digest, core, now);
-    br_ring_init(&engine->beat_sends, &core->alloc, sizeof(struct br_user_send), ANSWERS_MAX);
-    if (br_beat_is_on(engine))
+    br_ring_init(&engine->heartbeat_sends, &core->alloc, sizeof(struct br_user_send), ANSWERS_MAX);
+    if (br_heartbeat_is_on(engine))
         core->incarnation = config->generation == 0 ? 1 : (uint32_t)config->generation;
 }
 
-void br_beat_fini(struct bruit_engine *engine)
+void br_engine_heartbeat_fini(struct bruit_engine *engine)
 {
-    for (struct br_user_send *s; (s = br_ring_front(&engine->beat_sends)) != NULL;
-         br_ring_pop(&engine->beat_sends))
+    for (struct br_user_send *s; (s = br_ring_front(&engine->heartbeat_sends)) != NULL;
+         br_ring_pop(&engine->heartbeat_sends))
         br_buf_drop(&engine->core.alloc, s->message);
-    br_ring_fini(&engine->beat_sends);
+    br_ring_fini(&engine->heartbeat_sends);
     br_digest_fini(&engine->digest);
     br_heartbeat_fini(&engine->heartbeat);
     br_items_fini(&engine->core.items);
@@ -59,7 +59,8 @@ static int reserve(struct bruit_engine *engine)
 
 /* ---- beliefs ---- */
 
-uint32_t br_beat_add(struct bruit_engine *engine, uint32_t record, uint32_t generation, uint32_t heartbeat)
+uint32_t br_heartbeat_add(struct bruit_engine *engine, uint32_t record, uint32_t generation,
+                          uint32_t heartbeat)
 {
     struct br_core *core = &engine->core;
     if (br_view_reserve(&core->view, record) != 0 || reserve(engine) != 0)
@@ -74,7 +75,7 @@ uint32_t br_beat_add(struct bruit_engine *engine, uint32_t record, uint32_t gene
     return slot;
 }
 
-int br_beat_self(struct bruit_engine *engine, const struct br_alive *identity)
+int br_heartbeat_self(struct bruit_engine *engine, const struct br_alive *identity)
 {
     struct br_core *core = &engine->core;
     uint32_t changes = core->self == 0 ? BRUIT_CHANGE_JOINED : BRUIT_CHANGE_UPDATED;
@@ -84,7 +85,7 @@ int br_beat_self(struct bruit_engine *engine, const struct br_alive *identity)
     if (core->self != 0) {
         br_view_identify(&core->view, core->self, record);
     } else {
-        core->self = br_beat_add(engine, record, core->incarnation, 1);
+        core->self = br_heartbeat_add(engine, record, core->incarnation, 1);
         if (core->self == 0) {
             br_roster_drop(core->roster, record);
             return BRUIT_ENOMEM;
@@ -97,7 +98,7 @@ int br_beat_self(struct bruit_engine *engine, const struct br_alive *identity)
     return 0;
 }
 
-void br_beat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state)
+void br_heartbeat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state)
 {
     struct br_core *core = &engine->core;
     enum bruit_state before = (enum bruit_state)core->view.state[slot];
@@ -119,7 +120,7 @@ static void convict_silent(struct bruit_engine *engine)
         BR_TRACE(&core->tracer, heart_silent, .node = br_core_name(core, slot),
                  .generation = core->view.incarnation[slot], .heartbeat = core->pulse.heartbeat[slot],
                  .silence = br_heartbeat_silence(&engine->heartbeat, slot));
-        br_beat_become(engine, slot, BRUIT_DEAD);
+        br_heartbeat_become(engine, slot, BRUIT_DEAD);
     }
 }
 
@@ -131,39 +132,39 @@ static void measure_cluster(struct bruit_engine *engine)
     br_accrual_rule_set_cycle(rule, br_digest_cycle(&engine->digest));
 }
 
-void br_beat_tick(struct bruit_engine *engine)
+void br_heartbeat_tick(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     if (!br_digest_tick(&engine->digest, core->now))
         return;
     if (!core->leaving)
-        br_heartbeat_beat(&engine->heartbeat);
+        br_heartbeat_increment(&engine->heartbeat);
     measure_cluster(engine);
     convict_silent(engine);
-    br_beat_end_items(engine);
+    br_heartbeat_end_items(engine);
     if (core->view.state_count[BRUIT_DEAD] + core->view.state_count[BRUIT_LEFT] > 0)
         br_claim_reap(engine);
     if (engine->leave_stage == BR_LEAVE_MEMBER) /* the program waits until our goodbye has been told */
         br_digest_hurry(&engine->digest, br_time_add(core->now, core->config.heartbeat.interval / 4));
 }
 
-void br_beat_forget(struct bruit_engine *engine, uint32_t slot)
+void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot)
 {
     br_heartbeat_bury(&engine->heartbeat, slot);
     br_items_forget(&engine->core.items, slot);
     br_digest_remove(&engine->digest, slot);
 }
 
-void br_beat_leave(struct bruit_engine *engine)
+void br_heartbeat_leave(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
-    br_heartbeat_beat(&engine->heartbeat);
-    br_beat_become(engine, core->self, BRUIT_LEFT);
+    br_heartbeat_increment(&engine->heartbeat);
+    br_heartbeat_become(engine, core->self, BRUIT_LEFT);
     br_digest_hurry(&engine->digest, core->now);
     engine->leave_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
 }
 
-int br_beat_preload(struct bruit_engine *engine, uint32_t from)
+int br_heartbeat_preload(struct bruit_engine *engine, uint32_t from)
 {
     struct br_core *core = &engine->core;
     int status = reserve(engine);
@@ -183,12 +184,12 @@ int br_beat_preload(struct bruit_engine *engine, uint32_t from)
 
 /* ---- the other detector ---- */
 
-void br_beat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
+void br_heartbeat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
 {
     br_engine_drop(engine, from, is_stream, BRUIT_DROP_OTHER_DETECTOR);
     if (engine->core.now < engine->differs_quiet_until)
         return;
     engine->differs_quiet_until = br_time_add(engine->core.now, DIFFERS_QUIET);
     BR_TRACE(&engine->core.tracer, detector_differs, .from = *from,
-             .ours = br_beat_is_on(engine) ? "heartbeat" : "swim");
+             .ours = br_heartbeat_is_on(engine) ? "heartbeat" : "swim");
 }

@@ -379,15 +379,15 @@ static void test_forgery_is_bounded(void **state)
     world_cluster(w, 8);
     assert_true(world_wait_all_alive(w, 20 * S));
     world_run(w, 30 * S);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
-    struct br_beat_entry lie = {
-        .id = br_beat_id(world_bytes("n3")), .generation = 1, .heartbeat = 100000, .version = 1};
-    struct br_beat_entry worse = {
-        .id = br_beat_id(world_bytes("n4")), .generation = UINT32_MAX, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry lie = {
+        .id = br_heartbeat_id(world_bytes("n3")), .generation = 1, .heartbeat = 100000, .version = 1};
+    struct br_heartbeat_entry worse = {
+        .id = br_heartbeat_id(world_bytes("n4")), .generation = UINT32_MAX, .heartbeat = 1, .version = 1};
     br_writer_init(&writer, packet, sizeof packet);
-    br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-    br_beat_entry_encode(&writer, &lie);
-    br_beat_entry_encode(&writer, &worse);
+    br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+    br_heartbeat_entry_encode(&writer, &lie);
+    br_heartbeat_entry_encode(&writer, &worse);
     assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &from, br_writer_bytes(&writer), w->now), 0);
     world_settle(w, 0);
     assert_int_equal(dropped(w, 0, BRUIT_DROP_HEARTBEAT_FORGED), 1);
@@ -415,16 +415,16 @@ static void test_the_forgotten_stay_forgotten(void **state)
     const struct br_core *core = &w->nodes[0].engine->core;
     uint32_t slot = bruit_member_find(w->nodes[0].engine, world_bytes("n5"));
     struct br_alive identity = br_fragment_alive(br_core_fragment(core, slot), 1);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
-    struct br_beat_entry old = {.id = br_beat_id(world_bytes("n5")),
-                                .generation = 1,
-                                .heartbeat = core->pulse.heartbeat[slot],
-                                .version = 1,
-                                .flags = BR_BEAT_IDENTITY,
-                                .identity = identity};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry old = {.id = br_heartbeat_id(world_bytes("n5")),
+                                     .generation = 1,
+                                     .heartbeat = core->pulse.heartbeat[slot],
+                                     .version = 1,
+                                     .flags = BR_HEARTBEAT_IDENTITY,
+                                     .identity = identity};
     br_writer_init(&writer, packet, sizeof packet);
-    br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-    br_beat_entry_encode(&writer, &old);
+    br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+    br_heartbeat_entry_encode(&writer, &old);
     assert_false(writer.failed);
     world_kill(w, 5);
     world_run(w, 120 * S);
@@ -466,20 +466,20 @@ static void test_a_name_cannot_be_taken_in_advance(void **state)
     world_cluster(w, 30);
     assert_true(world_wait_all_alive(w, 20 * S));
     uint32_t late = world_add(w);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
-    struct br_beat_entry lie = {.id = br_beat_id(world_bytes("n30")),
-                                .generation = BR_HEARTBEAT_GENERATION_MAX,
-                                .heartbeat = 1,
-                                .version = 1,
-                                .flags = BR_BEAT_IDENTITY,
-                                .identity = {.incarnation = 1,
-                                             .port = 7946,
-                                             .node = world_bytes("n30"),
-                                             .addr = br_bytes(from.ip, 4),
-                                             .vsn = br_bytes(vsn, sizeof vsn)}};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry lie = {.id = br_heartbeat_id(world_bytes("n30")),
+                                     .generation = BR_HEARTBEAT_GENERATION_MAX,
+                                     .heartbeat = 1,
+                                     .version = 1,
+                                     .flags = BR_HEARTBEAT_IDENTITY,
+                                     .identity = {.incarnation = 1,
+                                                  .port = 7946,
+                                                  .node = world_bytes("n30"),
+                                                  .addr = br_bytes(from.ip, 4),
+                                                  .vsn = br_bytes(vsn, sizeof vsn)}};
     br_writer_init(&writer, packet, sizeof packet);
-    br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-    br_beat_entry_encode(&writer, &lie);
+    br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+    br_heartbeat_entry_encode(&writer, &lie);
     assert_false(writer.failed);
     assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &from, br_writer_bytes(&writer), w->now), 0);
     world_run(w, 10 * S);
@@ -504,20 +504,20 @@ static void test_a_name_cannot_be_taken_away(void **state)
     world_cluster(w, 8);
     assert_true(world_wait_all_alive(w, 20 * S));
     world_run(w, 30 * S);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
-    struct br_beat_entry lie = {.id = br_beat_id(world_bytes("n3")),
-                                .generation = 2,
-                                .heartbeat = 1,
-                                .version = 1,
-                                .flags = BR_BEAT_IDENTITY,
-                                .identity = {.incarnation = 1,
-                                             .port = 7946,
-                                             .node = world_bytes("n3"),
-                                             .addr = br_bytes(from.ip, 4),
-                                             .vsn = br_bytes(vsn, sizeof vsn)}};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry lie = {.id = br_heartbeat_id(world_bytes("n3")),
+                                     .generation = 2,
+                                     .heartbeat = 1,
+                                     .version = 1,
+                                     .flags = BR_HEARTBEAT_IDENTITY,
+                                     .identity = {.incarnation = 1,
+                                                  .port = 7946,
+                                                  .node = world_bytes("n3"),
+                                                  .addr = br_bytes(from.ip, 4),
+                                                  .vsn = br_bytes(vsn, sizeof vsn)}};
     br_writer_init(&writer, packet, sizeof packet);
-    br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-    br_beat_entry_encode(&writer, &lie);
+    br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+    br_heartbeat_entry_encode(&writer, &lie);
     for (uint32_t i = 0; i < 8; i++)
         if (i != 3)
             assert_int_equal(bruit_recv_datagram(w->nodes[i].engine, &from, br_writer_bytes(&writer), w->now),
@@ -905,12 +905,12 @@ static void test_too_much_state_is_asked_for_anew(void **state)
     static const uint8_t value[512];
     struct br_writer writer;
     struct bruit_addr from = world_addr(9, 9, 7946);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
-    struct br_beat_entry lie = {.id = br_beat_id(world_bytes("n1")),
-                                .generation = 1,
-                                .heartbeat = 1,
-                                .version = 100,
-                                .flags = BR_BEAT_ITEMS};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry lie = {.id = br_heartbeat_id(world_bytes("n1")),
+                                     .generation = 1,
+                                     .heartbeat = 1,
+                                     .version = 100,
+                                     .flags = BR_HEARTBEAT_ITEMS};
     (void)state;
     world_cluster(w, 5);
     assert_true(world_wait_all_alive(w, 20 * S));
@@ -920,15 +920,15 @@ static void test_too_much_state_is_asked_for_anew(void **state)
     for (uint32_t i = 0; i < 33; i++) {
         char key[16];
         snprintf(key, sizeof key, "k%u", i);
-        br_beat_item_encode(&writer, &(struct br_beat_item){.version = 10 + i,
-                                                            .key = world_bytes(key),
-                                                            .value = br_bytes(value, sizeof value)});
+        br_heartbeat_item_encode(
+            &writer, &(struct br_heartbeat_item){
+                         .version = 10 + i, .key = world_bytes(key), .value = br_bytes(value, sizeof value)});
     }
     lie.items = br_writer_bytes(&writer);
     lie.item_count = 33;
     br_writer_init(&writer, packet, sizeof packet);
-    br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-    br_beat_entry_encode(&writer, &lie);
+    br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+    br_heartbeat_entry_encode(&writer, &lie);
     assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &from, br_writer_bytes(&writer), w->now), 0);
     assert_int_equal(dropped(w, 0, BRUIT_DROP_HEARTBEAT_STATE), 1);
     assert_true(knows(w, 0, "k0", NULL));
@@ -950,20 +950,20 @@ static void test_a_forged_reset_takes_nothing_away(void **state)
         uint8_t packet[128];
         struct br_writer writer;
         struct bruit_addr from = world_addr(9, 9, 7946);
-        struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+        struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
         world_cluster(w, 5);
         assert_true(world_wait_all_alive(w, 20 * S));
         set(w, "load", "0.3", 0);
         world_run(w, 10 * S);
-        struct br_beat_entry lie = {.id = br_beat_id(world_bytes("n1")),
-                                    .generation = 1,
-                                    .heartbeat = 1,
-                                    .version = 2,
-                                    .floor = 2 + above,
-                                    .flags = BR_BEAT_ITEMS | BR_BEAT_RESET};
+        struct br_heartbeat_entry lie = {.id = br_heartbeat_id(world_bytes("n1")),
+                                         .generation = 1,
+                                         .heartbeat = 1,
+                                         .version = 2,
+                                         .floor = 2 + above,
+                                         .flags = BR_HEARTBEAT_ITEMS | BR_HEARTBEAT_RESET};
         br_writer_init(&writer, packet, sizeof packet);
-        br_beat_header_encode(&writer, BR_BEAT_DELTA, &stranger);
-        br_beat_entry_encode(&writer, &lie);
+        br_heartbeat_header_encode(&writer, BR_HEARTBEAT_DELTA, &stranger);
+        br_heartbeat_entry_encode(&writer, &lie);
         assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &from, br_writer_bytes(&writer), w->now), 0);
         world_run(w, 20 * S);
         assert_true(knows(w, 0, "load", "0.3"));
@@ -979,16 +979,16 @@ static void test_nobody_makes_us_count_for_ever(void **state)
     static uint8_t packet[9000];
     struct br_writer writer;
     struct bruit_addr from = world_addr(9, 9, 7946);
-    struct br_beat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
+    struct br_heartbeat_entry stranger = {.id = 1, .generation = 1, .heartbeat = 1, .version = 1};
     (void)state;
     world_cluster(w, 100);
     assert_true(world_wait_all_alive(w, 60 * S));
     for (uint32_t times = 1; times <= 500; times += 499) {
         uint64_t before = dropped(w, 0, BRUIT_DROP_MALFORMED);
         br_writer_init(&writer, packet, sizeof packet);
-        br_beat_header_encode(&writer, BR_BEAT_SYN, &stranger);
+        br_heartbeat_header_encode(&writer, BR_HEARTBEAT_SYN, &stranger);
         for (uint32_t i = 0; i < times; i++)
-            br_beat_beats_encode(&writer, &(struct br_beat_bucket){.depth = 0});
+            br_heartbeat_counters_encode(&writer, &(struct br_heartbeat_bucket){.depth = 0});
         assert_false(writer.failed);
         assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &from, br_writer_bytes(&writer), w->now), 0);
         assert_int_equal(dropped(w, 0, BRUIT_DROP_MALFORMED), before + (times > 1));
