@@ -722,6 +722,33 @@ static void test_a_program_that_fires_and_never_sends(void **state)
     world_free(w);
 }
 
+static bool mute_n0(const struct world *w, uint32_t from, uint32_t to, struct bruit_bytes packet)
+{
+    (void)w;
+    (void)to;
+    (void)packet;
+    return from != 0;
+}
+
+/* n1 learns an event from a sync. When its message arrives, n1 passes it on, once. */
+static void test_an_event_is_passed_on_after_a_sync_brought_it(void **state)
+{
+    (void)state;
+    struct world *w = event_world(90, 2);
+    world_run(w, 5 * S);
+    w->passes = mute_n0;
+    assert_int_equal(bruit_user_event(w->nodes[0].engine, world_bytes("e"), world_bytes(""), false, w->now),
+                     0);
+    assert_int_equal(world_join(w, 0, 1), 0);
+    world_run(w, 50 * MS);
+    assert_true(last_heard(1)->is_replayed);
+    w->passes = NULL;
+    world_run(w, 5 * S);
+    assert_int_equal(times_heard(1, "e"), 1);
+    assert_in_range(world_traced(w, 0, "messageUserEventType: e"), 1, 4);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -751,6 +778,7 @@ int main(void)
         cmocka_unit_test(test_a_ring_without_events_costs_nothing),
         cmocka_unit_test(test_a_refused_event_makes_no_older_one_news),
         cmocka_unit_test(test_a_program_that_fires_and_never_sends),
+        cmocka_unit_test(test_an_event_is_passed_on_after_a_sync_brought_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

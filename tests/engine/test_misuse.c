@@ -160,7 +160,7 @@ static void test_names_what_lacks_memory_at_the_start(void **state)
     end_with_reports(1, "greedy needs 2000000 bytes");
 }
 
-static void expect_leave(bool has_modules, enum bruit_status expected)
+static void expect_leave(bool has_modules)
 {
     struct world *w = world_new(1);
     struct bruit_status_member member;
@@ -176,7 +176,7 @@ static void expect_leave(bool has_modules, enum bruit_status expected)
     world_leave(w, 1, 5 * S);
     world_run(w, 10 * S);
     assert_int_equal(bruit_status_find(w->nodes[0].engine, bruit_text("n1"), &member), 0);
-    assert_int_equal(member.status, expected);
+    assert_int_equal(member.status, BRUIT_STATUS_LEFT);
     assert_int_equal(world_traced(w, 1, "add bruit_status_module"), !has_modules);
     assert_int_equal(world_traced(w, 0, "during another call"), 0);
     world_free(w);
@@ -185,8 +185,8 @@ static void expect_leave(bool has_modules, enum bruit_status expected)
 static void test_leaves_as_left_with_the_standard_modules_and_warns_without(void **state)
 {
     (void)state;
-    expect_leave(true, BRUIT_STATUS_LEFT);
-    expect_leave(false, BRUIT_STATUS_FAILED);
+    expect_leave(true);
+    expect_leave(false);
 }
 
 static void test_joins_plain_memberlist_only_with_its_profile(void **state)

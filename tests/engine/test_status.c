@@ -318,8 +318,8 @@ static void test_only_an_announced_leave_is_a_leave(void **state)
     say_alive(p, "rude", 3, 1);
     say_leave(p, 5, "polite", false);
     assert_int_equal(status_of(w, 0, "polite"), BRUIT_STATUS_LEAVING);
-    say_dead(p, "polite", 1, "polite");
-    say_dead(p, "rude", 1, "rude");
+    say_dead(p, "polite", 1, "peer");
+    say_dead(p, "rude", 1, "peer");
     assert_int_equal(status_of(w, 0, "polite"), BRUIT_STATUS_LEFT);
     assert_int_equal(status_of(w, 0, "rude"), BRUIT_STATUS_FAILED);
     world_settle(w, 0);
@@ -968,6 +968,164 @@ static void test_the_roll_is_bounded(void **state)
     world_free(w);
 }
 
+/* ---- a sync overtakes a message ---- */
+
+/* The time of `name` in the document that n0 answers a sync with. */
+static uint64_t synced_time(struct peer *p, const char *name)
+{
+    struct peer_answer answer;
+    struct br_serf_state said;
+    struct bruit_bytes found;
+    uint64_t time = 0;
+    sync_document(p, &(struct document){.time = 1}, &answer);
+    assert_int_equal(br_serf_state_decode(&said, br_bytes(answer.state.data + 1, answer.state.size - 1)), 0);
+    do
+        assert_true(br_serf_next_status(&said.status_ltimes, &found, &time));
+    while (!br_bytes_equal(found, world_bytes(name)));
+    return time;
+}
+
+/* Serf syncs the time of a leave before its intent arrives. The member is known before both, between, or after. */
+static void test_a_leave_counts_after_a_sync_with_its_time(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(70, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct peer_answer answer;
+    uint64_t time = 0;
+    say_alive(p, "a", 2, 1);
+    sync_document(p, &(struct document){.time = 8, .names = {"a", "b", "c"}, .times = {7, 7, 7}}, &answer);
+    say_alive(p, "b", 3, 1);
+    say_leave(p, 7, "a", false);
+    say_leave(p, 7, "b", false);
+    say_leave(p, 7, "c", false);
+    say_alive(p, "c", 4, 1);
+    assert_int_equal(status_of(w, 0, "a"), BRUIT_STATUS_LEAVING);
+    assert_int_equal(status_of(w, 0, "b"), BRUIT_STATUS_LEAVING);
+    assert_int_equal(status_of(w, 0, "c"), BRUIT_STATUS_LEAVING);
+    assert_true(hear_intents(p, true, "a", &time) > 0);
+    peer_free(p);
+    world_free(w);
+}
+
+/* Serf would take the time for a join. A member that stays after all learns the time later, and can refute. */
+static void test_syncs_hold_back_the_time_of_a_fresh_leave(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(71, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    peer_alive(p, 1);
+    say_leave(p, 7, "peer", false);
+    assert_int_equal(synced_time(p, "peer"), 6);
+    peer_live(p, 11 * S);
+    assert_int_equal(synced_time(p, "peer"), 7);
+    say_alive(p, "other", 2, 1);
+    world_leave(w, 0, 5 * S);
+    assert_int_equal(synced_time(p, "n0"), time_of(w, 0, "n0") - 1);
+    peer_free(p);
+    world_free(w);
+}
+
+static void test_a_goodbye_that_overtakes_its_intent_is_a_leave(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(72, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    say_alive(p, "quick", 2, 1);
+    say_dead(p, "quick", 1, "quick");
+    say_leave(p, 7, "quick", false);
+    assert_int_equal(events(w, 0, "quick", BRUIT_MEMBER_FAILED), 0);
+    assert_int_equal(events(w, 0, "quick", BRUIT_MEMBER_LEAVE), 1);
+    peer_free(p);
+    world_free(w);
+}
+
+static void test_a_force_leave_is_passed_on_once_after_a_sync(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(73, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct peer_answer answer;
+    uint64_t time = 0;
+    say_alive(p, "gone", 2, 1);
+    say_dead(p, "gone", 1, "peer");
+    sync_document(p, &(struct document){.time = 8, .left = {"gone"}, .names = {"gone"}, .times = {7}},
+                  &answer);
+    say_leave(p, 7, "gone", false);
+    assert_true(hear_intents(p, true, "gone", &time) > 0);
+    say_leave(p, 7, "gone", false);
+    assert_int_equal(hear_intents(p, true, "gone", &time), 0);
+    peer_free(p);
+    world_free(w);
+}
+
+/* Syncs have raised the time of a left member above the clock of the member that prunes it. */
+static void test_syncs_do_not_outrun_a_prune(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(74, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct peer_answer answer;
+    say_alive(p, "gone", 2, 1);
+    say_dead(p, "gone", 1, "gone");
+    sync_document(p, &(struct document){.time = 13, .left = {"gone"}, .names = {"gone"}, .times = {12}},
+                  &answer);
+    say_leave(p, 10, "gone", true);
+    assert_int_equal(status_of(w, 0, "gone"), BRUIT_STATUS_NONE);
+    peer_free(p);
+    world_free(w);
+}
+
+/* The refutation of a prune arrives after the member was erased. */
+static void test_a_pruned_member_that_lives_returns(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(75, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    peer_alive(p, 1);
+    say_leave(p, 7, "peer", true);
+    peer_live(p, 7 * S);
+    assert_int_equal(status_of(w, 0, "peer"), BRUIT_STATUS_NONE);
+    say_join(p, 8, "peer");
+    assert_int_equal(status_of(w, 0, "peer"), BRUIT_STATUS_ALIVE);
+    assert_int_equal(events(w, 0, "peer", BRUIT_MEMBER_JOIN), 2);
+    peer_free(p);
+    world_free(w);
+}
+
+/* We leave, and learn that peers know a later time from our former life. */
+static void test_a_leave_is_repeated_above_a_former_life(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(76, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct peer_answer answer;
+    uint64_t time = 0;
+    peer_alive(p, 1);
+    assert_int_equal(peer_send(p), 0);
+    world_leave(w, 0, 5 * S);
+    sync_document(p, &(struct document){.time = 31, .names = {"n0"}, .times = {30}}, &answer);
+    assert_int_equal(status_of(w, 0, "n0"), BRUIT_STATUS_LEAVING);
+    assert_true(time_of(w, 0, "n0") > 30);
+    assert_int_equal(hear_intents(p, false, "n0", &time), 0);
+    peer_free(p);
+    world_free(w);
+}
+
+static void test_a_join_that_ends_during_a_leave_does_not_revoke_it(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(77, 3);
+    world_run(w, 5 * S);
+    size_t joins = world_traced(w, 0, "messageJoinType: n2");
+    assert_int_equal(world_join(w, 2, 1), 0);
+    world_leave(w, 2, 5 * S);
+    world_run(w, 5 * S);
+    assert_int_equal(world_traced(w, 0, "messageJoinType: n2"), joins);
+    assert_int_equal(status_of(w, 0, "n2"), BRUIT_STATUS_LEFT);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1005,6 +1163,14 @@ int main(void)
         cmocka_unit_test(test_a_long_left_list_leaves_no_memory_behind),
         cmocka_unit_test(test_the_roll_catches_up_when_memory_returns),
         cmocka_unit_test(test_the_roll_is_bounded),
+        cmocka_unit_test(test_a_leave_counts_after_a_sync_with_its_time),
+        cmocka_unit_test(test_syncs_hold_back_the_time_of_a_fresh_leave),
+        cmocka_unit_test(test_a_goodbye_that_overtakes_its_intent_is_a_leave),
+        cmocka_unit_test(test_a_force_leave_is_passed_on_once_after_a_sync),
+        cmocka_unit_test(test_syncs_do_not_outrun_a_prune),
+        cmocka_unit_test(test_a_pruned_member_that_lives_returns),
+        cmocka_unit_test(test_a_leave_is_repeated_above_a_former_life),
+        cmocka_unit_test(test_a_join_that_ends_during_a_leave_does_not_revoke_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

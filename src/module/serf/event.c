@@ -3,7 +3,8 @@
  *
  * Each event is given to the program once and passed on to other members as the bytes that came. We remember its
  * Lamport time and content, to recognise copies. State exchanges contain all events that are remembered. What comes
- * that way is given to the program but not passed on, since the other members make exchanges, too.
+ * that way is given to the program but not passed on, since the other members make exchanges, too. If its message
+ * arrives afterwards, we pass that on: our successor on the ring relies on us for it.
  *
  * There are no timers. Events are remembered in the form in which they are written into an exchange.
  */
@@ -100,10 +101,10 @@ static uint32_t newest_of(const struct events *e, uint64_t ltime)
     return br_recall_find(&e->recall, ltime)->count - 1;
 }
 
-static bruit_handle broadcast(struct events *e, uint64_t ltime, struct bruit_bytes message)
+static bruit_handle broadcast(struct events *e, uint64_t ltime, uint32_t index, struct bruit_bytes message)
 {
     bruit_handle handle = bruit_host_broadcast(e->host, message, ORDER);
-    br_told_add(&e->told, ltime, newest_of(e, ltime), handle);
+    br_told_add(&e->told, ltime, index, handle);
     return handle;
 }
 
@@ -122,34 +123,40 @@ static int remember(struct events *e, const struct br_serf_event *event)
     return status;
 }
 
-/* Section 7.1, receiving. True: the event is new. */
-static bool take(struct events *e, const struct br_serf_event *event, bool is_replayed)
+/* Section 7.1, receiving. `message` is empty for an event from a sync. */
+static void take(struct events *e, const struct br_serf_event *event, struct bruit_bytes message)
 {
+    bool is_replayed = message.size == 0;
     br_lamport_witness(&e->clock, event->ltime);
     if (event->ltime < e->min_time)
-        return false;
+        return;
     if (br_recall_is_old(&e->recall, e->clock.time, event->ltime)) {
         BR_TRACE(e->tracer, event_old, .name = event->name, .ltime = event->ltime, .clock = e->clock.time);
         br_host_drop(e->host, BRUIT_DROP_EVENT_OLD);
-        return false;
+        return;
     }
     uint32_t known = find_known(e, event);
     if (known != UNKNOWN) {
-        if (!is_replayed)
+        if (!is_replayed && br_told_take_unsent(&e->told, event->ltime, known))
+            (void)broadcast(e, event->ltime, known, message); /* best effort */
+        else if (!is_replayed)
             (void)br_told_hear(&e->told, e->host, event->ltime, known); /* or it was too long ago */
-        return false;
+        return;
     }
     int status = remember(e, event);
     if (status != 0) {
         BR_TRACE(e->tracer, event_refused, .name = event->name, .ltime = event->ltime,
                  .why = bruit_strerror(status));
         br_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
-        return false;
+        return;
     }
     tell(e, event, is_replayed);
-    if (is_replayed)
+    if (is_replayed) {
+        br_told_add_unsent(&e->told, event->ltime, newest_of(e, event->ltime));
         br_host_doubt(e->host);
-    return true;
+    } else {
+        (void)broadcast(e, event->ltime, newest_of(e, event->ltime), message); /* best effort */
+    }
 }
 
 static void on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
@@ -163,8 +170,7 @@ static void on_message(void *self, struct bruit_bytes message, struct bruit_byte
         return;
     }
     BR_TRACE(e->tracer, user_event, .name = event.name, .ltime = event.ltime);
-    if (take(e, &event, false))
-        (void)broadcast(e, event.ltime, message); /* the bytes as they came; best effort */
+    take(e, &event, message);
 }
 
 /* ------------------------------------------------------------------ sending one */
@@ -229,7 +235,8 @@ static int send_event(struct events *e, const struct br_serf_event *event)
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
     if (bruit_member_alive_count(bruit_host_engine(e->host)) < 2)
         return 0;
-    return broadcast(e, event->ltime, br_writer_bytes(&w)) == 0 ? BRUIT_ENOMEM : 0;
+    return broadcast(e, event->ltime, newest_of(e, event->ltime), br_writer_bytes(&w)) == 0 ? BRUIT_ENOMEM
+                                                                                            : 0;
 }
 
 int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struct bruit_bytes payload,
@@ -307,7 +314,7 @@ static void merge_sections(void *self, const struct bruit_document *document, bo
     while (br_serf_next_slot(&times, &slot)) {
         struct br_serf_event event = {.ltime = slot.ltime};
         while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
-            (void)take(e, &event, true); /* what a sync brings is not passed on */
+            take(e, &event, br_bytes(NULL, 0));
     }
 }
 

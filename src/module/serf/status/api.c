@@ -34,7 +34,7 @@ int bruit_status_get(const struct bruit_engine *engine, bruit_node node, struct 
     if (entry == BR_ROLL_NONE)
         return BRUIT_ENOENT;
     const struct br_roll_entry *e = &s->roll.entries[entry];
-    *out = (struct bruit_status_info){(enum bruit_status)e->status, e->status_time, e->leave_time};
+    *out = (struct bruit_status_info){(enum bruit_status)e->status, e->status_time, br_roll_gone_at(e)};
     return 0;
 }
 

@@ -68,13 +68,16 @@ static inline bool br_status_is_self(const struct br_status *s, uint32_t entry)
 void br_status_arm_timers(struct br_status *s);
 /* Erases a member from the roll; one that is still leaving gets the time to be seen to leave (section 5.8). */
 void br_status_prune(struct br_status *s, uint32_t entry);
+/* Adds a live member of the engine to the table, or makes its entry alive, and reports the join. */
+void br_status_add_member(struct br_status *s, bruit_node node);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 
 /* ---- intent.c ---- */
 
-/* Tells everybody that we are here, with the time that our clock shows. */
-void br_status_announce_join(struct br_status *s);
+/* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
+void br_status_announce(struct br_status *s);
+void br_status_set_leaving(struct br_status *s, uint32_t entry);
 /*
  * Makes a leave intent about the member called `name`, and is the first to hear it. Returns the message to broadcast,
  * in `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes.

@@ -3,11 +3,18 @@
  *
  * A join or leave *intent* has the Lamport time at which its member made it, and only a newer one than the last changes
  * anything. Intents come as messages, which are passed on, and with push/pulls, which are not.
+ *
+ * A push/pull says less than a message: it has the time of an intent, but not whether it was a join, a leave or a
+ * prune. If it overtakes the message, it must not make the message look old. So we accept a leave whose time we know
+ * only from a sync (is_new_leave), and we keep the time of a fresh leave out of our own syncs (exported_time).
  */
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/time.h"
 #include "codec/serf.h"
 #include "module/serf/status/core.h"
+
+enum route { BY_MESSAGE, BY_SYNC };
 
 /* ------------------------------------------------------------------ intents */
 
@@ -37,29 +44,64 @@ static bool keep_intent(struct br_status *s, struct bruit_bytes name, bool is_le
     return is_newest;
 }
 
+/* A member that was pruned while it was alive has refuted the prune: the engine will not report it again. */
+static void restore_pruned(struct br_status *s, struct bruit_bytes name)
+{
+    struct bruit_member member;
+    bruit_node node = bruit_member_find(s->roll.engine, name);
+    if (bruit_member_get(s->roll.engine, node, &member) == 0 && member.state <= BRUIT_SUSPECT)
+        br_status_add_member(s, node);
+}
+
 /* Section 5.6. True: the intent is news and should be passed on. */
-static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes name)
+static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes name, enum route route)
 {
     br_lamport_witness(&s->clock, time);
     uint32_t entry = br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE)
-        return keep_intent(s, name, false, time);
+    if (entry == BR_ROLL_NONE) {
+        bool is_news = keep_intent(s, name, false, time);
+        if (route == BY_MESSAGE)
+            restore_pruned(s, name);
+        return is_news;
+    }
     struct br_roll_entry *e = &s->roll.entries[entry];
+    if (time == e->status_time && route == BY_MESSAGE)
+        e->is_time_synced = false;
     if (time <= e->status_time)
         return false;
+    if (br_status_is_self(s, entry) && (route == BY_SYNC || s->leaving)) {
+        /* The time is from our former life. Peers that know it take our own intent for an old one. */
+        br_status_announce(s);
+        return false;
+    }
     e->status_time = time;
+    e->is_time_synced = route == BY_SYNC;
     if (e->status == BRUIT_STATUS_LEAVING)
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
     return true;
 }
 
-void br_status_announce_join(struct br_status *s)
+void br_status_announce(struct br_status *s)
 {
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
     struct bruit_bytes name = br_host_self(s->host).name;
     uint64_t time = s->clock.time;
-    handle_join(s, time, name);
-    (void)bruit_host_broadcast(s->host, encode_join(buffer, time, name), 0); /* best effort, as all gossip */
+    uint32_t entry = br_roll_find(&s->roll, name);
+    br_lamport_increment(&s->clock);
+    if (entry != BR_ROLL_NONE)
+        s->roll.entries[entry].status_time = time;
+    struct bruit_bytes message =
+        s->leaving ? encode_leave(buffer, time, name, false) : encode_join(buffer, time, name);
+    bruit_handle handle = bruit_host_broadcast(s->host, message, 0); /* best effort, as all gossip */
+    if (s->goodbye != 0 && handle != 0)
+        s->goodbye = handle;
+}
+
+void br_status_set_leaving(struct br_status *s, uint32_t entry)
+{
+    BR_ASSERT(s->roll.entries[entry].status == BRUIT_STATUS_ALIVE);
+    br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+    s->roll.entries[entry].leave_time = bruit_host_now(s->host);
 }
 
 /* Section 5.7, step 6. */
@@ -69,7 +111,7 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
     if (status == BRUIT_STATUS_NONE)
         return false;
     if (status == BRUIT_STATUS_ALIVE)
-        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+        br_status_set_leaving(s, entry);
     if (status == BRUIT_STATUS_FAILED) {
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEFT);
         br_status_report_leave(s, entry, true);
@@ -79,25 +121,46 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
     return true;
 }
 
+static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
+{
+    if (time > e->status_time)
+        return true;
+    if (route == BY_SYNC)
+        return false;
+    if (e->status != BRUIT_STATUS_LEFT)
+        return e->is_time_synced && time == e->status_time;
+    /* Each sync adds one to the time of a left member, which can so overtake any prune. */
+    return prune_too || (e->is_time_synced && e->status_time - time <= 1);
+}
+
 /*
  * Section 5.7. True: the intent is news and should be passed on. If somebody says that we leave, and we do not, we
  * answer with a join intent, and our status stays as it is.
  */
-static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes name, bool prune_too)
+static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes name, bool prune_too,
+                         enum route route)
 {
     br_lamport_witness(&s->clock, time);
     uint32_t entry = br_roll_find(&s->roll, name);
     if (entry == BR_ROLL_NONE)
         return keep_intent(s, name, true, time);
     struct br_roll_entry *e = &s->roll.entries[entry];
-    if (time <= e->status_time)
-        return false;
-    if (br_status_is_self(s, entry) && !s->leaving) {
+    bool is_self = br_status_is_self(s, entry);
+    /* Also with an equal time: peers that saw the leave first take our join for old. */
+    if (is_self && !s->leaving && time >= e->status_time) {
         BR_TRACE(s->tracer, refuting_leave, .ltime = time);
-        br_status_announce_join(s);
+        br_status_announce(s);
         return false;
     }
-    e->status_time = time;
+    if (!is_new_leave(e, time, prune_too, route))
+        return false;
+    if (is_self && route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING) {
+        br_status_announce(s); /* the leave of our former life has a later time than this one */
+        return false;
+    }
+    if (time > e->status_time)
+        e->status_time = time;
+    e->is_time_synced = route == BY_SYNC;
     return apply_leave(s, entry, prune_too);
 }
 
@@ -110,10 +173,10 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
     bool is_news = false;
     if (message.data[0] == BR_SERF_JOIN && br_serf_join_decode(&join, body) == 0) {
         BR_TRACE(s->tracer, join_intent, .name = join.node, .ltime = join.ltime);
-        is_news = handle_join(s, join.ltime, join.node);
+        is_news = handle_join(s, join.ltime, join.node, BY_MESSAGE);
     } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
         BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
-        is_news = handle_leave(s, leave.ltime, leave.node, leave.prune);
+        is_news = handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
     } else {
         BR_TRACE(s->tracer, bad_intent, .from = *from);
     }
@@ -127,7 +190,7 @@ struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, st
     uint64_t time = s->clock.time;
     br_lamport_increment(&s->clock);
     struct bruit_bytes message = encode_leave(buffer, time, name, prune_too);
-    handle_leave(s, time, name, prune_too);
+    handle_leave(s, time, name, prune_too, BY_MESSAGE);
     return message;
 }
 
@@ -163,6 +226,18 @@ static int write_left_members(const struct br_status *s, struct bruit_document *
     return status;
 }
 
+/*
+ * Serf takes each time in a sync for a join, and then drops the leave intent with this time. So we report the time
+ * before it, for as long as a leave can take. A member that is still leaving after that needs the true time to refute.
+ */
+static uint64_t exported_time(const struct br_status *s, const struct br_roll_entry *e)
+{
+    if (e->status != BRUIT_STATUS_LEAVING || e->status_time == 0)
+        return e->status_time;
+    bruit_time age = br_time_since(e->leave_time, bruit_host_now(s->host));
+    return age <= br_time_mul(s->options.broadcast_timeout, 2) ? e->status_time - 1 : e->status_time;
+}
+
 static int write_status_times(const struct br_status *s, struct bruit_document *document)
 {
     int status = write_header(document, true, br_roll_count(&s->roll));
@@ -173,7 +248,7 @@ static int write_status_times(const struct br_status *s, struct bruit_document *
         struct br_writer w;
         br_writer_init(&w, buffer, sizeof buffer);
         br_mp_write_str(&w, br_roll_name(&s->roll, i));
-        br_mp_write_uint(&w, s->roll.entries[i].status_time);
+        br_mp_write_uint(&w, exported_time(s, &s->roll.entries[i]));
         status = bruit_document_write(document, br_writer_bytes(&w));
     }
     return status;
@@ -213,24 +288,7 @@ static void merge_leave(struct br_status *s, uint64_t time, struct bruit_bytes n
     if (has_returned)
         br_lamport_witness(&s->clock, time);
     else
-        (void)handle_leave(s, time, name, false);
-}
-
-/*
- * The time of a member's latest intent; whether it was a join or a leave is not said. If it is about ourselves and
- * newer than ours, it is from a former life, and may have been a leave. Members that got that intent, but never saw us
- * go, would call us "leaving" for ever, as Serf does. A new join intent prevents that.
- */
-static void merge_time(struct br_status *s, uint64_t time, struct bruit_bytes name)
-{
-    uint32_t entry = br_roll_find(&s->roll, name);
-    bool is_self = entry != BR_ROLL_NONE && br_status_is_self(s, entry);
-    if (!is_self || s->leaving || time <= s->roll.entries[entry].status_time) {
-        (void)handle_join(s, time, name);
-        return;
-    }
-    br_lamport_witness(&s->clock, time);
-    br_status_announce_join(s);
+        (void)handle_leave(s, time, name, false, BY_SYNC);
 }
 
 /*
@@ -245,7 +303,7 @@ static void merge_intents(struct br_status *s, struct br_mp_list times)
         if (br_namelist_take(&s->left, name))
             merge_leave(s, time == UINT64_MAX ? time : time + 1, name);
         else
-            merge_time(s, time, name);
+            (void)handle_join(s, time, name, BY_SYNC);
     }
     while (br_namelist_take_any(&s->left, &name))
         merge_leave(s, 1, name);

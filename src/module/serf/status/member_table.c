@@ -205,8 +205,9 @@ static void describe_known(const struct br_roll *roll, const struct br_roll_entr
 void br_roll_describe(const struct br_roll *roll, uint32_t entry, struct bruit_status_member *out)
 {
     const struct br_roll_entry *e = &roll->entries[entry];
-    *out = (struct bruit_status_member){
-        .status = (enum bruit_status)e->status, .status_time = e->status_time, .leave_time = e->leave_time};
+    *out = (struct bruit_status_member){.status = (enum bruit_status)e->status,
+                                        .status_time = e->status_time,
+                                        .leave_time = br_roll_gone_at(e)};
     if (e->copy == NULL) {
         describe_known(roll, e, out);
         return;

@@ -15,7 +15,7 @@
 
 struct br_roll_entry {
     uint64_t status_time;   /* Lamport */
-    bruit_time leave_time;  /* when it failed or left; 0: it did not */
+    bruit_time leave_time;  /* when it began to leave, left or failed; 0: it is alive */
     bruit_time prune_at;    /* when a leaving member is to be erased; BRUIT_NEVER: not at all */
     uint8_t *copy;          /* name, then metadata, once the engine has forgotten the member; else NULL */
     bruit_node node;        /* 0 when the engine has forgotten it */
@@ -23,7 +23,8 @@ struct br_roll_entry {
     uint16_t copy_size;
     uint8_t name_size; /* of the copy's name */
     uint8_t versions[6];
-    uint8_t status; /* enum bruit_status */
+    uint8_t status;      /* enum bruit_status */
+    bool is_time_synced; /* a sync set status_time, and the intent with this time may still arrive */
     bool used;
 };
 
@@ -68,6 +69,12 @@ static inline uint32_t br_roll_kept(const struct br_roll *roll)
 static inline bool br_roll_is_kept(const struct br_roll *roll, uint32_t entry)
 {
     return roll->entries[entry].copy != NULL;
+}
+
+/* When the member left or failed; 0 if it has not. */
+static inline bruit_time br_roll_gone_at(const struct br_roll_entry *entry)
+{
+    return entry->status >= BRUIT_STATUS_LEFT ? entry->leave_time : 0;
 }
 
 void br_roll_erase(struct br_roll *roll, uint32_t entry);

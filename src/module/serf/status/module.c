@@ -156,12 +156,13 @@ static void apply_recent_intent(struct br_status *s, uint32_t entry)
     if (intent == NULL)
         return;
     s->roll.entries[entry].status_time = intent->time;
+    s->roll.entries[entry].is_time_synced = !intent->is_leave; /* a kept join may come from a sync */
     if (intent->is_leave)
-        br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+        br_status_set_leaving(s, entry);
 }
 
 /* Section 5.3. The status time of a returning member is kept. */
-static void member_joined(struct br_status *s, bruit_node node)
+void br_status_add_member(struct br_status *s, bruit_node node)
 {
     struct bruit_member member;
     if (bruit_member_get(s->roll.engine, node, &member) != 0)
@@ -193,16 +194,19 @@ static void catch_up(struct br_status *s)
     s->is_behind = false;
     for (bruit_node node = 0; (node = br_host_next_live(s->host, node, &member)) != 0;)
         if (br_roll_of_node(&s->roll, node) == BR_ROLL_NONE)
-            member_joined(s, node);
+            br_status_add_member(s, node);
 }
 
-/* Section 5.4: what was announced decides between left and failed. */
-static void member_gone(struct br_status *s, uint32_t entry)
+/*
+ * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count the member's own goodbye
+ * in membership, because it can overtake the leave intent.
+ */
+static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
         return;
-    bool announced = e->status == BRUIT_STATUS_LEAVING;
+    bool announced = said_goodbye || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
     if (announced)
@@ -232,13 +236,15 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
 static void on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_status *s = self;
-    if (changes & BRUIT_CHANGE_JOINED)
-        member_joined(s, node);
+    /* A member that refutes a suspicion is alive, even if somebody has pruned it. */
+    bool was_pruned = changes & BRUIT_CHANGE_CLEARED && br_roll_of_node(&s->roll, node) == BR_ROLL_NONE;
+    if (changes & BRUIT_CHANGE_JOINED || was_pruned)
+        br_status_add_member(s, node);
     uint32_t entry = br_roll_of_node(&s->roll, node);
     if (entry == BR_ROLL_NONE)
         return;
     if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
-        member_gone(s, entry);
+        member_gone(s, entry, (changes & BRUIT_CHANGE_LEFT) != 0);
     else if (changes & BRUIT_CHANGE_UPDATED)
         report_update(s, entry);
     if (changes & BRUIT_CHANGE_FORGOTTEN)
@@ -251,7 +257,7 @@ static void on_joined(void *self, uint32_t contacted, uint32_t flags)
 {
     (void)flags;
     if (contacted > 0)
-        br_status_announce_join(self);
+        br_status_announce(self);
 }
 
 static bool is_anybody_else_alive(const struct br_status *s)

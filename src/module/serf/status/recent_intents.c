@@ -89,7 +89,9 @@ bool br_intents_put(struct br_intents *intents, struct bruit_bytes name, bool is
     if (index == BR_TABLE_NONE)
         return add(intents, name, (struct br_intent){.is_leave = is_leave, .time = time, .stored = now});
     struct br_intent *intent = &intents->items[index];
-    if (time <= intent->time)
+    /* A leave wins a tie, because a sync reports the time of a leave as that of a join. */
+    bool wins_tie = time == intent->time && is_leave && !intent->is_leave;
+    if (time <= intent->time && !wins_tie)
         return false;
     intent->is_leave = is_leave;
     intent->time = time;
