@@ -149,6 +149,13 @@ static void leave_timed_out(struct bruit_engine *engine)
 
 /* ---- metadata ---- */
 
+static void end_meta(struct bruit_engine *engine)
+{
+    engine->meta_watch = 0;
+    engine->meta_told = 0;
+    br_event_end(engine, &(struct bruit_event){.type = BRUIT_EVENT_META_DONE});
+}
+
 int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_time now)
 {
     struct br_core *core = &engine->core;
@@ -163,6 +170,8 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
     if (status != 0)
         return status;
     br_requests_progress(engine); /* the news of an earlier change was displaced: it is done */
+    if (engine->meta_told != 0)
+        end_meta(engine);
     engine->meta_watch = 0;
     if (br_heartbeat_is_on(engine) && is_anybody_else_live(core)) {
         engine->meta_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
@@ -181,25 +190,20 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
 static void heartbeat_progress(struct bruit_engine *engine)
 {
     uint64_t rounds = engine->digest.rounds;
-    if (engine->meta_told != 0 && rounds >= engine->meta_told) {
-        engine->meta_told = 0;
-        br_event_end(engine, &(struct bruit_event){.type = BRUIT_EVENT_META_DONE});
-    }
+    if (engine->meta_told != 0 && rounds >= engine->meta_told)
+        end_meta(engine);
     if (engine->leave_told != 0 && rounds >= engine->leave_told && engine->leave_stage == BR_LEAVE_MEMBER) {
         engine->leave_told = 0;
         end_leave(engine, 0);
     }
 }
 
-static void end_meta(struct bruit_engine *engine)
-{
-    engine->meta_watch = 0;
-    br_event_end(engine, &(struct bruit_event){.type = BRUIT_EVENT_META_DONE});
-}
-
 void br_requests_progress(struct bruit_engine *engine)
 {
     uint32_t watch;
+    if (engine->meta_watch == 0 && engine->meta_told == 0 && engine->leave_stage == BR_LEAVE_NOT &&
+        br_ring_count(&engine->gossip.done) == 0)
+        return; /* as for nearly every datagram */
     while ((watch = br_gossip_next_done(&engine->gossip)) != 0) {
         if (watch == engine->meta_watch)
             end_meta(engine);
@@ -207,8 +211,10 @@ void br_requests_progress(struct bruit_engine *engine)
             end_leave(engine, 0);
     }
     /* The last who could be told are gone: the rumour waits for others to come, and the program need not. */
-    if (engine->meta_watch != 0 && !is_anybody_else_live(&engine->core))
+    if ((engine->meta_watch != 0 || engine->meta_told != 0) && !is_anybody_else_live(&engine->core))
         end_meta(engine);
+    if (engine->leave_stage == BR_LEAVE_MEMBER && !is_anybody_else_live(&engine->core))
+        end_leave(engine, 0);
     heartbeat_progress(engine);
     if (engine->leave_deadline <= engine->core.now)
         leave_timed_out(engine);

@@ -4,6 +4,8 @@
  */
 #include "support/peer.h"
 
+#include <bruit/status.h>
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -275,6 +277,47 @@ static void test_a_left_member_is_not_accused(void **state)
     world_free(w);
 }
 
+/* Three leave at nearly the same time. The last one has nobody left to tell, and must not wait for its timeout. */
+static void test_a_leave_ends_when_nobody_else_is_live(void **state)
+{
+    static const struct bruit_module *const status[] = {&bruit_status_module};
+    (void)state;
+    for (uint64_t seed = 0; seed < 40; seed++) {
+        struct world *w = world_new(seed);
+        w->config.modules = status;
+        w->config.module_count = seed % 2;
+        world_cluster(w, 3);
+        assert_true(world_wait_all_alive(w, 5 * S));
+        for (uint32_t i = 0; i < 3; i++)
+            world_leave(w, i, 5 * S);
+        world_run(w, 2 * S);
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_non_null(leave_done(w, i));
+            assert_int_equal(leave_done(w, i)->error, 0);
+        }
+        world_free(w);
+    }
+}
+
+/* A second change of metadata replaces the first. Each request gets its event, with either detector. */
+static void test_each_change_of_metadata_ends(void **state)
+{
+    (void)state;
+    for (int with_heartbeats = 0; with_heartbeats <= 1; with_heartbeats++) {
+        struct world *w = world_new(141);
+        if (with_heartbeats)
+            w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+        world_cluster(w, 2);
+        assert_true(world_wait_all_alive(w, 5 * S));
+        assert_int_equal(bruit_set_meta(w->nodes[0].engine, world_bytes("a"), w->now), 0);
+        assert_int_equal(bruit_set_meta(w->nodes[0].engine, world_bytes("b"), w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 20 * S);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_META_DONE, NULL, 0), 2);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +330,8 @@ int main(void)
         cmocka_unit_test(test_modules_say_goodbye_first),
         cmocka_unit_test(test_waits_for_every_module),
         cmocka_unit_test(test_a_left_member_is_not_accused),
+        cmocka_unit_test(test_a_leave_ends_when_nobody_else_is_live),
+        cmocka_unit_test(test_each_change_of_metadata_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

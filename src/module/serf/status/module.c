@@ -233,6 +233,23 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
         BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
 }
 
+/* Is no other member alive or leaving? */
+static bool is_alone(const struct br_status *s)
+{
+    size_t self = br_host_self(s->host).state <= BRUIT_SUSPECT ? 1 : 0;
+    return bruit_member_alive_count(s->roll.engine) == self;
+}
+
+/* No broadcast ends while nobody can receive it. Timers end the waits, because a hook must not change members. */
+static void expire_waits(struct br_status *s)
+{
+    if (s->goodbye != 0)
+        s->goodbye_deadline = bruit_host_now(s->host);
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+        if (s->removals[i].request != 0)
+            s->removals[i].deadline = bruit_host_now(s->host);
+}
+
 static void on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_status *s = self;
@@ -240,6 +257,8 @@ static void on_member(void *self, bruit_node node, uint32_t changes)
     bool was_pruned = changes & BRUIT_CHANGE_CLEARED && br_roll_of_node(&s->roll, node) == BR_ROLL_NONE;
     if (changes & BRUIT_CHANGE_JOINED || was_pruned)
         br_status_add_member(s, node);
+    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && is_alone(s))
+        expire_waits(s);
     uint32_t entry = br_roll_of_node(&s->roll, node);
     if (entry == BR_ROLL_NONE)
         return;
@@ -329,7 +348,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
     bruit_handle handle = is_anybody_else_alive(s) ? bruit_host_broadcast(s->host, message, 0) : 0;
     if (handle == 0) {
-        emit_removal(s, *request, 0);
+        emit_removal(s, *request, is_anybody_else_alive(s) ? BRUIT_ENOMEM : 0);
         return 0;
     }
     *removal = (struct br_status_removal){
@@ -423,7 +442,7 @@ static void on_time(void *self)
         end_goodbye(s);
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         if (s->removals[i].request != 0 && s->removals[i].deadline <= now)
-            end_removal(s, &s->removals[i], BRUIT_ETIMEOUT);
+            end_removal(s, &s->removals[i], is_alone(s) ? 0 : BRUIT_ETIMEOUT);
     prune_due(s, now);
     if (is_due(&s->reap_at, now))
         reap(s);
