@@ -1126,6 +1126,37 @@ static void test_a_join_that_ends_during_a_leave_does_not_revoke_it(void **state
     world_free(w);
 }
 
+/* ---- events ---- */
+
+/* Memory is refused at one place after the other while members join. Some then change their tags, some do not. */
+static void test_a_join_without_memory_is_told_later(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(78, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct test_memory *memory = &w->nodes[0].memory;
+    char name[8];
+    for (uint8_t i = 0; i < 24; i++) {
+        (void)snprintf(name, sizeof name, "m%u", (unsigned)i);
+        struct br_alive alive = peer_other(p, name, i, 1);
+        peer_add_alive(p, &alive);
+        memory->fail_at = memory->count + 1 + i % 5;
+        (void)peer_send(p);
+        memory->fail_at = 0;
+        alive.incarnation = 2;
+        if (i % 2 == 0)
+            alive.meta = world_bytes("web");
+        peer_add_alive(p, &alive);
+        assert_int_equal(peer_send(p), 0);
+        assert_true(events(w, 0, name, BRUIT_MEMBER_UPDATE) <= events(w, 0, name, BRUIT_MEMBER_JOIN));
+    }
+    assert_true(world_traced(w, 0, "was lost") > 0);
+    world_run(w, 16 * S);
+    assert_int_equal(events(w, 0, NULL, BRUIT_MEMBER_JOIN), 1 + 24);
+    peer_free(p);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1171,6 +1202,7 @@ int main(void)
         cmocka_unit_test(test_a_pruned_member_that_lives_returns),
         cmocka_unit_test(test_a_leave_is_repeated_above_a_former_life),
         cmocka_unit_test(test_a_join_that_ends_during_a_leave_does_not_revoke_it),
+        cmocka_unit_test(test_a_join_without_memory_is_told_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,8 +45,9 @@ struct br_status {
     bruit_time goodbye_deadline;
     bruit_time reap_at;
     bruit_time reconnect_at;
-    bool leaving;   /* the instance's state, not our member status (section 5.10) */
-    bool is_behind; /* somebody whom the engine knows found no room on the roll */
+    bool leaving;    /* the instance's state, not our member status (section 5.10) */
+    bool is_behind;  /* somebody whom the engine knows found no room on the roll */
+    bool has_untold; /* some entry may have untold changes */
 };
 
 /* The state of an engine's status module; NULL: it has none. */

@@ -152,10 +152,8 @@ int br_roll_unbind(struct br_roll *roll, uint32_t entry)
     size_t size = member.name.size + member.meta.size;
     bool fits = size <= UINT16_MAX && br_table_reserve(&roll->by_name, 1) == 0;
     uint8_t *copy = fits ? br_alloc_resize(roll->alloc, NULL, 0, size) : NULL;
-    if (copy == NULL) {
-        br_roll_erase(roll, entry);
+    if (copy == NULL)
         return BRUIT_ENOMEM;
-    }
     memcpy(copy, member.name.data, member.name.size);
     if (member.meta.size > 0)
         memcpy(copy + member.name.size, member.meta.data, member.meta.size);

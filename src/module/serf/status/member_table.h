@@ -25,6 +25,7 @@ struct br_roll_entry {
     uint8_t versions[6];
     uint8_t status;      /* enum bruit_status */
     bool is_time_synced; /* a sync set status_time, and the intent with this time may still arrive */
+    uint8_t untold;      /* enum bruit_status_change bits that found no room in the queue of events */
     bool used;
 };
 
@@ -58,7 +59,7 @@ uint32_t br_roll_add(struct br_roll *roll, bruit_node node);
 /* The engine knows the member again, as `node`: frees the copy. 0, or BRUIT_ENOMEM, when nothing has changed. */
 int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node);
 
-/* The engine is about to forget the member: makes the copy. Without memory the entry is erased. */
+/* The engine is about to forget the member: makes the copy. 0, or an error, when nothing has changed. */
 int br_roll_unbind(struct br_roll *roll, uint32_t entry);
 
 /* How many entries have a copy; and whether this one has. */

@@ -7,7 +7,7 @@
  *
  * Timers, which run only while they have something to do:
  *   reap        every reap_interval: erases members that failed or left long ago, and old intents; and adds members for
- *               which there was no memory when they joined
+ *               which there was no memory when they joined, and events for which there was no room
  *   reconnect   every reconnect_interval: with some probability, one state exchange with a failed member
  *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
  *   goodbye     ends the wait for our own leave intent to be told, after broadcast_timeout
@@ -33,7 +33,7 @@ static struct bruit_status_member describe(const struct br_status *s, uint32_t e
 /* The event's data is a copy of the member, its name and its metadata, since the member may be gone when it is read. */
 #define EVENT_SIZE_MAX (sizeof(struct bruit_status_member) + BRUIT_NAME_MAX + BRUIT_META_MAX)
 
-static void emit(struct br_status *s, uint32_t entry, uint32_t change)
+static int queue_event(struct br_status *s, uint32_t entry, uint32_t change)
 {
     uint8_t data[EVENT_SIZE_MAX];
     struct bruit_status_member member = describe(s, entry);
@@ -48,8 +48,49 @@ static void emit(struct br_status *s, uint32_t entry, uint32_t change)
                                 .node = s->roll.entries[entry].node,
                                 .changes = change,
                                 .data = br_writer_bytes(&w)};
-    if (bruit_host_emit(s->host, &event) != 0)
-        br_host_event_lost(s->host, member.name);
+    return bruit_host_emit(s->host, &event);
+}
+
+/*
+ * Queues the untold changes of a member, in the order that ends with its present status. Changes that find no room
+ * wait for the reap timer, so a program never gets an update or a failure without the join before it.
+ */
+static void emit_untold(struct br_status *s, uint32_t entry)
+{
+    static const uint8_t orders[2][5] = {
+        {BRUIT_MEMBER_FAILED, BRUIT_MEMBER_LEAVE, BRUIT_MEMBER_JOIN, BRUIT_MEMBER_UPDATE, BRUIT_MEMBER_REAP},
+        {BRUIT_MEMBER_JOIN, BRUIT_MEMBER_UPDATE, BRUIT_MEMBER_FAILED, BRUIT_MEMBER_LEAVE, BRUIT_MEMBER_REAP},
+    };
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    const uint8_t *order = orders[e->status >= BRUIT_STATUS_LEFT];
+    for (size_t i = 0; i < sizeof orders[0]; i++) {
+        if (e->untold & order[i] && queue_event(s, entry, order[i]) != 0) {
+            s->has_untold = true;
+            br_status_arm_timers(s);
+            return;
+        }
+        e->untold &= (uint8_t)~order[i];
+    }
+}
+
+static void emit(struct br_status *s, uint32_t entry, uint8_t change)
+{
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    if (change == BRUIT_MEMBER_FAILED)
+        e->untold &= (uint8_t)~BRUIT_MEMBER_LEAVE; /* of an earlier life; it would be told last */
+    e->untold |= change;
+    emit_untold(s, entry);
+    if (e->untold != 0)
+        br_host_event_lost(s->host, br_roll_name(&s->roll, entry));
+}
+
+static void emit_all_untold(struct br_status *s)
+{
+    if (!s->has_untold)
+        return;
+    s->has_untold = false;
+    for (uint32_t i = 0; i < s->roll.used; i++)
+        emit_untold(s, i);
 }
 
 static void report_join(struct br_status *s, uint32_t entry)
@@ -96,7 +137,7 @@ void br_status_arm_timers(struct br_status *s)
     if (count[BRUIT_STATUS_FAILED] > 0)
         arm(&s->reconnect_at, bruit_host_now(s->host), s->options.reconnect_interval);
     if (count[BRUIT_STATUS_FAILED] > 0 || count[BRUIT_STATUS_LEFT] > 0 || s->intents.count > 0 ||
-        s->is_behind)
+        s->is_behind || s->has_untold)
         arm(&s->reap_at, bruit_host_now(s->host), s->options.reap_interval);
 }
 
@@ -230,7 +271,7 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
         erase(s, other, false);
     }
     if (br_roll_unbind(&s->roll, entry) != 0)
-        BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
+        erase(s, entry, false);
 }
 
 /* Is no other member alive or leaving? */
@@ -394,6 +435,7 @@ static bool is_expired(const struct br_status *s, const struct br_roll_entry *en
 static void reap(struct br_status *s)
 {
     catch_up(s);
+    emit_all_untold(s);
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, &s->roll.entries[i]))
             erase(s, i, false);
