@@ -61,6 +61,9 @@ static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
     p->relays_failed = p->relays_nack = 0;
     p->relay_count = p->relays_taken = p->nacks = 0;
     p->direct_failed = p->stream_ping_wanted = p->stalled = false;
+    p->is_strict = p->strict_left > 0;
+    if (p->is_strict)
+        p->strict_left--;
 }
 
 /* `end` is when the probe was over, which may be a little before now: a tick at that very time is not skipped. */
@@ -178,7 +181,7 @@ static bool is_own_fault(const struct br_probe *p)
 
 static enum br_probe_event judge(struct br_probe *p, bruit_time now)
 {
-    if (!is_target_there(p) || is_own_fault(p)) {
+    if (!is_target_there(p) || (is_own_fault(p) && !p->is_strict)) {
         end_probe(p, p->deadline);
         return BR_PROBE_NOTHING;
     }
@@ -346,7 +349,7 @@ bool br_probe_nack(struct br_probe *p, uint32_t seq)
 
 static void ping_failed(struct br_probe *p, int error, bruit_time now)
 {
-    if (error != BRUIT_EUNREACHABLE) {
+    if (error != BRUIT_EUNREACHABLE && !p->is_strict) {
         end_probe(p, now);
         return;
     }
@@ -360,6 +363,7 @@ void br_probe_send_failed(struct br_probe *p, enum br_send_kind kind, uint32_t s
 {
     if (p->stage == BR_PROBE_IDLE || p->stage == BR_PROBE_OWED || p->seq != seq)
         return;
+    p->strict_left = 2 * p->core->view.count; /* two rounds always include this target again */
     if (kind == BR_SEND_PING)
         ping_failed(p, error, now);
     else if (kind == BR_SEND_INDIRECT && token < p->relays_taken)

@@ -52,12 +52,13 @@ struct br_probe {
     struct br_rng rng;
     struct br_probe_verdict verdict; /* valid after BR_PROBE_FAILED until the next call */
     bruit_time next_tick;
-    bruit_time scaled;   /* the length of this probe */
-    bruit_time sent;     /* when the ping went out */
-    bruit_time ask_at;   /* when the relays are asked */
-    bruit_time deadline; /* when it is judged; when it is given up, if it has not been sent by then */
-    uint32_t index;      /* of the next one in view.order */
-    uint32_t considered; /* members looked at in this tick, since the round began */
+    bruit_time scaled;    /* the length of this probe */
+    bruit_time sent;      /* when the ping went out */
+    bruit_time ask_at;    /* when the relays are asked */
+    bruit_time deadline;  /* when it is judged; when it is given up, if it has not been sent by then */
+    uint32_t index;       /* of the next one in view.order */
+    uint32_t considered;  /* members looked at in this tick, since the round began */
+    uint32_t strict_left; /* how many of the next probes are strict */
     uint32_t seq;
     uint32_t name; /* the target's, held while a probe runs */
     uint32_t slot;
@@ -69,8 +70,9 @@ struct br_probe {
     uint8_t relay_count;
     uint8_t relays_taken; /* how far the pulls have come */
     uint8_t nacks;
-    bool searching;          /* this tick has not found its target yet */
-    bool direct_failed;      /* the ping could not be sent to the target */
+    bool is_strict;     /* sends failed in a recent probe too: a send error now counts as a lost datagram */
+    bool searching;     /* this tick has not found its target yet */
+    bool direct_failed; /* the ping could not be sent to the target */
     bool stream_ping_wanted; /* see br_probe_next_stream */
     bool stalled;            /* we were, since the ping was sent: its round trip means nothing */
 };
@@ -112,7 +114,8 @@ bool br_probe_nack(struct br_probe *p, uint32_t seq);
 
 /*
  * A message of br_probe_next(), with its kind, seq and token, could not be sent. If the target of a ping is unreachable
- * (BRUIT_EUNREACHABLE), relays are asked at once; with any other error the probe ends without consequence.
+ * (BRUIT_EUNREACHABLE), relays are asked at once; with any other error the probe ends without consequence. Only an
+ * isolated error is excused in this way: a member that cannot send at all must find out that it is cut off.
  */
 void br_probe_send_failed(struct br_probe *p, enum br_send_kind kind, uint32_t seq, uint32_t token, int error,
                           bruit_time now);

@@ -404,7 +404,7 @@ static void test_a_local_send_error_has_no_consequence(void **state)
     finish(&f);
 }
 
-/* The cable is out: neither the target nor any relay can be sent to. Nobody is accused for that. */
+/* The cable is out for a moment: neither the target nor any relay can be sent to. Nobody is accused for that. */
 static void test_accuses_nobody_when_nothing_can_be_sent(void **state)
 {
     (void)state;
@@ -854,6 +854,30 @@ static void test_allocates_nothing(void **state)
     finish(&f);
 }
 
+/* The cable stays out, or a local firewall refuses every datagram: the second probe has a verdict. */
+static void test_lasting_send_errors_fail_the_probe(void **state)
+{
+    static const int errors[] = {BRUIT_EUNREACHABLE, BRUIT_EIO};
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct fixture f;
+        struct br_send send;
+        start(&f, 10);
+        bruit_time now = begin(&f, &send);
+        for (int probe = 1; probe <= 2; probe++, now += INTERVAL) {
+            if (probe == 2) {
+                assert_true(br_probe_next(&f.p, &send));
+                br_probe_sent(&f.p, send.seq, now);
+            }
+            do
+                br_probe_send_failed(&f.p, send.kind, send.seq, send.token, errors[i], now);
+            while (br_probe_next(&f.p, &send));
+            assert_int_equal(tick(&f, now + INTERVAL), probe == 2);
+        }
+        finish(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -893,6 +917,7 @@ int main(void)
         cmocka_unit_test(test_a_target_that_left_is_not_accused),
         cmocka_unit_test(test_a_reused_slot_is_not_accused),
         cmocka_unit_test(test_allocates_nothing),
+        cmocka_unit_test(test_lasting_send_errors_fail_the_probe),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
