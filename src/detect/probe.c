@@ -126,6 +126,8 @@ static void ask_others(struct br_probe *p, bruit_time now)
         end_probe(p, now);
         return;
     }
+    if (!p->direct_failed)
+        BR_TRACE(&core->tracer, ping_timeout, .node = br_core_name(core, p->slot));
     uint32_t wanted = core->config.indirect_checks < BR_PROBE_RELAYS_MAX ? core->config.indirect_checks
                                                                          : BR_PROBE_RELAYS_MAX;
     p->relay_count = (uint8_t)br_pick(&core->view, &p->rng, wanted, fits_relay, p, p->relays);

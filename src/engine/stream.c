@@ -115,6 +115,9 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_requests_joined(engine, stream->request, stream->index, error, text);
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
+    if (error != 0 && stream->purpose == BR_STREAM_PING)
+        BR_TRACE(&engine->core.tracer, stream_ping_failed, .addr = stream->peer,
+                 .why = bruit_strerror(error));
     if (error != 0 && stream->purpose == BR_STREAM_SYNC)
         BR_TRACE(&engine->core.tracer, sync_failed, .addr = stream->peer, .why = bruit_strerror(error));
 }

@@ -167,6 +167,23 @@ static int merge_state(struct bruit_engine *engine, struct br_stream *stream, co
     return br_exchange_merge(engine, &stream->pushpull.header, state->body, &stream->versions, is_our_join);
 }
 
+/* Warns at 60 % of a limit, as memberlist does: above the limit nobody can join any more. */
+static void warn_if_large(struct bruit_engine *engine, const struct br_stream *stream, size_t size,
+                          size_t limit)
+{
+    if (size > limit / 5 * 3)
+        BR_TRACE(&engine->core.tracer, state_large, .size = size, .addr = stream->peer, .limit = limit);
+}
+
+static void report_versions(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes body)
+{
+    char why[256];
+    br_versions_explain(&engine->core, body, why, sizeof why);
+    BR_TRACE(&engine->core.tracer, versions_differ, .addr = stream->peer, .why = br_bytes_string(why));
+    if (stream->purpose != BR_STREAM_THEIRS)
+        br_stream_end_with(engine, stream, BRUIT_EVERSION, br_bytes_string(why));
+}
+
 /*
  * When they dialled, our own state goes out before theirs is merged (section 5.2), so that both sides learn what the
  * other knew. When we did, theirs is the answer, and the stream has done what it was for.
@@ -175,6 +192,9 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
                            const struct their_state *state)
 {
     bool is_ours = stream->purpose != BR_STREAM_THEIRS;
+    warn_if_large(engine, stream, stream->reader.frame_size, BR_FRAME_SIZE_MAX);
+    warn_if_large(engine, stream, state->body.size, BR_STREAM_SIZE_MAX);
+    warn_if_large(engine, stream, stream->pushpull.header.user_state_size, BR_PUSHPULL_STATE_MAX);
     if (!is_ours) {
         br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
         int status = send_state(engine, stream, state->join);
@@ -186,6 +206,8 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
     int status = merge_state(engine, stream, state);
     if (status != 0)
         BR_TRACE(&engine->core.tracer, merge_refused, .addr = stream->peer, .why = bruit_strerror(status));
+    if (status == BRUIT_EVERSION)
+        report_versions(engine, stream, state->body);
     if (is_ours)
         br_stream_end(engine, stream, status);
 }

@@ -4,6 +4,7 @@
 #include "spread/sync.h"
 
 #include "base/num.h"
+#include "base/text.h"
 #include "base/time.h"
 #include "member/pick.h"
 
@@ -248,4 +249,75 @@ bool br_versions_fit(struct br_versions *v, const struct br_core *core)
         br_versions_add(v, br_fragment_vsn(br_core_fragment(core, slot)), view->state[slot] == BRUIT_ALIVE);
     return v->protocol_min_max <= v->protocol_low && v->protocol_high <= v->protocol_max_min &&
            v->delegate_min_max <= v->delegate_low && v->delegate_high <= v->delegate_max_min;
+}
+
+/* ---- why not? ---- */
+
+/* The versions of a member in one layer, in the order of the wire. */
+struct version_range {
+    uint8_t min;
+    uint8_t max;
+    uint8_t current;
+};
+
+static struct version_range range_at(struct bruit_bytes vsn, size_t first)
+{
+    if (vsn.size < BR_VSN_SIZE)
+        return (struct version_range){0};
+    return (struct version_range){vsn.data[first], vsn.data[first + 1], vsn.data[first + 2]};
+}
+
+static bool understands(struct version_range listener, struct version_range speaker)
+{
+    return speaker.current >= listener.min && speaker.current <= listener.max;
+}
+
+static void write_range(struct br_text *text, const char *before, struct version_range range)
+{
+    br_text_string(text, before);
+    br_text_u64(text, range.current);
+    br_text_string(text, " (understands ");
+    br_text_u64(text, range.min);
+    br_text_string(text, " to ");
+    br_text_u64(text, range.max);
+    br_text_char(text, ')');
+}
+
+/* Writes nothing if the member fits with us. */
+static void explain_entry(struct br_text *text, const struct br_core *core, const struct br_entry *entry)
+{
+    for (size_t first = BR_VSN_PMIN; first <= BR_VSN_DMIN; first += BR_VSN_DMIN) {
+        struct version_range ours = range_at(br_fragment_vsn(br_core_fragment(core, core->self)), first);
+        struct version_range theirs = range_at(entry->alive.vsn, first);
+        if (understands(ours, theirs) && (entry->state != BR_ENTRY_ALIVE || understands(theirs, ours)))
+            continue;
+        br_text_string(text, "member '");
+        br_text_escaped(text, entry->alive.node);
+        write_range(text, first == BR_VSN_PMIN ? "' speaks protocol version " : "' speaks delegate version ",
+                    theirs);
+        write_range(text, ", this member ", ours);
+        return;
+    }
+}
+
+void br_versions_explain(const struct br_core *core, struct bruit_bytes body, char *buffer, size_t size)
+{
+    struct br_pushpull_reader reader;
+    struct br_text text;
+    struct br_reader r;
+    br_pushpull_reader_init(&reader);
+    br_text_init(&text, buffer, size);
+    br_reader_init(&r, body);
+    while (text.size == 0) {
+        struct br_entry entry;
+        struct bruit_bytes state;
+        size_t consumed = 0;
+        int step = br_pushpull_read(&reader, br_reader_rest(&r), &consumed, &entry, &state);
+        (void)br_read_bytes(&r, consumed);
+        if (step == BR_PUSHPULL_ENTRY)
+            explain_entry(&text, core, &entry);
+        else if (step < 0 || step == BR_PUSHPULL_NEED_MORE || step == BR_PUSHPULL_DONE)
+            br_text_string(&text, "all members fit with this one, but some do not understand each other");
+    }
+    (void)br_text_end(&text); /* a long name may cut it */
 }

@@ -92,5 +92,7 @@ void br_versions_init(struct br_versions *versions);
 void br_versions_add(struct br_versions *versions, struct bruit_bytes vsn, bool alive);
 /* Adds everybody we know, then says whether all fit. */
 bool br_versions_fit(struct br_versions *versions, const struct br_core *core);
+/* Writes for people which member of the push/pull `body` does not fit with us, and the versions of both. */
+void br_versions_explain(const struct br_core *core, struct bruit_bytes body, char *buffer, size_t size);
 
 #endif

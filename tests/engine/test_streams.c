@@ -668,6 +668,8 @@ static void test_an_answer_of_other_versions_is_a_failure(void **state)
     end(&helper);
     struct joining j = join_answered(93, br_bytes(buffer, size));
     assert_int_equal(j.done->error, BRUIT_EVERSION);
+    assert_non_null(strstr(j.done->text, "member 'x' speaks delegate version 0"));
+    assert_true(world_expect_trace(j.s.w, 0, "0 (understands 0 to 0), this member 5 (understands 2 to 5)"));
     assert_int_equal(world_state_of(j.s.w, 0, "x"), WORLD_UNKNOWN);
     end(&j.s);
 }
@@ -763,6 +765,37 @@ static void test_who_does_not_read_has_us_hold_our_answer_alone(void **state)
     end(&s);
 }
 
+static void test_a_state_above_60_percent_of_its_limit_is_logged(void **state)
+{
+    const size_t border = (size_t)BR_PUSHPULL_STATE_MAX / 5 * 3;
+    struct scene s = scene(150);
+    struct peer_answer answer = {0};
+    uint8_t *document = calloc(1, border + 1);
+    uint8_t *message = malloc(border + 100);
+    (void)state;
+    for (size_t extra = 0; extra <= 1; extra++) {
+        size_t size =
+            peer_write_state(message, border + 100, false, NULL, 0, br_bytes(document, border + extra));
+        peer_ask(s.p, br_bytes(message, size), &answer, NULL);
+        assert_int_equal(world_traced(s.w, 0, "Remote node state size is"), extra);
+    }
+    free(message);
+    free(document);
+    end(&s);
+}
+
+static void test_each_step_of_a_failing_probe_is_logged(void **state)
+{
+    struct scene s = scene(151);
+    (void)state;
+    peer_alive(s.p, 1);
+    say(&s);
+    world_run(s.w, 3 * BRUIT_SECOND);
+    assert_true(world_expect_trace(s.w, 0, "Failed UDP ping: p (timeout reached)"));
+    assert_true(world_expect_trace(s.w, 0, "Failed fallback TCP ping: "));
+    end(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -794,6 +827,8 @@ int main(void)
         cmocka_unit_test(test_a_join_that_goes_wrong_says_how),
         cmocka_unit_test(test_a_large_state_goes_out_in_pieces),
         cmocka_unit_test(test_who_does_not_read_has_us_hold_our_answer_alone),
+        cmocka_unit_test(test_a_state_above_60_percent_of_its_limit_is_logged),
+        cmocka_unit_test(test_each_step_of_a_failing_probe_is_logged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
