@@ -183,7 +183,7 @@ if(TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
     foreach(source IN LISTS scenarios)
         get_filename_component(name ${source} NAME_WE)
         add_test(NAME scenario/${name} COMMAND bruit-sim-program run ${source})
-        set_tests_properties(scenario/${name} PROPERTIES LABELS unit TIMEOUT 1800)
+        set_tests_properties(scenario/${name} PROPERTIES LABELS unit TIMEOUT 1800 FAIL_REGULAR_EXPRESSION "Warning:")
         if(source MATCHES "/known-gaps/")
             set_tests_properties(scenario/${name} PROPERTIES PASS_REGULAR_EXPRESSION
                 "Verdict: (correctness|liveness)\\.")

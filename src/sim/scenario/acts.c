@@ -363,6 +363,13 @@ static void read_partition(struct br_words *w, struct br_statement *s)
     br_words_end(w, options, 1);
 }
 
+static void read_unplug(struct br_words *w, struct br_statement *s)
+{
+    s->rule.block = s->rule.both_ways = s->unplugs = s->has_whom = true;
+    s->whom = (struct br_node_set){.count = 1, .but = 1}; /* all */
+    read_who_for(w, s);
+}
+
 static void read_network(struct br_words *w, struct br_statement *s)
 {
     const char *names[16];
@@ -418,6 +425,8 @@ const struct br_form br_forms_act[] = {
     {"query", "query NODES NAME [timeout D]", "they ask everybody, who answers at once", read_query,
      BR_ACT_QUERY},
     {"partition", "partition NODES [for D]", "cuts them off from all others", read_partition, BR_ACT_RULE},
+    {"unplug", "unplug NODES [for D]", "pulls their cables: nothing passes, and sending fails", read_unplug,
+     BR_ACT_RULE},
     {"cut", "cut [refusing] PATH [datagrams | streams] [pairs 50%] [for D]",
      "blocks it. PATH: of NODES, between NODES and NODES, from NODES to NODES", read_cut, BR_ACT_RULE},
     {"lose", "lose 30% PATH [...as cut]", "loses this part", read_lose, BR_ACT_RULE},
@@ -426,7 +435,7 @@ const struct br_form br_forms_act[] = {
     {"duplicate", "duplicate 5% PATH [...as cut]", "arrives twice", read_duplicate, BR_ACT_RULE},
     {"corrupt", "corrupt 1% PATH [...as cut]", "some bits are flipped", read_corrupt, BR_ACT_RULE},
     {"mtu", "mtu BYTES PATH [...as cut]", "longer datagrams vanish", read_mtu, BR_ACT_RULE},
-    {"heal", "heal", "ends all of the last eight", read_nothing, BR_ACT_HEAL},
+    {"heal", "heal", "ends all of the last nine", read_nothing, BR_ACT_HEAL},
     {"network", "network SETTING", "the links are others from now on: latency, loss, ... as above",
      read_network, BR_ACT_NETWORK},
     {"calm", "calm", "ends all faults; the links are again as in the settings", read_nothing, BR_ACT_CALM},

@@ -1,5 +1,5 @@
 /*
- * The checks that apply to every run, each in a file check_NAME.c.
+ * The checks that apply to every run, each in a file checks/NAME.c.
  *
  * A check watches the events, the trace and the messages of engines, examines all nodes once a second, and reports
  * violations. *Safety* (nothing wrong ever happens) is reported at once. *Liveness* (the right state is reached in
@@ -25,6 +25,9 @@ enum br_check_id {
     BR_CHECK_BOUNDS,
     BR_CHECK_BUDGET,
     BR_CHECK_EVIDENCE,
+    BR_CHECK_DEPARTURE,
+    BR_CHECK_ISOLATION,
+    BR_CHECK_EVENTS,
     BR_CHECK_COUNT,
 };
 
@@ -47,6 +50,8 @@ struct br_check {
     /* Each may be NULL. The engine of `node` has just been made; it told its program; it wrote; it sent. */
     void (*on_start)(struct br_run *run, void *state, uint32_t node);
     void (*on_told)(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told);
+    /* A BRUIT_EVENT_STATUS about the node `about`; `change` is an enum bruit_status_change. */
+    void (*on_status)(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change);
     void (*on_trace)(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record);
     void (*on_packet)(struct br_run *run, void *state, const struct bruit_sim_packet *packet);
     void (*look)(struct br_run *run, void *state); /* once a second of true time */
@@ -62,5 +67,8 @@ extern const struct br_check br_check_resurrection;
 extern const struct br_check br_check_bounds;
 extern const struct br_check br_check_budget;
 extern const struct br_check br_check_evidence;
+extern const struct br_check br_check_departure;
+extern const struct br_check br_check_isolation;
+extern const struct br_check br_check_events;
 
 #endif

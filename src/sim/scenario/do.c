@@ -248,6 +248,18 @@ static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint
     return count;
 }
 
+static void set_unplugged(struct br_run_statement *st, bool is_unplugged)
+{
+    struct br_run *run = st->run;
+    for (uint32_t i = 0; i < run->scenario->config.nodes && st->statement->unplugs; i++) {
+        struct br_run_node *node = &run->nodes[i];
+        if (!br_scenario_has(run->scenario, &st->statement->who, run->scenario->config.seed, i))
+            continue;
+        node->unplugs = is_unplugged ? node->unplugs + 1 : node->unplugs - 1;
+        bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
+    }
+}
+
 static void add_rule(struct br_run_statement *st)
 {
     struct br_run *run = st->run;
@@ -266,6 +278,8 @@ static void add_rule(struct br_run_statement *st)
         rule.clog = br_run_now(run) + s->length;
     if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &rule, &st->rule) == 0) {
         st->has_rule = true;
+        br_run_note_rule(st, &rule);
+        set_unplugged(st, true);
         run->rules++;
         network_changed(run);
     }
@@ -280,6 +294,7 @@ static void remove_rule(struct br_run_statement *st)
         return;
     (void)bruit_sim_rule_remove(run->sim, st->rule);
     st->has_rule = false;
+    set_unplugged(st, false);
     run->rules--;
     network_changed(run);
 }
@@ -410,6 +425,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     struct br_run *run = st->run;
     if (node >= run->count)
         return; /* a clone that was not made */
+    br_run_note_act(st, node);
     switch (st->statement->verb) {
     case BR_ACT_START: start(st, node); break;
     case BR_ACT_KILL: bruit_sim_kill(run->sim, node); break;

@@ -181,6 +181,7 @@ void br_run_judge(struct br_run *run, bool is_end)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         struct br_run_statement *st = &run->statements[i];
+        br_run_note_observers(st);
         if (is_expectation(st) && !st->is_over && (is_end || br_run_now(run) >= st->statement->at))
             judge(st, is_end);
     }

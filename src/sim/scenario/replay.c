@@ -301,6 +301,26 @@ static void stored(struct replay *p, bruit_time now)
         (void)bruit_stored(p->engine, token, status, now);
 }
 
+/* The world reports a send error right after it has pulled the datagram. */
+static void fail_send(struct replay *p, bruit_time now)
+{
+    struct bruit_datagram datagram;
+    uint64_t token = br_read_u64(&p->reader);
+    int error = (int)(int32_t)br_read_u32(&p->reader);
+    if (p->is_pulling || !bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now)) {
+        /* The datagram belongs to the next turn of pull(). */
+        struct bruit_stream_op op;
+        while (bruit_next_stream_op(p->engine, &op))
+            ;
+        pull_store(p);
+        (void)pull_events(p);
+        p->is_pulling = false;
+        (void)bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now);
+    }
+    if (!p->reader.failed)
+        (void)bruit_send_failed(p->engine, token, error, now);
+}
+
 static void loaded(struct replay *p)
 {
     struct bruit_bytes space = get_bytes(&p->reader), key = get_bytes(&p->reader),
@@ -349,6 +369,7 @@ static void input(struct replay *p, bruit_time now)
     case BRUIT_SIM_IN_LEAVE: (void)bruit_leave(p->engine, br_read_u64(r), now); return;
     case BRUIT_SIM_IN_PULLED: pull(p, now); return;
     case BRUIT_SIM_IN_STORED: stored(p, now); return;
+    case BRUIT_SIM_IN_UNSENT: fail_send(p, now); return;
     case BRUIT_SIM_IN_LOADED: loaded(p); return;
     }
     br_reader_fail(r);

@@ -12,6 +12,8 @@
 #define BRUIT_REVISION BRUIT_VERSION
 #endif
 
+#define WARNINGS_MAX 8
+
 static void set_time(struct br_report *report, const char *key, bruit_time time)
 {
     char buffer[40];
@@ -151,13 +153,30 @@ static void list_totals(struct br_report *report, const struct br_run *run)
     add_total(sheet, "bytes of memory at most", stats.memory_held_peak);
 }
 
+static void list_warnings(struct br_report *report, const struct br_run *run)
+{
+    uint32_t count = 0;
+    if (run->scenario->statement_count == 0)
+        br_report_note(report, "Warning: the scenario has no fault and no expectation.");
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const char *warning = br_run_warning(&run->statements[i]);
+        if (warning != NULL && count++ < WARNINGS_MAX)
+            br_report_note(report, "Warning: line %u proves nothing: %s.",
+                           (unsigned)run->statements[i].statement->line, warning);
+    }
+    if (count > WARNINGS_MAX)
+        br_report_note(report, "%u more warnings are not listed.", (unsigned)(count - WARNINGS_MAX));
+}
+
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
 {
     if (run->finding_count > 0)
         list_findings(report, run);
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
-    if (!is_whole)
+    if (is_whole)
+        list_warnings(report, run);
+    else
         br_report_note(report, "Ended early, at %.3f s: this is what was found so far.",
                        (double)bruit_sim_now(run->sim) / 1e9);
     br_report_note(report, "Verdict: %s.", br_outcome_name(br_run_outcome(run)));

@@ -6,6 +6,7 @@
 #include "sim/scenario/record.h"
 
 #include <bruit/cipher.h>
+#include <bruit/status.h>
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -30,6 +31,9 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
     [BR_CHECK_BOUNDS] = &br_check_bounds,
     [BR_CHECK_BUDGET] = &br_check_budget,
     [BR_CHECK_EVIDENCE] = &br_check_evidence,
+    [BR_CHECK_DEPARTURE] = &br_check_departure,
+    [BR_CHECK_ISOLATION] = &br_check_isolation,
+    [BR_CHECK_EVENTS] = &br_check_events,
 };
 
 /* ------------------------------------------------------------------ findings */
@@ -195,12 +199,25 @@ static void tell_change(struct br_run *run, uint32_t node, const struct bruit_ev
             br_checks[i]->on_told(run, run->check_state[i], node, &told);
 }
 
+static void tell_status(struct br_run *run, uint32_t node, const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    if (bruit_status_event(event, &member) != 0)
+        return;
+    uint32_t about = bruit_sim_named(run->sim, member.name);
+    for (size_t i = 0; i < BR_CHECK_COUNT && about != BRUIT_SIM_NOBODY; i++)
+        if (is_on(run, i) && br_checks[i]->on_status != NULL)
+            br_checks[i]->on_status(run, run->check_state[i], node, about, event->changes);
+}
+
 static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_event *event)
 {
     struct br_run *run = context;
     (void)sim;
     if (event->type == BRUIT_EVENT_MEMBER)
         tell_change(run, node, event);
+    if (event->type == BRUIT_EVENT_STATUS)
+        tell_status(run, node, event);
     br_run_heard(run, node, event);
 }
 
@@ -264,7 +281,7 @@ static int fail(char *why, size_t why_size, int status, const char *text)
 }
 
 /* What the runner and the checkers hold themselves: some bytes for each pair of nodes. */
-#define BYTES_A_PAIR 40
+#define BYTES_A_PAIR 42
 
 static int check_memory(const struct bruit_sim_config *config, const struct br_run_options *options,
                         uint32_t capacity, char *why, size_t why_size)

@@ -40,6 +40,7 @@ struct br_run_node {
     bruit_time stopped;    /* BRUIT_NEVER while it runs */
     bruit_time well_since; /* nothing is wrong with it since; BRUIT_NEVER while something is */
     uint32_t troubles;     /* how many things are wrong with it */
+    uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bool has_left;         /* it said goodbye */
     bool has_moved;        /* came back at another address */
@@ -67,7 +68,8 @@ struct br_run_statement {
     uint8_t *subjects;
     bruit_time held_since; /* expect; BRUIT_NEVER: it does not hold */
     bool is_over;
-    bool is_seen; /* expect trace */
+    bool has_effect; /* it has hit or observed some node: effect.c */
+    bool is_seen;    /* expect trace */
 };
 
 struct br_run {
@@ -161,6 +163,15 @@ void br_run_note_stop(struct br_run *run, uint32_t node);
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);
 void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event *event);
+
+/* effect.c */
+/* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
+void br_run_note_act(struct br_run_statement *st, uint32_t node);
+void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);
+/* The same for an expectation or prohibition, while it applies. */
+void br_run_note_observers(struct br_run_statement *st);
+/* After a whole run: why the statement proved nothing, or NULL. */
+const char *br_run_warning(const struct br_run_statement *st);
 
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);

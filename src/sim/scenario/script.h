@@ -122,6 +122,7 @@ struct br_statement {
     bool has_whom;
     bool with_state; /* restart */
     bool new_addresses;
+    bool unplugs; /* RULE: sends of `who` fail too */
     enum br_join_how join;
     enum br_secret_how key;
     struct bruit_sim_rule rule; /* RULE: all but its sets */

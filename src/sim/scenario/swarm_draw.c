@@ -276,6 +276,20 @@ static void draw_fault(struct draw *d)
     }
 }
 
+/* Independent faults hardly ever meet within a second: a node joins, and at once leaves or changes its metadata. */
+static void draw_short_visit(struct draw *d, uint32_t at)
+{
+    uint32_t visitor = node(d);
+    if (one_in(d, 2))
+        say(d, "at %ums delay %ums of n%u datagrams for 2s\n", at, between(d, 10, 500), visitor);
+    say(d, "at %ums restart n%u%s\n", at, visitor, one_in(d, 2) ? " without state" : "");
+    at += between(d, 1, 1000);
+    if (one_in(d, 4))
+        say(d, "at %ums meta n%u \"new\"\n", at, visitor);
+    else
+        say(d, "at %ums leave n%u\n", at, visitor);
+}
+
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
 {
     struct draw d = {.text = text};
@@ -296,6 +310,10 @@ size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
     say(&d, "at %ums calm\n", now);
     if (!one_in(&d, 3)) /* the rest stays away, and must be found out */
         say(&d, "at %ums start all\n", now + 1000);
+    if (one_in(&d, 2))
+        draw_short_visit(&d, between(&d, 2000, now - 2000));
+    if (d.nodes <= 6 && one_in(&d, 3)) /* a larger cluster takes too long to be probed alone */
+        say(&d, "at %ums unplug n%u for 200s\n", now + 20000, node(&d));
     say(&d, "settle 90s\n");
     return d.size;
 }

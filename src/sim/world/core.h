@@ -143,6 +143,7 @@ struct br_sim_node {
     bool has_store;             /* its engine has */
     uint64_t nonce;
     uint32_t fail_memory; /* threshold of a 32-bit draw */
+    int send_error;       /* of each datagram; 0: none */
     struct br_rng fail_rng;
 };
 

@@ -190,3 +190,8 @@ void bruit_sim_fail_memory(struct bruit_sim *sim, uint32_t index, uint32_t fract
     uint32_t most = fraction < BRUIT_SIM_MILLION ? fraction : BRUIT_SIM_MILLION - 1;
     br_sim_node(sim, index)->fail_memory = (uint32_t)br_sim_threshold(most);
 }
+
+void bruit_sim_fail_sends(struct bruit_sim *sim, uint32_t index, int error)
+{
+    br_sim_node(sim, index)->send_error = error;
+}

@@ -58,6 +58,7 @@ static void apply(struct br_sim_node *node, const struct bruit_sim_input *input)
     case BRUIT_SIM_IN_SENT: (void)bruit_stream_sent(engine, input->stream, now); break;
     case BRUIT_SIM_IN_CLOSED: (void)bruit_stream_closed(engine, input->stream, input->error, now); break;
     case BRUIT_SIM_IN_STORED: (void)bruit_stored(engine, input->token, input->error, now); break;
+    case BRUIT_SIM_IN_UNSENT: (void)bruit_send_failed(engine, input->token, input->error, now); break;
     default: break; /* told by whoever made it */
     }
 }
@@ -110,7 +111,12 @@ static bool pull_datagrams(struct br_sim_node *node, bruit_time now)
     bool any = false;
     uint8_t *buffer = node->shard->buffer;
     while (bruit_next_datagram(node->engine, buffer, BR_SIM_BUFFER, &out, now)) {
-        br_sim_send(node, &out, buffer);
+        if (BR_LIKELY(node->send_error == 0))
+            br_sim_send(node, &out, buffer);
+        else
+            br_sim_input(node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_UNSENT,
+                                                        .token = out.token,
+                                                        .error = node->send_error});
         any = true;
     }
     return any;

@@ -296,6 +296,9 @@ static void test_a_replayed_engine_decides_the_same(void **state)
         assert_true(result.inputs > 1000);
         assert_int_equal(result.lives, node == 5 ? 3 : node == 3 ? 2 : 1);
     }
+    record("nodes 3\nat 5s unplug n1 for 1m\n", 1, path, &hash); /* send errors are inputs too */
+    assert_int_equal(br_replay(path, NULL, NULL, &result, why, sizeof why), 0);
+    assert_int_equal(result.hash, hash);
     (void)close(fd);
     (void)unlink(path);
 }
@@ -327,6 +330,45 @@ static void test_a_damaged_recording_is_refused_or_shows(void **state)
     (void)unlink(path);
 }
 
+/* The last statement of each scenario hits nobody, or can be disappointed by nobody. The others are fine. */
+static void test_a_statement_without_effect_gets_a_warning(void **state)
+{
+    static const char *const cases[][2] = {
+        {"at 1s kill 5%", "names no node"},
+        {"group web all but n0..n4\nat 1s kill web", "names no node"},
+        {"at 1s partition n1\nat 1s partition all", "no link"},
+        {"at 1s cut of n1\nat 1s cut between n1 and n1", "no link"},
+        {"for 2s\nat 1s expect one view\nat 3s kill n3", "ends before its time"},
+        {"at 1s kill n3\nat 2s leave n3", "none of its nodes runs"},
+        {"at 1s start n3", "run already"},
+        {"at 1s pause n3\nat 2s resume n3\nat 3s resume n3", "is paused"},
+        {"at 1s expect n1 alive\nat 1s expect 5% dead", "no other node"},
+        {"at 1s expect n1 dead at n1", "no other node"},
+        {"at 1s kill n3\nat 2s expect n1 dead at n3", "observers"},
+        {"at 1s kill all\nat 2s expect one view", "observers"},
+        {"for 5s\nat 1s expect one view stays 1m", "stays"},
+        {"never failed n1\nnever failed 5%", "no other node"},
+        {"never failed n1 from 5s until 2s", "never applies"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[200];
+        struct br_run *run;
+        (void)snprintf(text, sizeof text, "nodes 5\n%s\n", cases[i][0]);
+        struct br_scenario *scenario = parse(text);
+        assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
+        assert_true(br_run_all(run));
+        uint32_t last = scenario->statement_count - 1;
+        for (uint32_t k = 0; k < last; k++)
+            assert_null(br_run_warning(&run->statements[k]));
+        const char *warning = br_run_warning(&run->statements[last]);
+        if (warning == NULL || strstr(warning, cases[i][1]) == NULL)
+            fail_msg("%s: %s", cases[i][0], warning == NULL ? "no warning" : warning);
+        br_run_free(run);
+        br_scenario_free(scenario);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,6 +386,7 @@ int main(void)
         cmocka_unit_test(test_a_run_that_does_not_fit_is_refused),
         cmocka_unit_test(test_a_replayed_engine_decides_the_same),
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
+        cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

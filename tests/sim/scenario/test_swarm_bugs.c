@@ -25,14 +25,17 @@
 
 enum bug {
     NO_BUG,
-    NEVER_DECLARES,     /* suspicions end, and nobody is declared dead */
-    IGNORES_REFUTATION, /* who was suspected dies, whatever it says; and some acks are mislaid */
-    NEVER_FORGIVES,     /* the dead stay dead, and are not forgotten */
-    BELIEVES_OLD_NEWS,  /* an alive with an older incarnation is believed */
-    RAISES_THE_DEAD,    /* and one with the incarnation that died */
-    KEEPS_MEMORY,       /* what is given back is not given back */
-    TALKS_TOO_MUCH,     /* rumours are told three times as often */
-    DECLARES_AT_ONCE,   /* a probe that failed is a death */
+    NEVER_DECLARES,      /* suspicions end, and nobody is declared dead */
+    IGNORES_REFUTATION,  /* who was suspected dies, whatever it says; and some acks are mislaid */
+    NEVER_FORGIVES,      /* the dead stay dead, and are not forgotten */
+    BELIEVES_OLD_NEWS,   /* an alive with an older incarnation is believed */
+    RAISES_THE_DEAD,     /* and one with the incarnation that died */
+    KEEPS_MEMORY,        /* what is given back is not given back */
+    TALKS_TOO_MUCH,      /* rumours are told three times as often */
+    DECLARES_AT_ONCE,    /* a probe that failed is a death */
+    MISTAKES_GOODBYE,    /* a goodbye that overtakes its leave intent is a failure */
+    EXCUSES_ALL_ERRORS,  /* no probe with a send error has a verdict */
+    KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
 };
 
 static enum bug bug;
@@ -119,6 +122,27 @@ int __wrap_br_claim_suspect(struct bruit_engine *engine, const struct br_suspect
         !br_bytes_equal(self, suspect->node))
         return br_claim_dead(engine, &dead);
     return __real_br_claim_suspect(engine, suspect);
+}
+
+void __real_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
+void __wrap_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
+void __wrap_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
+{
+    if (bug == MISTAKES_GOODBYE && changes == BRUIT_CHANGE_LEFT)
+        br_hosts_told(engine, slot, BRUIT_CHANGE_FAILED);
+    __real_br_hosts_changed(engine, slot, changes);
+    if (bug == KEEPS_LATEST_CHANGE && changes == BRUIT_CHANGE_JOINED &&
+        engine->core.view.incarnation[slot] > 1)
+        engine->core.view.news[slot] = BRUIT_CHANGE_UPDATED;
+}
+
+enum br_probe_event __real_br_probe_tick(struct br_probe *p, bruit_time now);
+enum br_probe_event __wrap_br_probe_tick(struct br_probe *p, bruit_time now);
+enum br_probe_event __wrap_br_probe_tick(struct br_probe *p, bruit_time now)
+{
+    if (bug == EXCUSES_ALL_ERRORS)
+        p->strict_left = 0;
+    return __real_br_probe_tick(p, now);
 }
 
 /* ------------------------------------------------------------------ finding and shrinking */
@@ -218,6 +242,24 @@ static void test_evidence_finds_verdicts_without_suspicion(void **state)
     expect_found(DECLARES_AT_ONCE, "evidence");
 }
 
+static void test_departure_finds_leaves_that_count_as_failures(void **state)
+{
+    (void)state;
+    expect_found(MISTAKES_GOODBYE, "departure");
+}
+
+static void test_isolation_finds_a_member_that_excuses_every_send_error(void **state)
+{
+    (void)state;
+    expect_found(EXCUSES_ALL_ERRORS, "isolation");
+}
+
+static void test_events_finds_joins_that_later_changes_replace(void **state)
+{
+    (void)state;
+    expect_found(KEEPS_LATEST_CHANGE, "events");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -229,6 +271,9 @@ int main(void)
         cmocka_unit_test_teardown(test_bounds_finds_memory_that_is_kept, mend),
         cmocka_unit_test_teardown(test_budget_finds_rumours_that_are_told_too_often, mend),
         cmocka_unit_test_teardown(test_evidence_finds_verdicts_without_suspicion, mend),
+        cmocka_unit_test_teardown(test_departure_finds_leaves_that_count_as_failures, mend),
+        cmocka_unit_test_teardown(test_isolation_finds_a_member_that_excuses_every_send_error, mend),
+        cmocka_unit_test_teardown(test_events_finds_joins_that_later_changes_replace, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

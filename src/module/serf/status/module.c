@@ -305,7 +305,7 @@ static void on_member(void *self, bruit_node node, uint32_t changes)
         return;
     if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
         member_gone(s, entry, (changes & BRUIT_CHANGE_LEFT) != 0);
-    else if (changes & BRUIT_CHANGE_UPDATED)
+    else if (changes & BRUIT_CHANGE_UPDATED && s->roll.entries[entry].status < BRUIT_STATUS_LEFT)
         report_update(s, entry);
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         keep_on_roll(s, entry);

@@ -1,0 +1,68 @@
+/*
+ * Departure: a node that left gracefully is never reported as failed.
+ *
+ * A network can lose every word of a leave. So the rule binds each observer that received the leave intent, or took
+ * over the goodbye, while it knew the node as a live member. It does not matter what else the observer hears, or in
+ * which order. An intent counts only if it is the newest: the observer may know a later time from a former life.
+ */
+#include "sim/scenario/run.h"
+
+#include <bruit/status.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+/* By observer and subject: the observer has heard of the leave. */
+static int begin(struct br_run *run, void **state)
+{
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static bool *has_heard(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
+{
+    return (bool *)state + (size_t)observer * run->capacity + subject;
+}
+
+static void on_start(struct br_run *run, void *state, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->capacity && bruit_sim_starts(run->sim, node) > 1; i++)
+        *has_heard(run, state, node, i) = *has_heard(run, state, i, node) = false;
+}
+
+static void note_leave(struct br_run *run, void *state, uint32_t node, struct bruit_bytes name)
+{
+    uint32_t about = bruit_sim_named(run->sim, name);
+    if (about != BRUIT_SIM_NOBODY && run->nodes[about].has_left)
+        *has_heard(run, state, node, about) = true;
+}
+
+static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
+{
+    if (record->id == br_trace_id_leave_intent) {
+        const struct br_trace_leave_intent *intent = record->fields;
+        struct bruit_status_member known;
+        if (bruit_status_find(bruit_sim_engine(run->sim, node), intent->name, &known) == 0 &&
+            intent->ltime >= known.status_time)
+            note_leave(run, state, node, intent->name);
+    } else if (record->id == br_trace_id_declared) {
+        const struct br_trace_declared *declared = record->fields;
+        if (strcmp(declared->what, "gone") == 0)
+            note_leave(run, state, node, declared->node);
+    } else if (record->id == br_trace_id_member_failed) {
+        const struct br_trace_member_failed *failed = record->fields;
+        uint32_t about = bruit_sim_named(run->sim, failed->name);
+        if (about != BRUIT_SIM_NOBODY && *has_heard(run, state, node, about) && !run->nodes[about].is_odd &&
+            !run->is_forgeable)
+            br_run_find(run, &br_check_departure, "n%u reports that n%u failed, although it heard it leave",
+                        (unsigned)node, (unsigned)about);
+    }
+}
+
+const struct br_check br_check_departure = {
+    .name = "departure",
+    .sentence = "who left gracefully is never failed",
+    .begin = begin,
+    .on_start = on_start,
+    .on_trace = on_trace,
+};
