@@ -25,6 +25,12 @@ void br_ring_fini(struct br_ring *r)
     br_ring_init(r, r->alloc, r->item_size, r->max);
 }
 
+void br_ring_trim(struct br_ring *r, uint32_t keep)
+{
+    if (r->count == 0 && r->capacity > keep)
+        br_ring_fini(r);
+}
+
 int br_ring_reserve(struct br_ring *r, uint32_t extra)
 {
     if (extra > r->max - r->count)

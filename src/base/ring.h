@@ -2,7 +2,7 @@
  * A bounded first-in, first-out queue of items of one size.
  *
  * A full ring refuses new items, and the caller decides what to drop. The memory is one block, which doubles up to
- * the limit and never shrinks.
+ * the limit and shrinks only with br_ring_trim().
  */
 #ifndef BR_BASE_RING_H
 #define BR_BASE_RING_H
@@ -25,6 +25,9 @@ void br_ring_fini(struct br_ring *r);
 
 /* Room for `extra` more: 0, BRUIT_EFULL beyond the bound, or BRUIT_ENOMEM. */
 int br_ring_reserve(struct br_ring *r, uint32_t extra);
+
+/* Gives the memory back if the ring is empty and a burst has grown it beyond `keep` items. */
+void br_ring_trim(struct br_ring *r, uint32_t keep);
 
 /* A zeroed item at the end, to be filled in; NULL when there is no room and none to be had. */
 void *br_ring_push(struct br_ring *r);

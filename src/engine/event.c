@@ -8,6 +8,9 @@
 
 #include "base/check.h"
 
+/* Room for more events is given back: a join brings one for each member, but only once. */
+#define EVENTS_KEPT 128
+
 /* One exchange can bring more members than BR_EVENTS_MAX, and programs rely on being told of each. */
 static uint32_t places_for(const struct bruit_engine *engine, const struct bruit_event *event)
 {
@@ -72,6 +75,8 @@ void br_event_release(struct bruit_engine *engine)
     for (; engine->spent_before > 0; engine->spent_before--) {
         release(engine, br_ring_front(&engine->spent));
         br_ring_pop(&engine->spent);
+        br_ring_trim(&engine->spent, EVENTS_KEPT);
+        br_ring_trim(&engine->events, EVENTS_KEPT);
     }
     engine->spent_before = br_ring_count(&engine->spent);
     for (; engine->forgotten_before > 0; engine->forgotten_before--) {

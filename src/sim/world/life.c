@@ -3,6 +3,8 @@
 #include "base/time.h"
 #include "sim/world/core.h"
 
+#include <bruit/status.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -67,7 +69,8 @@ const char *bruit_sim_config_check(const struct bruit_sim_config *config)
  * tables, the node itself, and its identity in each roster. Of the world: what is on its way, at rest.
  */
 #define PAIR_COST 42
-#define BEAT_COST 28 /* and of each pair with heartbeats: numbers, moments, order */
+#define BEAT_COST 28   /* and of each pair with heartbeats: numbers, moments, order */
+#define STATUS_COST 60 /* and with the status module: 44 bytes in arrays that grow by half */
 #define NODE_COST 12000
 #define IDENTITY_COST 300
 #define WORLD_COST (1u << 20)
@@ -76,6 +79,9 @@ uint64_t bruit_sim_memory_needed(const struct bruit_sim_config *config)
 {
     uint64_t nodes = config->nodes, rosters = config->private_rosters ? nodes : config->shards;
     uint64_t pair_cost = PAIR_COST + (config->engine.detector == BRUIT_DETECTOR_HEARTBEAT ? BEAT_COST : 0);
+    for (size_t i = 0; i < config->engine.module_count && config->engine.modules != NULL; i++)
+        if (config->engine.modules[i] == &bruit_status_module)
+            pair_cost += STATUS_COST;
     return nodes * nodes * pair_cost + nodes * NODE_COST + nodes * rosters * IDENTITY_COST + WORLD_COST;
 }
 

@@ -86,6 +86,9 @@ static void settle_quietly(struct br_sim_node *node)
     struct bruit_event event;
     while (bruit_next_event(node->engine, &event))
         ;
+    /* Now, and not after two more inputs: all nodes together would hold an event for each pair. */
+    br_event_release(node->engine);
+    br_event_release(node->engine);
     node->due = br_sim_clock_when(&node->clock, bruit_deadline(node->engine), node->shard->now);
     br_sim_rearm(node);
 }

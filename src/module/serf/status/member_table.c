@@ -12,10 +12,21 @@ struct query {
     struct bruit_bytes name;
 };
 
+static struct bruit_bytes name_of(const struct br_roll_copy *copy)
+{
+    return br_bytes(copy->bytes, copy->name_size);
+}
+
+static void free_copy(struct br_roll *roll, struct br_roll_copy *copy)
+{
+    if (copy != NULL)
+        br_alloc_free(roll->alloc, copy, sizeof *copy + copy->name_size + copy->meta_size);
+}
+
 struct bruit_bytes br_roll_name(const struct br_roll *roll, uint32_t entry)
 {
     const struct br_roll_entry *e = &roll->entries[entry];
-    return e->copy != NULL ? br_bytes(e->copy, e->name_size) : bruit_member_name(roll->engine, e->node);
+    return e->copy != NULL ? name_of(e->copy) : bruit_member_name(roll->engine, e->node);
 }
 
 /* Only copies are in the table. */
@@ -23,7 +34,7 @@ static bool is_named(const void *context, uint32_t entry)
 {
     const struct query *query = context;
     const struct br_roll_entry *e = &query->roll->entries[entry];
-    return br_bytes_equal(br_bytes(e->copy, e->name_size), query->name);
+    return br_bytes_equal(name_of(e->copy), query->name);
 }
 
 static uint64_t hash_of(const struct br_roll *roll, struct bruit_bytes name)
@@ -42,7 +53,7 @@ void br_roll_init(struct br_roll *roll, struct br_alloc *alloc, const struct bru
 void br_roll_fini(struct br_roll *roll)
 {
     for (uint32_t i = 0; i < roll->used; i++)
-        br_alloc_free(roll->alloc, roll->entries[i].copy, roll->entries[i].copy_size);
+        free_copy(roll, roll->entries[i].copy);
     br_alloc_free(roll->alloc, roll->entries, roll->capacity * sizeof *roll->entries);
     br_alloc_free(roll->alloc, roll->of_node, roll->of_node_size * sizeof *roll->of_node);
     br_table_fini(&roll->by_name);
@@ -125,9 +136,8 @@ static void drop_copy(struct br_roll *roll, uint32_t entry)
     if (e->copy == NULL)
         return;
     br_table_remove(&roll->by_name, hash_of(roll, br_roll_name(roll, entry)), entry);
-    br_alloc_free(roll->alloc, e->copy, e->copy_size);
+    free_copy(roll, e->copy);
     e->copy = NULL;
-    e->copy_size = 0;
 }
 
 int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node)
@@ -151,19 +161,19 @@ int br_roll_unbind(struct br_roll *roll, uint32_t entry)
         return BRUIT_ENOENT;
     size_t size = member.name.size + member.meta.size;
     bool fits = size <= UINT16_MAX && br_table_reserve(&roll->by_name, 1) == 0;
-    uint8_t *copy = fits ? br_alloc_resize(roll->alloc, NULL, 0, size) : NULL;
+    struct br_roll_copy *copy = fits ? br_alloc_new(roll->alloc, sizeof *copy + size) : NULL;
     if (copy == NULL)
         return BRUIT_ENOMEM;
-    memcpy(copy, member.name.data, member.name.size);
+    memcpy(copy->bytes, member.name.data, member.name.size);
     if (member.meta.size > 0)
-        memcpy(copy + member.name.size, member.meta.data, member.meta.size);
+        memcpy(copy->bytes + member.name.size, member.meta.data, member.meta.size);
     roll->of_node[e->node] = 0;
     e->node = 0;
     e->copy = copy;
-    e->copy_size = (uint16_t)size;
-    e->name_size = (uint8_t)member.name.size;
-    e->addr = member.addr;
-    memcpy(e->versions, member.versions, sizeof e->versions);
+    copy->meta_size = (uint16_t)member.meta.size;
+    copy->name_size = (uint8_t)member.name.size;
+    copy->addr = member.addr;
+    memcpy(copy->versions, member.versions, sizeof copy->versions);
     br_table_insert(&roll->by_name, hash_of(roll, member.name), entry);
     return 0;
 }
@@ -210,10 +220,10 @@ void br_roll_describe(const struct br_roll *roll, uint32_t entry, struct bruit_s
         describe_known(roll, e, out);
         return;
     }
-    out->name = br_bytes(e->copy, e->name_size);
-    out->meta = br_bytes(e->copy + e->name_size, (size_t)(e->copy_size - e->name_size));
-    out->addr = e->addr;
-    memcpy(out->versions, e->versions, sizeof out->versions);
+    out->name = name_of(e->copy);
+    out->meta = br_bytes(e->copy->bytes + e->copy->name_size, e->copy->meta_size);
+    out->addr = e->copy->addr;
+    memcpy(out->versions, e->copy->versions, sizeof out->versions);
 }
 
 uint32_t br_roll_count(const struct br_roll *roll)

@@ -13,19 +13,25 @@
 
 #include <bruit/status.h>
 
-struct br_roll_entry {
-    uint64_t status_time;   /* Lamport */
-    bruit_time leave_time;  /* when it began to leave, left or failed; 0: it is alive */
-    bruit_time prune_at;    /* when a leaving member is to be erased; BRUIT_NEVER: not at all */
-    uint8_t *copy;          /* name, then metadata, once the engine has forgotten the member; else NULL */
-    bruit_node node;        /* 0 when the engine has forgotten it */
-    struct bruit_addr addr; /* with `copy` only */
-    uint16_t copy_size;
-    uint8_t name_size; /* of the copy's name */
+/* The identity of a member that the engine has forgotten. */
+struct br_roll_copy {
+    struct bruit_addr addr;
+    uint16_t meta_size;
+    uint8_t name_size;
     uint8_t versions[6];
-    uint8_t status;      /* enum bruit_status */
-    bool is_time_synced; /* a sync set status_time, and the intent with this time may still arrive */
-    uint8_t untold;      /* enum bruit_status_change bits that found no room in the queue of events */
+    uint8_t bytes[]; /* name, then metadata */
+};
+
+/* A simulation holds one entry for each pair of nodes, so each byte counts. */
+struct br_roll_entry {
+    uint64_t status_time;      /* Lamport */
+    bruit_time leave_time;     /* when it began to leave, left or failed; 0: it is alive */
+    bruit_time prune_at;       /* when a leaving member is to be erased; BRUIT_NEVER: not at all */
+    struct br_roll_copy *copy; /* once the engine has forgotten the member; else NULL */
+    bruit_node node;           /* 0 when the engine has forgotten it */
+    uint8_t status;            /* enum bruit_status */
+    bool is_time_synced;       /* a sync set status_time, and the intent with this time may still arrive */
+    uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     bool used;
 };
 
