@@ -65,6 +65,9 @@ target_compile_options(bruit-flags INTERFACE
 if(CMAKE_SIZEOF_VOID_P EQUAL 4) # or stat() and readdir() fail for large inode numbers and files
     target_compile_definitions(bruit-flags INTERFACE _FILE_OFFSET_BITS=64)
 endif()
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR BRUIT_SANITIZE OR BRUIT_FUZZ)
+    target_compile_definitions(bruit-flags INTERFACE BRUIT_SLOW_CHECKS) # see src/base/check.h
+endif()
 if(BRUIT_SANITIZE)
     target_compile_options(bruit-flags INTERFACE -fsanitize=${BRUIT_SANITIZE} -fno-omit-frame-pointer
         -fno-sanitize-recover=all)

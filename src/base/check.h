@@ -21,7 +21,7 @@ _Noreturn void br_check_failed(const char *file, int line, const char *expressio
 /* For conditions that cost a compare or two. */
 #define BR_ASSERT(x) (BR_LIKELY(x) ? (void)0 : br_check_failed(__FILE__, __LINE__, #x))
 
-/* For conditions that cost a walk; compiled but not evaluated unless BRUIT_SLOW_CHECKS is defined. */
+/* For conditions that cost a walk or lie on the packet path. Only debug, sanitizer and fuzz builds evaluate them. */
 #ifdef BRUIT_SLOW_CHECKS
 #define BR_ASSERT_SLOW(x) BR_ASSERT(x)
 #else

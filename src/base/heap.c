@@ -111,6 +111,7 @@ bool br_heap_remove(struct br_heap *h, uint32_t id)
     if (!br_heap_has(h, id))
         return false;
     uint32_t at = h->where[id] - 1;
+    BR_ASSERT_SLOW(h->items[at].id == id);
     struct br_heap_item last = h->items[--h->count];
     h->where[id] = 0;
     if (last.id == id)
@@ -155,6 +156,8 @@ static bool is_before(const struct br_heap_item *a, const struct br_heap_item *b
 /* Field by field: what was just put together is slow to read as a whole. */
 static void settle(struct br_heap *h, uint32_t at, const struct br_heap_item *item)
 {
+    BR_ASSERT_SLOW(at < h->count);
+    BR_ASSERT_SLOW(item->id < h->id_capacity);
     h->items[at].time = item->time;
     h->items[at].sequence = item->sequence;
     h->items[at].id = item->id;
@@ -191,4 +194,13 @@ static void sift_down(struct br_heap *h, uint32_t at, struct br_heap_item item)
         at = least;
     }
     settle(h, at, &item);
+}
+
+void br_heap_verify(const struct br_heap *h)
+{
+    BR_ASSERT(h->count <= h->item_capacity);
+    for (uint32_t at = 0; at < h->count; at++) {
+        BR_ASSERT(h->where[h->items[at].id] == at + 1);
+        BR_ASSERT(at == 0 || is_before(&h->items[(at - 1) / CHILDREN], &h->items[at]));
+    }
 }

@@ -64,4 +64,7 @@ bool br_heap_pop_due(struct br_heap *h, bruit_time now, uint32_t *id);
 /* Adds `by` to every time (BRUIT_NEVER stays); the order stays. For giving back a stall. */
 void br_heap_delay(struct br_heap *h, bruit_time by);
 
+/* Asserts the order and the index of all items. */
+void br_heap_verify(const struct br_heap *h);
+
 #endif

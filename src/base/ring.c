@@ -33,6 +33,7 @@ void br_ring_trim(struct br_ring *r, uint32_t keep)
 
 int br_ring_reserve(struct br_ring *r, uint32_t extra)
 {
+    BR_ASSERT_SLOW(r->count <= r->max);
     if (extra > r->max - r->count)
         return BRUIT_EFULL;
     uint32_t need = r->count + extra;
@@ -48,6 +49,8 @@ int br_ring_reserve(struct br_ring *r, uint32_t extra)
 
 static int grow(struct br_ring *r, uint32_t capacity)
 {
+    BR_ASSERT(capacity >= r->count);
+    BR_ASSERT_SLOW(capacity <= r->max);
     uint8_t *items = br_alloc_array(r->alloc, capacity, r->item_size);
     if (items == NULL)
         return BRUIT_ENOMEM;
@@ -91,6 +94,8 @@ bool br_ring_pop(struct br_ring *r)
 /* The memory `index` places behind the first, whether an item is there or not. */
 static void *place(const struct br_ring *r, uint32_t index)
 {
+    BR_ASSERT_SLOW(index < r->capacity);
+    BR_ASSERT_SLOW(r->first < r->capacity);
     uint64_t at = (uint64_t)r->first + index;
     return r->items + (size_t)(at >= r->capacity ? at - r->capacity : at) * r->item_size;
 }

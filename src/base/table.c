@@ -52,6 +52,7 @@ int br_table_reserve(struct br_table *t, uint32_t extra)
 
 static int grow(struct br_table *t, uint64_t bucket_count)
 {
+    BR_ASSERT_SLOW(bucket_count > t->bucket_count);
     if (bucket_count > UINT32_MAX / BR_TABLE_BUCKET || bucket_count > SIZE_MAX / CACHE_LINE - 1)
         return BRUIT_ENOMEM;
     struct br_table old = *t;
@@ -151,6 +152,7 @@ bool br_table_remove(struct br_table *t, uint64_t hash, uint32_t index)
 /* The last taken slot fills the one given up. */
 static void take_out(struct br_table_bucket *bucket, uint32_t slot)
 {
+    BR_ASSERT_SLOW(bucket->indices[slot] != BR_TABLE_NONE);
     uint32_t last = slot;
     while (last + 1 < BR_TABLE_BUCKET && bucket->indices[last + 1] != BR_TABLE_NONE)
         last++;
@@ -183,4 +185,18 @@ static bool find_slot(const struct br_table *t, uint64_t hash, uint32_t index, u
         if (!is_full(bucket))
             return false;
     }
+}
+
+void br_table_verify(const struct br_table *t)
+{
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < t->bucket_count; at++) {
+        const struct br_table_bucket *bucket = &t->buckets[at];
+        for (uint32_t slot = 0; slot < BR_TABLE_BUCKET && bucket->indices[slot] != BR_TABLE_NONE; slot++) {
+            count++;
+            for (uint32_t on = br_table_home(t, bucket->hashes[slot]); on != at; on = next_bucket(t, on))
+                BR_ASSERT(is_full(&t->buckets[on]));
+        }
+    }
+    BR_ASSERT(count == t->count);
 }

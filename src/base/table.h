@@ -60,6 +60,9 @@ bool br_table_remove(struct br_table *t, uint64_t hash, uint32_t index);
 /* Lets the index of an entry become another, when the caller moved the thing. */
 bool br_table_replace(struct br_table *t, uint64_t hash, uint32_t index, uint32_t new_index);
 
+/* Asserts that a search reaches each entry, and that the count is right. */
+void br_table_verify(const struct br_table *t);
+
 static inline uint32_t br_table_count(const struct br_table *t)
 {
     return t->count;

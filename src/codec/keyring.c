@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/check.h"
 
 static struct br_key *find(const struct br_keyring *ring, struct bruit_bytes key);
 static int grow(struct br_keyring *ring);
@@ -41,6 +42,8 @@ int br_keyring_add(struct br_keyring *ring, struct bruit_bytes key)
     int error = grow(ring);
     if (error != 0)
         return error;
+    BR_ASSERT(ring->count < ring->capacity);
+    BR_ASSERT_SLOW(key.size <= sizeof ring->keys->bytes);
     struct br_key *slot = &ring->keys[ring->count];
     slot->prepared = ring->cipher->key_new(ring->cipher->context, key.data, key.size);
     if (slot->prepared == NULL)

@@ -3,6 +3,7 @@
  */
 #include "detect/answer.h"
 
+#include "base/check.h"
 #include "base/rng.h"
 #include "base/time.h"
 #include "codec/addr.h"
@@ -121,6 +122,7 @@ static struct br_relay *find_relay(const struct br_answer *a, uint32_t seq)
     if (first == NULL || ((seq - first->seq) & 1) != 0)
         return NULL;
     struct br_relay *relay = br_ring_at(&a->relays, (seq - first->seq) / 2);
+    BR_ASSERT_SLOW(relay == NULL || relay->seq == seq);
     return relay == NULL || relay->done ? NULL : relay;
 }
 
@@ -163,6 +165,8 @@ enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect
         return refuse(a, BRUIT_DROP_RELAYS_FULL);
 
     struct br_relay *relay = br_ring_push(&a->relays);
+    BR_ASSERT_SLOW(relay != NULL);
+    BR_ASSERT_SLOW(a->seq % 2 == 1);
     struct source source = {request->source_addr, request->source_port, request->source_node};
     *relay = (struct br_relay){
         .deadline = br_time_add(now, config->probe_timeout),
@@ -185,6 +189,7 @@ enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect
 /* Ends a relayed ping, and sends an ack or nack to whoever asked for it. BR_SEND_NONE: it wants none. */
 static void end_relay(struct br_answer *a, struct br_relay *relay, enum br_send_kind kind)
 {
+    BR_ASSERT_SLOW(!relay->done);
     if (kind != BR_SEND_NONE)
         (void)owe(a, &(struct br_send){.kind = (uint8_t)kind,
                                        .to = relay->to,
@@ -238,6 +243,7 @@ bool br_answer_next(struct br_answer *a, struct br_send *send)
 bruit_time br_answer_deadline(const struct br_answer *a)
 {
     const struct br_relay *first = br_ring_front(&a->relays);
+    BR_ASSERT_SLOW(first == NULL || !first->done);
     return first == NULL ? BRUIT_NEVER : first->deadline;
 }
 

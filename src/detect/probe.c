@@ -49,6 +49,9 @@ static void skip_ticks_before(struct br_probe *p, bruit_time time)
 
 static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
 {
+    BR_ASSERT(p->stage == BR_PROBE_IDLE);
+    BR_ASSERT_SLOW(slot != p->core->self);
+    BR_ASSERT_SLOW(br_view_is_live(&p->core->view, slot));
     struct br_core *core = p->core;
     p->stage = BR_PROBE_OWED;
     p->seq += 2;
@@ -69,6 +72,7 @@ static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
 /* `end` is when the probe was over, which may be a little before now: a tick at that very time is not skipped. */
 static void end_probe(struct br_probe *p, bruit_time end)
 {
+    BR_ASSERT_SLOW(p->stage != BR_PROBE_IDLE);
     br_roster_name_drop(p->core->roster, p->name);
     p->name = 0;
     p->stage = BR_PROBE_IDLE;
@@ -121,6 +125,7 @@ static bool fits_relay(const void *context, uint32_t slot)
 /* There was no direct ack: relays have to try, and a stream. */
 static void ask_others(struct br_probe *p, bruit_time now)
 {
+    BR_ASSERT(p->stage == BR_PROBE_TAKEN || p->stage == BR_PROBE_DIRECT);
     const struct br_core *core = p->core;
     if (!is_target_there(p)) {
         end_probe(p, now);
@@ -160,6 +165,8 @@ static unsigned count_bits(uint32_t bits)
 /* The relays that were really asked, by bit. */
 static uint32_t relays_asked(const struct br_probe *p)
 {
+    BR_ASSERT_SLOW(p->relays_taken <= p->relay_count);
+    BR_ASSERT_SLOW(p->relay_count <= BR_PROBE_RELAYS_MAX);
     return ((UINT32_C(1) << p->relays_taken) - 1) & ~p->relays_failed;
 }
 
@@ -183,6 +190,7 @@ static bool is_own_fault(const struct br_probe *p)
 
 static enum br_probe_event judge(struct br_probe *p, bruit_time now)
 {
+    BR_ASSERT(p->stage == BR_PROBE_ASKED);
     if (!is_target_there(p) || (is_own_fault(p) && !p->is_strict)) {
         end_probe(p, p->deadline);
         return BR_PROBE_NOTHING;
@@ -244,6 +252,7 @@ enum br_probe_event br_probe_tick(struct br_probe *p, bruit_time now)
 
 static bool next_ping(struct br_probe *p, struct br_send *send)
 {
+    BR_ASSERT_SLOW(p->seq % 2 == 0);
     if (!is_target_there(p)) {
         end_probe(p, p->core->now);
         return false;

@@ -48,6 +48,7 @@ void br_suspicion_fini(struct br_suspicion *s)
 /* New arrays instead of resized ones: a failure halfway would leave two of different length. */
 static int grow(struct br_suspicion *s, uint32_t capacity)
 {
+    BR_ASSERT(capacity > s->capacity);
     struct br_alloc *alloc = &s->core->alloc;
     struct br_suspicion_entry *entries = br_alloc_array(alloc, capacity, sizeof entries[0]);
     uint64_t *accusers = br_alloc_array(alloc, capacity, s->stride * sizeof accusers[0]);
@@ -102,6 +103,7 @@ static uint64_t *accusers_of(const struct br_suspicion *s, uint32_t index)
 
 void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_bytes accuser, bruit_time now)
 {
+    BR_ASSERT(br_view_is_known(&s->core->view, slot));
     struct br_view *view = &s->core->view;
     const struct bruit_config *config = &s->core->config;
     br_suspicion_cancel(s, slot);
@@ -127,6 +129,7 @@ static bool add_accuser(struct br_suspicion *s, uint32_t index, struct bruit_byt
     for (uint32_t i = 0; i < count; i++)
         if (accusers[i] == hash)
             return false;
+    BR_ASSERT(count < s->stride);
     accusers[count] = hash;
     return true;
 }
@@ -149,6 +152,8 @@ bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_by
 /* Takes an entry, which is no longer among the deadlines, out of use. The slot may be another's by now. */
 static void free_entry(struct br_suspicion *s, uint32_t index)
 {
+    BR_ASSERT(s->count > 0);
+    BR_ASSERT_SLOW(!br_heap_has(&s->deadlines, index));
     uint32_t *number = &s->core->view.suspicion[s->entries[index].slot];
     if (*number == index)
         *number = 0;
@@ -197,4 +202,18 @@ void br_suspicion_delay(struct br_suspicion *s, bruit_time gap)
     for (uint32_t i = 1; i < s->used; i++)
         if (s->entries[i].slot != 0)
             s->entries[i].start = br_time_add(s->entries[i].start, gap);
+}
+
+void br_suspicion_verify(const struct br_suspicion *s)
+{
+    const struct br_view *view = &s->core->view;
+    br_heap_verify(&s->deadlines);
+    BR_ASSERT(s->deadlines.count == s->count);
+    for (uint32_t at = 0; at < s->deadlines.count; at++) {
+        uint32_t index = s->deadlines.items[at].id;
+        const struct br_suspicion_entry *entry = &s->entries[index];
+        BR_ASSERT(view->suspicion[entry->slot] == index);
+        BR_ASSERT(view->state[entry->slot] == BRUIT_SUSPECT);
+        BR_ASSERT(entry->confirmations <= entry->k);
+    }
 }

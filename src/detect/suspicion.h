@@ -69,4 +69,7 @@ bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot
 /* We were stalled for `gap`: every suspect has that much more time. */
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap);
 
+/* Asserts that each running suspicion has a deadline and belongs to a suspect. */
+void br_suspicion_verify(const struct br_suspicion *s);
+
 #endif

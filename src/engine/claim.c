@@ -89,6 +89,7 @@ static void believe(struct bruit_engine *engine, uint32_t slot, enum bruit_state
  */
 static int refute(struct bruit_engine *engine, uint32_t accused, const char *what, struct bruit_bytes from)
 {
+    BR_ASSERT(!engine->core.leaving);
     struct br_core *core = &engine->core;
     uint32_t slot = core->self;
     if (accused == UINT32_MAX || core->incarnation == UINT32_MAX) {
@@ -148,6 +149,7 @@ void br_claim_capabilities(struct bruit_engine *engine, uint32_t slot, uint32_t 
 
 void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
+    BR_ASSERT_SLOW(br_view_is_listed(&engine->core.view, slot));
     struct bruit_event event = {.type = BRUIT_EVENT_CONFLICT, .node = slot};
     (void)br_addr_make(&event.addr, alive->addr, alive->port); /* checked: 4 or 16 bytes */
     struct bruit_addr ours = br_core_addr(&engine->core, slot);
@@ -220,6 +222,8 @@ static uint32_t changes_with(const struct br_core *core, uint32_t slot, const st
 /* The verdict BECOME of an alive: identity, belief, rumour, and whoever wants to know. */
 static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
+    BR_ASSERT_SLOW(alive->vsn.size == BR_VSN_SIZE);
+    BR_ASSERT_SLOW(alive->meta.size <= BRUIT_META_MAX);
     struct br_core *core = &engine->core;
     uint64_t checksum_before = core->view.checksum;
     uint32_t record;
@@ -328,6 +332,7 @@ bool br_claim_is_fit(struct bruit_engine *engine, struct br_alive *alive)
 
 int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive)
 {
+    BR_ASSERT_SLOW(slot == 0 || br_bytes_equal(br_core_name(&engine->core, slot), alive->node));
     if (!is_sane(&engine->core, alive))
         return 0;
     int status = slot == 0 ? alive_about_unknown(engine, alive) : alive_about_known(engine, slot, alive);
@@ -373,6 +378,8 @@ int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity)
 
 static int become_suspect(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
 {
+    BR_ASSERT(!is_self(engine, slot));
+    BR_ASSERT_SLOW(suspect->incarnation >= engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
     int status = br_suspicion_reserve(&engine->suspicion, 1);
     if (status == 0)
@@ -390,6 +397,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
 
 static int confirm_suspect(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
 {
+    BR_ASSERT_SLOW(engine->core.view.state[slot] == BRUIT_SUSPECT);
     struct br_core *core = &engine->core;
     uint32_t from = 0;
     int status = br_gossip_reserve(&engine->gossip);
@@ -437,6 +445,8 @@ int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspe
 static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead,
                        enum bruit_state state)
 {
+    BR_ASSERT(!is_self(engine, slot) || engine->core.leaving);
+    BR_ASSERT_SLOW(dead->incarnation >= engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
     uint64_t checksum_before = core->view.checksum;
     int status =
@@ -491,6 +501,7 @@ void br_claim_reap(struct bruit_engine *engine)
         br_hosts_changed(engine, slot, BRUIT_CHANGE_FORGOTTEN);
         if (br_heartbeat_is_on(engine))
             br_heartbeat_forget(engine, slot);
+        BR_ASSERT(core->view.suspicion[slot] == 0);
         br_view_remove(&core->view, slot);
     }
 }

@@ -3,6 +3,7 @@
  */
 #include "engine/document.h"
 
+#include "base/check.h"
 #include "engine/engine.h"
 
 #include <string.h>
@@ -79,6 +80,7 @@ static int export_key(struct bruit_document *document, struct bruit_engine *engi
     const struct bruit_host *owner = owner_of(engine, keys[key]);
     if (owner == NULL)
         write_default(&w, key);
+    BR_ASSERT_SLOW(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
     if (status != 0 || owner == NULL)
         return status;

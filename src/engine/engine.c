@@ -32,6 +32,7 @@ static int copy_config(struct bruit_engine *engine, const struct bruit_config *c
     c->cidrs = (const struct bruit_cidr *)(const void *)copy_bytes(&at, config->cidrs, cidrs_size).data;
     c->label = copy_bytes(&at, config->label.data, config->label.size);
     c->name = copy_bytes(&at, config->name.data, config->name.size);
+    BR_ASSERT_SLOW(at == engine->strings + engine->strings_size);
     if (c->detector == BRUIT_DETECTOR_HEARTBEAT)
         c->probe_interval = 0;
     if (c->bind_port == 0)
@@ -93,6 +94,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
 
 static int add_module(struct bruit_engine *engine, const struct bruit_module *module)
 {
+    BR_ASSERT(engine->host_count < BR_MODULES_MAX);
     struct bruit_host *host = &engine->hosts[engine->host_count];
     void *state = br_alloc_new(&engine->core.alloc, module->state_size == 0 ? 1 : module->state_size);
     if (state == NULL)

@@ -12,6 +12,7 @@
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
  *      misuse.c    reports mistakes of the program
+ *      verify.c    whole-structure checks
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
  */
@@ -79,7 +80,8 @@ struct bruit_host {
     const struct bruit_module *module;
     void *state;
     struct br_rng rng;
-    bool delays_leave; /* until its bruit_host_leave_ready() */
+    size_t (*verify)(const void *self); /* or NULL */
+    bool delays_leave;                  /* until its bruit_host_leave_ready() */
 };
 
 struct br_user_send {
@@ -154,6 +156,8 @@ struct bruit_engine {
     bruit_time quiet_until;
     bruit_time differs_quiet_until;
     bruit_time refused_quiet_until;
+
+    size_t ticks_to_verify; /* with BRUIT_SLOW_CHECKS only */
 
     enum br_leave_stage leave_stage;
     bruit_time leave_timeout; /* of each stage */
@@ -296,6 +300,11 @@ void br_hosts_broadcast_done(struct bruit_engine *engine);
 void br_hosts_wake(struct bruit_engine *engine, bool fresh);
 bruit_time br_hosts_deadline(const struct bruit_engine *engine);
 void br_hosts_tick(struct bruit_engine *engine);
+
+/* ---- verify.c ---- */
+
+/* Call it after each tick. It counts `*ticks_left` down, and at 0 asserts that all structures agree. */
+void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left);
 
 /* ---- request.c ---- */
 

@@ -72,6 +72,8 @@ static void release(struct bruit_engine *engine, const struct br_queued_event *s
  */
 void br_event_release(struct bruit_engine *engine)
 {
+    BR_ASSERT_SLOW(engine->spent_before <= br_ring_count(&engine->spent));
+    BR_ASSERT_SLOW(engine->forgotten_before <= br_ring_count(&engine->forgotten));
     for (; engine->spent_before > 0; engine->spent_before--) {
         release(engine, br_ring_front(&engine->spent));
         br_ring_pop(&engine->spent);
@@ -94,6 +96,7 @@ static bool next_news(struct bruit_engine *engine, struct bruit_event *out)
     if (br_ring_reserve(&engine->forgotten, 1) != 0 ||
         !br_view_take_news(&engine->core.view, &slot, &changes))
         return false;
+    BR_ASSERT_SLOW(changes != 0);
     *out = (struct bruit_event){.type = BRUIT_EVENT_MEMBER, .node = slot, .changes = changes};
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         *(uint32_t *)br_ring_push(&engine->forgotten) = slot;

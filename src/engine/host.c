@@ -6,6 +6,7 @@
  */
 #include "module/host.h"
 
+#include "base/check.h"
 #include "base/time.h"
 #include "engine/document.h"
 #include "engine/engine.h"
@@ -22,6 +23,7 @@ void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t chang
 
 void br_hosts_told(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 {
+    BR_ASSERT_SLOW(br_view_is_known(&engine->core.view, slot));
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].module->on_member != NULL)
             engine->hosts[i].module->on_member(engine->hosts[i].state, slot, changes);
@@ -109,6 +111,7 @@ bool br_host_question(struct bruit_host *host, const struct bruit_question *ques
 
 void br_host_answered(struct bruit_host *host, uint32_t asker, const struct bruit_answer *answer)
 {
+    BR_ASSERT(asker < BR_MODULES_MAX);
     const struct bruit_host *home = &host->engine->hosts[asker];
     if (home->module->on_answer != NULL)
         home->module->on_answer(home->state, answer);
@@ -185,6 +188,11 @@ const struct br_tracer *br_host_tracer(const struct bruit_host *host)
 struct bruit_addr br_host_claimant(const struct bruit_host *host)
 {
     return host->engine->claimant;
+}
+
+void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self))
+{
+    host->verify = verify;
 }
 
 void br_host_drop(struct bruit_host *host, enum bruit_drop reason)

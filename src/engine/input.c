@@ -265,6 +265,7 @@ static void accuse(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     const struct br_probe_verdict *verdict = &engine->probe.verdict;
+    BR_ASSERT_SLOW(verdict->slot != core->self);
     struct br_suspect suspect = {.incarnation = verdict->incarnation,
                                  .node = br_core_name(core, verdict->slot),
                                  .from = br_core_name(core, core->self)};
@@ -332,6 +333,9 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     br_hosts_tick(engine);
     br_requests_progress(engine);
     engine->misuse.is_busy = false;
+#ifdef BRUIT_SLOW_CHECKS
+    br_engine_verify_when_due(engine, &engine->ticks_to_verify);
+#endif
     return 0;
 }
 

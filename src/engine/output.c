@@ -6,6 +6,7 @@
  */
 #include "engine/engine.h"
 
+#include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
 
@@ -35,6 +36,7 @@ static struct br_ping ping_of(const struct bruit_engine *engine, uint32_t seq, s
 
 static void write_ping(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
+    BR_ASSERT_SLOW(br_view_is_live(&engine->core.view, send->slot));
     struct br_ping ping = ping_of(engine, send->seq, br_core_name(&engine->core, send->slot));
     br_ping_encode(w, &ping);
 }
@@ -53,6 +55,7 @@ static void write_relayed(struct bruit_engine *engine, const struct br_send *sen
 
 static void write_indirect(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
+    BR_ASSERT_SLOW(br_view_is_known(&engine->core.view, send->about));
     engine->lossy_until = br_time_add(engine->core.now, LOSSY_FOR);
     const struct br_core *core = &engine->core;
     const struct br_fragment *self = br_core_fragment(core, core->self);
@@ -122,6 +125,7 @@ static void fill(struct bruit_engine *engine, const struct br_send *send, struct
 {
     bool peers_only = send->kind == BR_SEND_GOSSIP && br_gossip_is_for_peers(&engine->gossip);
     size_t used = peers_only ? 0 : br_gossip_fill(&engine->gossip, builder, room);
+    BR_ASSERT_SLOW(used <= room);
     if (takes_broadcasts(engine, send) && room - used > BR_BROADCAST_OVERHEAD + 1)
         (void)br_broadcast_fill(&engine->broadcast, builder, room - used,
                                 engine->core.view.capabilities[send->slot], peers_only);
@@ -175,6 +179,7 @@ static size_t finish(struct bruit_engine *engine, struct br_packet_builder *buil
     size_t size;
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
+    BR_ASSERT_SLOW(size > 0);
     *out = (struct bruit_datagram){.size = size, .to = send->to, .token = token_of(send)};
     engine->core.stats.datagrams_out++;
     engine->core.stats.bytes_out += size;

@@ -4,6 +4,7 @@
  * Requests that take time are answered by an event. A leave has the stages modules, membership and done
  * (docs/wire/memberlist.md 6.9). Each stage may take the whole timeout, as in memberlist.
  */
+#include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
 
@@ -65,6 +66,7 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
 
 static void end_leave(struct bruit_engine *engine, int error)
 {
+    BR_ASSERT(engine->leave_stage == BR_LEAVE_MEMBER);
     struct bruit_event event = {.type = BRUIT_EVENT_LEAVE_DONE, .error = error};
     br_digest_stop(&engine->digest);
     engine->leave_stage = BR_LEAVE_DONE;
@@ -79,6 +81,7 @@ static bool is_anybody_else_live(const struct br_core *core)
 
 static void leave_member(struct bruit_engine *engine)
 {
+    BR_ASSERT(engine->leave_stage == BR_LEAVE_MODULES);
     struct br_core *core = &engine->core;
     struct bruit_bytes name = br_core_name(core, core->self);
     core->leaving = true;

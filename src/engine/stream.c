@@ -71,6 +71,7 @@ static struct br_stream *stream_new(struct bruit_engine *engine, const struct br
 
 static void stream_free(struct bruit_engine *engine, struct br_stream *stream)
 {
+    BR_ASSERT(engine->streams.count > 0);
     struct br_streams *streams = &engine->streams;
     struct br_alloc *alloc = &engine->core.alloc;
     for (uint32_t i = 0; i < streams->count; i++) {
@@ -102,6 +103,8 @@ void br_streams_fini(struct bruit_engine *engine)
 
 void br_stream_enter(struct bruit_engine *engine, struct br_stream *stream, enum br_stream_stage stage)
 {
+    BR_ASSERT(stage > stream->stage);
+    BR_ASSERT_SLOW(stage != BR_STREAM_CLOSED);
     stream->stage = (uint8_t)stage;
     if (stream->purpose != BR_STREAM_PING) /* whose deadline is the probe's */
         stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
@@ -127,6 +130,7 @@ void br_stream_end_with(struct bruit_engine *engine, struct br_stream *stream, i
 {
     if (stream->stage == BR_STREAM_CLOSED)
         return;
+    BR_ASSERT(stream->purpose != BR_STREAM_THEIRS || engine->streams.theirs > 0);
     stream->stage = BR_STREAM_CLOSED;
     stream->deadline = BRUIT_NEVER;
     if (stream->purpose == BR_STREAM_THEIRS)
@@ -285,6 +289,7 @@ int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to)
 
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request, uint32_t index)
 {
+    BR_ASSERT_SLOW(request != 0);
     struct bruit_addr plain = br_addr_unmapped(to);
     struct br_stream *stream = stream_new(engine, &plain, BR_STREAM_JOIN);
     if (stream == NULL)
@@ -354,6 +359,7 @@ void br_streams_tick(struct bruit_engine *engine)
 
 static struct bruit_bytes next_chunk(struct br_stream *stream)
 {
+    BR_ASSERT(!stream->is_chunk_out);
     size_t size = stream->out.bytes.size - stream->out_sent;
     if (size > BR_STREAM_CHUNK)
         size = BR_STREAM_CHUNK;

@@ -78,6 +78,7 @@ static int send_user(struct bruit_engine *engine, struct br_stream *stream)
 /* The answer to what we refuse: an err message with the sentence of `reason`. */
 static void send_error(struct bruit_engine *engine, struct br_stream *stream, enum bruit_drop reason)
 {
+    BR_ASSERT(stream->purpose == BR_STREAM_THEIRS);
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
     if (br_frame_write_error(&engine->wire, &engine->scratch, reason, &stream->out) != 0)
         br_stream_end(engine, stream, BRUIT_ENOMEM);
@@ -85,6 +86,8 @@ static void send_error(struct bruit_engine *engine, struct br_stream *stream, en
 
 int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream)
 {
+    BR_ASSERT(stream->purpose != BR_STREAM_THEIRS);
+    BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING);
     switch (stream->purpose) {
     case BR_STREAM_PING: return send_ping(engine, stream);
     case BR_STREAM_USER: return send_user(engine, stream);
@@ -105,6 +108,7 @@ static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, c
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
     br_ack_encode(&w, &(struct br_ack){.seq = ping->seq});
+    BR_ASSERT_SLOW(!w.failed);
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
     if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
         br_stream_end(engine, stream, BRUIT_ENOMEM);
@@ -219,6 +223,7 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
 static bool is_pushpull_complete(struct bruit_engine *engine, struct br_stream *stream,
                                  const struct br_frame_message *message)
 {
+    BR_ASSERT(stream->parsed <= message->body.size);
     for (;;) {
         struct br_entry entry;
         struct bruit_bytes state;
@@ -319,6 +324,7 @@ static void read_error(struct bruit_engine *engine, struct br_stream *stream,
 static void read_ack(struct bruit_engine *engine, struct br_stream *stream,
                      const struct br_frame_message *message)
 {
+    BR_ASSERT_SLOW(stream->purpose == BR_STREAM_PING);
     struct br_ack ack;
     if (!is_map_complete(stream, message))
         return;
@@ -383,6 +389,7 @@ static void free_received(struct bruit_engine *engine, struct br_stream *stream)
 
 void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream)
 {
+    BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING || stream->stage == BR_STREAM_READING);
     struct br_frame_message message;
     switch (br_frame_read(&stream->reader, br_bytes(stream->in.data, stream->in_size), &message)) {
     case BR_FRAME_MORE: break;

@@ -15,6 +15,7 @@ static struct bruit_addr long_addr(const struct br_fragment *fragment)
 /* Nearly always IPv4, written where it is wanted: to copy it once more would take longer than all the rest. */
 struct bruit_addr br_core_addr(const struct br_core *core, uint32_t slot)
 {
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
     const struct br_fragment *fragment = br_core_fragment(core, slot);
     struct bruit_bytes ip = br_fragment_addr(fragment);
     if (BR_UNLIKELY(ip.size != 4))

@@ -11,6 +11,7 @@
 static uint32_t pick_shuffled(const struct br_view *view, struct br_rng *rng, uint32_t k, br_pick_fits fits,
                               const void *context, uint32_t *out)
 {
+    BR_ASSERT_SLOW(view->count <= SMALL * BR_PICK_MAX);
     uint32_t slots[SMALL * BR_PICK_MAX];
     for (uint32_t i = 0; i < view->count; i++)
         slots[i] = view->order[i];

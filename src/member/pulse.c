@@ -3,6 +3,8 @@
  */
 #include "member/pulse.h"
 
+#include "base/check.h"
+
 #include <string.h>
 
 void br_pulse_init(struct br_pulse *pulse, struct br_alloc *alloc)
@@ -45,6 +47,7 @@ int br_pulse_reserve(struct br_pulse *pulse, uint32_t capacity)
 
 uint16_t br_pulse_tag(const struct br_view *view, uint32_t slot)
 {
+    BR_ASSERT_SLOW(br_view_is_known(view, slot));
     return (uint16_t)view->roster->records[view->record[slot]].identity;
 }
 
@@ -52,6 +55,7 @@ uint16_t br_pulse_tag(const struct br_view *view, uint32_t slot)
 uint64_t br_pulse_digest(const struct br_pulse *pulse, const struct br_view *view, uint32_t slot,
                          uint32_t heartbeat)
 {
+    BR_ASSERT_SLOW(slot < pulse->capacity);
     uint64_t x = (uint64_t)view->incarnation[slot] << 32 | pulse->version[slot];
     x = x * UINT64_C(0x9e3779b97f4a7c15) ^ view->roster->records[view->record[slot]].identity;
     x = (x ^ x >> 32) * UINT64_C(0x9e3779b97f4a7c15) ^ heartbeat;

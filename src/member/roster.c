@@ -71,6 +71,7 @@ static int grow(struct br_alloc *alloc, void **items, uint32_t *capacity, uint32
     if (needed <= *capacity)
         return 0;
     uint32_t wanted = *capacity + *capacity / 2 < CAPACITY_MIN ? CAPACITY_MIN : *capacity + *capacity / 2;
+    BR_ASSERT_SLOW(needed <= wanted);
     void *grown = br_alloc_resize(alloc, *items, *capacity * item_size, wanted * item_size);
     if (grown == NULL)
         return BRUIT_ENOMEM;
@@ -153,6 +154,8 @@ void br_roster_name_drop(struct br_roster *roster, uint32_t name)
 
 struct bruit_bytes br_roster_name_text(const struct br_roster *roster, uint32_t name)
 {
+    BR_ASSERT_SLOW(name < roster->name_count);
+    BR_ASSERT_SLOW(roster->names[name].text != NULL);
     return br_bytes(roster->names[name].text, roster->names[name].text_size);
 }
 
@@ -196,6 +199,7 @@ static uint32_t cost_of(const struct br_roster *roster, uint32_t name, size_t fr
 /* A record of an identity that has none; takes over one hold of `name` on success. */
 static uint32_t record_new(struct br_roster *roster, const struct br_alive *identity, uint32_t name)
 {
+    BR_ASSERT_SLOW(roster->names[name].holders > 0);
     size_t size = br_fragment_size(identity);
     uint32_t number = size == 0 ? 0 : record_number(roster);
     if (number == 0)
@@ -249,6 +253,7 @@ void br_roster_hold(struct br_roster *roster, uint32_t record)
 
 static void unchain(struct br_roster *roster, uint32_t record)
 {
+    BR_ASSERT_SLOW(roster->records[record].holders == 0);
     uint32_t *link = &roster->names[roster->records[record].name].first;
     while (*link != record)
         link = &roster->records[*link].next;
@@ -268,4 +273,30 @@ void br_roster_drop(struct br_roster *roster, uint32_t record)
     br_alloc_free(roster->alloc, entry->fragment, br_fragment_total(entry->fragment));
     record_number_free(roster, record);
     br_roster_name_drop(roster, name);
+}
+
+void br_roster_verify(const struct br_roster *roster)
+{
+    uint32_t names = 0;
+    uint32_t records = 0;
+    for (uint32_t number = 1; number < roster->name_count; number++) {
+        const struct br_roster_name *name = &roster->names[number];
+        uint32_t chained = 0;
+        BR_ASSERT((name->text != NULL) == (name->holders > 0));
+        if (name->text == NULL)
+            continue;
+        for (uint32_t r = name->first; r != 0; r = roster->records[r].next) {
+            BR_ASSERT(roster->records[r].name == number);
+            BR_ASSERT(roster->records[r].holders > 0);
+            chained++;
+        }
+        BR_ASSERT(chained <= name->holders);
+        records += chained;
+        names++;
+    }
+    for (uint32_t r = roster->record_free; r != 0; r = roster->records[r].next)
+        records++;
+    BR_ASSERT(records + 1 == roster->record_count);
+    BR_ASSERT(names == br_table_count(&roster->by_name));
+    br_table_verify(&roster->by_name);
 }

@@ -88,4 +88,7 @@ static inline uint32_t br_roster_name_of(const struct br_roster *roster, uint32_
     return roster->records[record].name;
 }
 
+/* Asserts that names, records and their chains agree. */
+void br_roster_verify(const struct br_roster *roster);
+
 #endif

@@ -1,6 +1,8 @@
 /* The transitions; see transition.h. The tables contain the rules, and the functions only look them up. */
 #include "member/transition.h"
 
+#include "base/check.h"
+
 #include <bruit/engine.h>
 
 /*
@@ -49,6 +51,8 @@ enum br_relation br_relation_of(uint32_t claimed, uint32_t known)
 
 enum br_verdict br_transition(enum bruit_state claim, enum br_relation relation, enum bruit_state state)
 {
+    BR_ASSERT_SLOW(claim <= BRUIT_LEFT);
+    BR_ASSERT_SLOW(state <= BRUIT_LEFT);
     return (enum br_verdict)others[claim][relation][state];
 }
 

@@ -67,6 +67,7 @@ void br_view_fini(struct br_view *view)
 /* One array at a time: an array that is larger than `capacity` says does no harm if a later one fails. */
 static int grow_slots(struct br_view *view, uint32_t wanted)
 {
+    BR_ASSERT(wanted > view->capacity);
 #define GROW(array)                                                                        \
     do {                                                                                   \
         void *grown = br_alloc_resize(view->alloc, NULL, 0, wanted * sizeof *view->array); \
@@ -106,6 +107,7 @@ static int reserve_slot(struct br_view *view)
 
 static int grow_names(struct br_view *view, uint32_t grown)
 {
+    BR_ASSERT(grown > view->slot_of_size);
     uint32_t *slot_of = br_alloc_resize(names_alloc(view), view->slot_of,
                                         view->slot_of_size * sizeof *slot_of, grown * sizeof *slot_of);
     if (slot_of == NULL)
@@ -152,6 +154,9 @@ int br_view_reserve(struct br_view *view, uint32_t record)
 static void fill_slot(struct br_view *view, uint32_t slot, uint32_t record, enum bruit_state state,
                       uint32_t incarnation, bruit_time since)
 {
+    BR_ASSERT_SLOW(slot < view->capacity);
+    BR_ASSERT_SLOW(view->record[slot] == 0);
+    BR_ASSERT_SLOW(br_roster_name_of(view->roster, record) < view->slot_of_size);
     view->record[slot] = record;
     view->incarnation[slot] = incarnation;
     view->since[slot] = since;
@@ -228,6 +233,7 @@ static void count_peer(struct br_view *view, uint32_t slot, uint32_t change)
 
 void br_view_set_capabilities(struct br_view *view, uint32_t slot, uint8_t capabilities)
 {
+    BR_ASSERT_SLOW(br_view_is_known(view, slot));
     count_peer(view, slot, UINT32_MAX);
     view->capabilities[slot] = capabilities;
     count_peer(view, slot, 1);
@@ -236,6 +242,9 @@ void br_view_set_capabilities(struct br_view *view, uint32_t slot, uint8_t capab
 void br_view_believe(struct br_view *view, uint32_t slot, enum bruit_state state, uint32_t incarnation,
                      bruit_time now)
 {
+    BR_ASSERT_SLOW(br_view_is_listed(view, slot));
+    BR_ASSERT_SLOW(state <= BRUIT_LEFT);
+    BR_ASSERT_SLOW(view->state_count[view->state[slot]] > 0);
     count_peer(view, slot, UINT32_MAX);
     view->checksum ^= br_view_digest(view, slot);
     view->state_count[view->state[slot]]--;
@@ -250,6 +259,8 @@ void br_view_believe(struct br_view *view, uint32_t slot, enum bruit_state state
 
 void br_view_swap(struct br_view *view, uint32_t place_a, uint32_t place_b)
 {
+    BR_ASSERT_SLOW(place_a < view->count);
+    BR_ASSERT_SLOW(place_b < view->count);
     uint32_t a = view->order[place_a];
     uint32_t b = view->order[place_b];
     view->order[place_a] = b;
@@ -260,6 +271,7 @@ void br_view_swap(struct br_view *view, uint32_t place_a, uint32_t place_b)
 
 void br_view_remove(struct br_view *view, uint32_t slot)
 {
+    BR_ASSERT(br_view_is_listed(view, slot));
     br_view_set_capabilities(view, slot, 0);
     view->checksum ^= br_view_digest(view, slot);
     view->slot_of[br_roster_name_of(view->roster, view->record[slot])] = 0;
@@ -302,6 +314,8 @@ bool br_view_is_listed(const struct br_view *view, uint32_t slot)
  */
 void br_view_note(struct br_view *view, uint32_t slot, uint32_t changes)
 {
+    BR_ASSERT_SLOW(br_view_is_known(view, slot));
+    BR_ASSERT_SLOW(changes <= UINT8_MAX);
     view->news[slot] |= (uint8_t)changes;
     if (view->dirty_next[slot] != NOWHERE)
         return;

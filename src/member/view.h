@@ -106,7 +106,7 @@ static inline uint32_t br_view_live_count(const struct br_view *view);
 /* A hash of a member's identity, state and incarnation. The XOR over all members is the view's checksum. */
 uint64_t br_view_digest(const struct br_view *view, uint32_t slot);
 
-/* Checks that all arrays and counts agree; for tests and BR_ASSERT_SLOW. */
+/* Checks that all arrays and counts agree. */
 bool br_view_is_consistent(const struct br_view *view);
 
 /* ---- bodies ---- */

@@ -40,6 +40,9 @@ struct bruit_addr br_host_claimant(const struct bruit_host *host);
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);
 
+/* Adds the module's state to the checks of engine/verify.c. `verify` asserts, and returns how many items it visited. */
+void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self));
+
 /* Counts what a peer did wrong. */
 void br_host_drop(struct bruit_host *host, enum bruit_drop reason);
 

@@ -149,6 +149,8 @@ static uint32_t take_item(struct br_broadcast_order *order)
 /* A message has left the queue: frees its bytes. Its handle waits for br_broadcast_next_done(). */
 static void end_item(struct br_alloc *alloc, struct br_broadcast_order *order, uint32_t index)
 {
+    BR_ASSERT_SLOW(order->items[index].message != NULL);
+    BR_ASSERT_SLOW(!br_queue_has(&order->queue, index));
     struct br_broadcast_item *item = &order->items[index];
     br_buf_drop(alloc, item->message);
     item->message = NULL;
@@ -181,6 +183,7 @@ static void drop_worst(struct br_broadcast *b, uint32_t order_index)
 {
     struct br_broadcast_order *order = &b->orders[order_index];
     uint32_t first = br_queue_first(&order->queue);
+    BR_ASSERT(first != 0);
     complain(b, order_index);
     if (br_buf_bytes(order->items[first].message).size + BR_BROADCAST_OVERHEAD > b->room_whole)
         (void)br_queue_remove(&order->queue, first); /* it was in */
@@ -257,6 +260,7 @@ static size_t fill_from(struct br_broadcast *b, struct br_broadcast_order *order
 /* How often each message is sent: the more members may be told, the more often. */
 static uint32_t limit_of(const struct br_broadcast *b, uint32_t order)
 {
+    BR_ASSERT_SLOW(order < BR_BROADCAST_QUEUES);
     uint32_t members = b->core->view.count;
     if (order >= BR_BROADCAST_ORDERS)
         members = b->core->view.peer_count[order - BR_BROADCAST_ORDERS];
@@ -313,6 +317,7 @@ size_t br_broadcast_fill(struct br_broadcast *b, struct br_packet_builder *build
     size_t used = peers_only ? 0 : fill_for_all(b, builder, room);
     if (b->core->capabilities & capabilities)
         used += fill_for_peers(b, builder, room - used, b->core->capabilities & capabilities);
+    BR_ASSERT_SLOW(used <= room);
     return used;
 }
 
@@ -322,6 +327,7 @@ static uint64_t next_done_of(struct br_broadcast_order *order)
     if (index == 0)
         return 0;
     struct br_broadcast_item *item = &order->items[index];
+    BR_ASSERT_SLOW(item->message == NULL);
     order->done_first = item->next;
     if (order->done_first == 0)
         order->done_last = 0;
@@ -338,4 +344,19 @@ uint64_t br_broadcast_next_done(struct br_broadcast *b)
             return handle;
     }
     return 0;
+}
+
+size_t br_broadcast_verify(const struct br_broadcast *b)
+{
+    size_t visited = 0;
+    for (const struct br_broadcast_order *order = b->orders; order < b->orders + BR_BROADCAST_QUEUES;
+         order++) {
+        BR_ASSERT(br_queue_is_consistent(&order->queue));
+        BR_ASSERT(br_queue_count(&order->queue) <= BR_BROADCAST_MAX);
+        BR_ASSERT(order->queue.untold <= br_queue_count(&order->queue));
+        for (uint32_t i = 1; i < order->used; i++)
+            BR_ASSERT(br_queue_has(&order->queue, i) == (order->items[i].message != NULL));
+        visited += order->used - 1;
+    }
+    return visited;
 }

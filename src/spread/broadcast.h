@@ -94,4 +94,7 @@ void br_broadcast_heard(struct br_broadcast *b, uint64_t handle);
 /* The handle of the next broadcast that has been sent as often as it will be, or 0. */
 uint64_t br_broadcast_next_done(struct br_broadcast *b);
 
+/* Asserts that exactly the queued items have a message. Returns how many items it has visited. */
+size_t br_broadcast_verify(const struct br_broadcast *b);
+
 #endif

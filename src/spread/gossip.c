@@ -125,12 +125,15 @@ static void end_watch(struct br_gossip *g, const struct br_rumour *rumour)
     uint32_t *place = br_ring_push(&g->done);
     BR_ASSERT(place != NULL); /* reserved when the watch began */
     *place = rumour->watch;
+    BR_ASSERT(g->watching > 0);
     g->watching--;
 }
 
 /* Frees an entry that is no longer in the queue. */
 static void free_entry(struct br_gossip *g, uint32_t index)
 {
+    BR_ASSERT_SLOW(!br_queue_has(&g->queue, index));
+    BR_ASSERT_SLOW(g->rumours[index].kind != BR_RUMOUR_FREE);
     struct br_rumour *rumour = &g->rumours[index];
     if (index == g->refutation)
         g->refutation = 0;
@@ -192,6 +195,7 @@ static bool is_waiting(const struct br_gossip *g)
 static bruit_time next_on_grid(const struct br_gossip *g, bruit_time now)
 {
     bruit_time interval = g->core->config.gossip_interval;
+    BR_ASSERT_SLOW(interval > 0);
     if (now < g->phase)
         return g->phase;
     return br_time_add(g->phase, br_time_mul(interval, (now - g->phase) / interval + 1));
@@ -253,6 +257,8 @@ bruit_time br_gossip_deadline(const struct br_gossip *g)
 static int put_rumour(struct br_gossip *g, const struct br_rumour *news, size_t size, bool refutes,
                       bruit_time now)
 {
+    BR_ASSERT_SLOW(size <= UINT16_MAX);
+    BR_ASSERT_SLOW((news->kind == BR_RUMOUR_ALIVE) == (news->record != 0));
     bool was_waiting = is_waiting(g);
     uint32_t index = refutes ? g->refutation : find_rumour(g, news->name);
     if (index == 0) {
@@ -432,6 +438,7 @@ static uint32_t choose_successors(struct br_gossip *g, uint32_t *slots, uint32_t
  */
 static uint32_t choose_targets(struct br_gossip *g, uint32_t fan_out, bruit_time now)
 {
+    BR_ASSERT_SLOW(fan_out <= BR_PICK_MAX);
     const struct br_view *view = &g->core->view;
     uint32_t slots[2 * BR_PICK_MAX];
     uint32_t count = choose_successors(g, slots, fan_out);
@@ -463,6 +470,7 @@ static void put_told_last(struct br_gossip *g, const struct br_gossip_told *told
         for (uint32_t i = 0; i < g->target_count; i++)
             if (is_among(told->slots, told->count, g->targets[i]) == (again == 1))
                 slots[count++] = g->targets[i];
+    BR_ASSERT_SLOW(count == g->target_count);
     memcpy(g->targets, slots, count * sizeof slots[0]);
 }
 
@@ -509,6 +517,8 @@ bool br_gossip_next(struct br_gossip *g, struct br_send *send)
         if (!br_view_is_known(view, slot) || view->state[slot] == BRUIT_LEFT)
             continue;
         struct br_gossip_told *told = &g->told[g->round_peers];
+        BR_ASSERT_SLOW(told->count < BR_PICK_MAX);
+        BR_ASSERT_SLOW(slot != g->core->self);
         told->slots[told->count++] = slot;
         *send = (struct br_send){.kind = BR_SEND_GOSSIP, .to = br_core_addr(g->core, slot), .slot = slot};
         return true;
@@ -584,6 +594,7 @@ static uint32_t transmit_limit(struct br_gossip *g)
 
 size_t br_gossip_fill(struct br_gossip *g, struct br_packet_builder *builder, size_t room)
 {
+    BR_ASSERT_SLOW(builder->count <= BR_COMPOUND_PARTS_MAX);
     if (br_queue_count(&g->queue) == 0)
         return 0;
     struct filling filling = {g, builder};
@@ -594,4 +605,21 @@ size_t br_gossip_fill(struct br_gossip *g, struct br_packet_builder *builder, si
     while ((index = br_queue_next_done(&g->queue)) != 0)
         free_entry(g, index);
     return used;
+}
+
+void br_gossip_verify(const struct br_gossip *g)
+{
+    uint32_t watching = 0;
+    BR_ASSERT(br_queue_is_consistent(&g->queue));
+    BR_ASSERT(br_table_count(&g->by_name) + (g->refutation != 0) == br_queue_count(&g->queue));
+    for (uint32_t i = 1; i < g->used; i++) {
+        const struct br_rumour *rumour = &g->rumours[i];
+        BR_ASSERT(br_queue_has(&g->queue, i) == (rumour->kind != BR_RUMOUR_FREE));
+        if (rumour->kind == BR_RUMOUR_FREE)
+            continue;
+        BR_ASSERT(i == g->refutation || find_rumour(g, rumour->name) == i);
+        BR_ASSERT(g->core->roster->names[rumour->name].holders > 0);
+        watching += rumour->watch != 0;
+    }
+    BR_ASSERT(watching == g->watching);
 }

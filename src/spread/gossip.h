@@ -164,4 +164,7 @@ static inline uint32_t br_gossip_count(const struct br_gossip *g)
     return br_queue_count(&g->queue);
 }
 
+/* Asserts that the rumours, their queue and their index agree. */
+void br_gossip_verify(const struct br_gossip *g);
+
 #endif

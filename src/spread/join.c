@@ -30,6 +30,7 @@ static void free_bytes(struct br_alloc *alloc, struct bruit_bytes bytes)
 
 void br_join_end(struct br_join *join, struct br_join_request *request)
 {
+    BR_ASSERT(request->number != 0);
     for (uint32_t i = 0; i < request->count; i++) {
         free_bytes(join->alloc, request->results[i].name);
         free_bytes(join->alloc, request->results[i].text);
@@ -63,6 +64,8 @@ struct br_join_request *br_join_untold(struct br_join *join)
 
 struct bruit_event br_join_event(const struct br_join_request *request)
 {
+    BR_ASSERT(request->pending == 0);
+    BR_ASSERT_SLOW(request->contacted <= request->count);
     return (struct bruit_event){
         .type = BRUIT_EVENT_JOIN_DONE,
         .request = request->number,
@@ -80,6 +83,8 @@ static uint32_t count_running(const struct br_join *join)
 uint32_t br_join_begin(struct br_join *join, const struct bruit_join_target *targets, size_t count,
                        uint32_t flags, int *error)
 {
+    BR_ASSERT(count > 0);
+    BR_ASSERT(count <= BR_JOIN_TARGETS_MAX);
     struct br_join_request *request = count_running(join) < BR_JOINS_MAX ? br_join_find(join, 0) : NULL;
     *error = request == NULL ? BRUIT_EFULL : BRUIT_ENOMEM;
     if (request == NULL)

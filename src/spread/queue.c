@@ -66,6 +66,7 @@ static uint32_t *step(struct br_queue *q, uint32_t *link, const struct br_queue_
  * what is there into what comes before it and what comes after. */
 static void link_item(struct br_queue *q, uint32_t item)
 {
+    BR_ASSERT_SLOW(br_queue_has(q, item));
     struct br_queue_node *node = &q->nodes[item];
     uint32_t *link = &q->root;
     while (*link != 0 && q->nodes[*link].priority >= node->priority)
@@ -94,6 +95,8 @@ static void link_item(struct br_queue *q, uint32_t item)
 /* Takes an item out of the tree; its two subtrees are merged in its place. */
 static void unlink_item(struct br_queue *q, uint32_t item)
 {
+    BR_ASSERT_SLOW(br_queue_has(q, item));
+    BR_ASSERT_SLOW(q->count > 0);
     const struct br_queue_node *node = &q->nodes[item];
     uint32_t *link = &q->root;
     while (*link != item)
@@ -178,6 +181,7 @@ uint32_t br_queue_drop_worst(struct br_queue *q)
 
 static void append_done(struct br_queue *q, uint32_t item)
 {
+    BR_ASSERT_SLOW((q->done_first == 0) == (q->done_last == 0));
     q->nodes[item].id = 0;
     q->nodes[item].next = 0;
     if (q->done_last == 0)
@@ -213,6 +217,7 @@ static uint32_t find_fitting(const struct br_queue *q, uint16_t *tier, size_t ro
 /* Counts one more transmission of an item that was taken out of the tree. */
 static void count_transmission(struct br_queue *q, uint32_t item, uint32_t limit, uint32_t *back)
 {
+    BR_ASSERT_SLOW(q->nodes[item].transmits > 0 || q->untold > 0);
     struct br_queue_node *node = &q->nodes[item];
     q->untold -= node->transmits == 0;
     if ((uint32_t)node->transmits + 1 >= limit || node->transmits == UINT16_MAX) {
@@ -246,6 +251,7 @@ size_t br_queue_take(struct br_queue *q, size_t overhead, size_t room, uint32_t 
         back = q->nodes[item].next;
         link_item(q, item);
     }
+    BR_ASSERT_SLOW(used <= room);
     return used;
 }
 
@@ -260,7 +266,7 @@ void br_queue_count_one(struct br_queue *q, uint32_t item, uint32_t least, uint3
         link_item(q, item);
 }
 
-/* ---- for tests ---- */
+/* ---- checking ---- */
 
 /* Checks the subtree at `at`; `*previous` is the item that came before in the order. */
 static bool is_subtree_ordered(const struct br_queue *q, uint32_t at, uint32_t *previous, uint32_t *count)

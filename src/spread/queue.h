@@ -86,7 +86,7 @@ static inline uint32_t br_queue_count(const struct br_queue *q)
     return q->count;
 }
 
-/* Walks everything and checks the order; for tests. */
+/* Walks everything and checks the order. */
 bool br_queue_is_consistent(const struct br_queue *q);
 
 #endif

@@ -3,6 +3,8 @@
  */
 #include "spread/successors.h"
 
+#include "base/check.h"
+
 #include <string.h>
 
 /* How far a member is ahead of us on the ring; the subtraction wraps. */
@@ -16,6 +18,8 @@ static uint64_t distance_to(const struct br_core *core, uint32_t slot)
 /* Puts `slot` in its place among the `nearest`, if it is one of them. */
 static void offer(const struct br_core *core, uint32_t *nearest, uint32_t slot)
 {
+    BR_ASSERT_SLOW(slot != core->self);
+    BR_ASSERT_SLOW(br_view_is_live(&core->view, slot));
     for (unsigned i = 0; i < BR_SUCCESSORS_MAX; i++) {
         uint32_t held = nearest[i];
         if (held != 0 && distance_to(core, held) <= distance_to(core, slot))

@@ -3,6 +3,7 @@
  */
 #include "spread/sync.h"
 
+#include "base/check.h"
 #include "base/num.h"
 #include "base/text.h"
 #include "base/time.h"
@@ -110,6 +111,7 @@ static uint64_t cost_guess(const struct br_sync *sync)
  */
 static uint32_t tick_early(struct br_sync *sync, bruit_time now)
 {
+    BR_ASSERT(sync->early_owed > 0);
     br_token_bucket_fill(&sync->early_budget, now);
     uint64_t cost = cost_guess(sync);
     if (cost > sync->early_budget.burst) {
@@ -141,6 +143,7 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now)
         slot = tick_early(sync, now);
     if (slot == 0 && sync->periodic_at <= now)
         slot = tick_periodic(sync, now);
+    BR_ASSERT_SLOW(slot == 0 || is_partner(sync->core, slot));
     return slot;
 }
 
@@ -262,6 +265,7 @@ struct version_range {
 
 static struct version_range range_at(struct bruit_bytes vsn, size_t first)
 {
+    BR_ASSERT_SLOW(first + 2 < BR_VSN_SIZE);
     if (vsn.size < BR_VSN_SIZE)
         return (struct version_range){0};
     return (struct version_range){vsn.data[first], vsn.data[first + 1], vsn.data[first + 2]};

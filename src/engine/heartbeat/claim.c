@@ -9,6 +9,7 @@
  *
  * Content that we lack is asked for in the answer (answer.c), and taken over when it comes (content.c).
  */
+#include "base/check.h"
 #include "base/time.h"
 #include "engine/heartbeat/core.h"
 
@@ -56,6 +57,7 @@ static void hear_heartbeat(struct br_heartbeat_exchange *x, uint32_t slot, uint3
 /* The member was restarted. That is believed whatever its state was, and the content of its former life is dropped. */
 static void be_reborn(struct bruit_engine *engine, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
+    BR_ASSERT_SLOW(entry->generation != engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
     BR_TRACE(&core->tracer, reborn, .node = br_core_name(core, slot), .generation = entry->generation);
     core->pulse.heartbeat[slot] = entry->heartbeat;
@@ -135,6 +137,8 @@ static void refuse(struct br_heartbeat_exchange *x, uint32_t slot, const struct 
 
 static int claim_known(struct br_heartbeat_exchange *x, uint32_t slot, const struct br_heartbeat_entry *entry)
 {
+    BR_ASSERT_SLOW(slot != x->engine->core.self);
+    BR_ASSERT_SLOW(slot < x->engine->core.pulse.capacity);
     struct bruit_engine *engine = x->engine;
     struct br_core *core = &engine->core;
     switch (br_heartbeat_relation(&engine->heartbeat, slot, entry)) {
@@ -247,6 +251,7 @@ static bool may_rise(struct br_heartbeat_exchange *x, const struct br_heartbeat_
 static int add_member(struct bruit_engine *engine, const struct br_heartbeat_entry *entry,
                       const struct br_alive *identity)
 {
+    BR_ASSERT_SLOW(entry->generation > 0);
     struct br_core *core = &engine->core;
     uint32_t record = br_roster_intern(core->roster, identity);
     uint32_t slot = record == 0 ? 0 : br_heartbeat_add(engine, record, entry->generation, entry->heartbeat);

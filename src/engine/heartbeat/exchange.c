@@ -75,6 +75,7 @@ int br_heartbeat_state_write(struct bruit_engine *engine, bool join, struct br_b
 int br_heartbeat_state_merge(struct bruit_engine *engine, const struct br_heartbeat_header *header,
                              struct bruit_bytes rest, bool active)
 {
+    BR_ASSERT((uint64_t)header->blocks_size + header->document_size <= rest.size);
     struct br_heartbeat_exchange x = {.engine = engine, .kind = BR_HEARTBEAT_DELTA};
     struct br_heartbeat_block block;
     struct br_reader r;

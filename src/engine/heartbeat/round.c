@@ -100,6 +100,7 @@ int br_heartbeat_self(struct bruit_engine *engine, const struct br_alive *identi
 
 void br_heartbeat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_state state)
 {
+    BR_ASSERT_SLOW(state != BRUIT_SUSPECT);
     struct br_core *core = &engine->core;
     enum bruit_state before = (enum bruit_state)core->view.state[slot];
     if (before == state)
@@ -134,6 +135,7 @@ static void measure_cluster(struct bruit_engine *engine)
 
 void br_heartbeat_tick(struct bruit_engine *engine)
 {
+    BR_ASSERT_SLOW(br_heartbeat_is_on(engine));
     struct br_core *core = &engine->core;
     if (!br_digest_tick(&engine->digest, core->now))
         return;
@@ -150,6 +152,7 @@ void br_heartbeat_tick(struct bruit_engine *engine)
 
 void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot)
 {
+    BR_ASSERT(!br_view_is_live(&engine->core.view, slot));
     br_heartbeat_bury(&engine->heartbeat, slot);
     br_items_forget(&engine->core.items, slot);
     br_digest_remove(&engine->digest, slot);
@@ -157,6 +160,7 @@ void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot)
 
 void br_heartbeat_leave(struct bruit_engine *engine)
 {
+    BR_ASSERT(engine->core.leaving);
     struct br_core *core = &engine->core;
     br_heartbeat_increment(&engine->heartbeat);
     br_heartbeat_become(engine, core->self, BRUIT_LEFT);

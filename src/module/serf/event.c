@@ -267,6 +267,7 @@ static int write_time(struct bruit_document *document, const struct br_recall_ti
         return bruit_document_write(document, br_writer_bytes(&w));
     }
     br_serf_state_begin_slot(&w, time->count);
+    BR_ASSERT_SLOW(time->count > 0);
     int status = bruit_document_write(document, br_writer_bytes(&w));
     if (status == 0)
         status = bruit_document_write(document, br_bytes(time->bytes, time->size));

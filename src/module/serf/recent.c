@@ -4,6 +4,7 @@
 #include "module/serf/recent.h"
 
 #include "base/bytes.h"
+#include "base/check.h"
 
 #include <bruit/error.h>
 
@@ -25,6 +26,7 @@ static void forget(struct br_recall *recall, struct br_recall_time **place)
     if (*place == NULL)
         return;
     size_t size = size_of((*place)->capacity);
+    BR_ASSERT_SLOW(size <= recall->memory);
     br_alloc_free(recall->alloc, *place, size);
     recall->memory -= size;
     *place = NULL;
@@ -116,6 +118,7 @@ int br_recall_add(struct br_recall *recall, uint64_t ltime, struct bruit_bytes i
     if (status != 0)
         return status;
     struct br_recall_time *time = *place;
+    BR_ASSERT_SLOW(item.size <= time->capacity - time->size);
     if (item.size > 0)
         memcpy(time->bytes + time->size, item.data, item.size);
     time->ltime = ltime;

@@ -5,6 +5,7 @@
  * time, and to end a fault that has a duration. This file also does what an agent does and an engine does not: retry
  * a failed join, and exit after leaving.
  */
+#include "base/check.h"
 #include "sim/scenario/run.h"
 
 #include <stdlib.h>
@@ -43,6 +44,7 @@ static void network_changed(struct br_run *run)
 
 void br_run_note_start(struct br_run *run, uint32_t node)
 {
+    BR_ASSERT(node < run->capacity);
     struct br_run_node *entry = &run->nodes[node];
     entry->started = run->changed = br_run_now(run);
     entry->stopped = BRUIT_NEVER;
@@ -255,6 +257,7 @@ static void set_unplugged(struct br_run_statement *st, bool is_unplugged)
         struct br_run_node *node = &run->nodes[i];
         if (!br_scenario_has(run->scenario, &st->statement->who, run->scenario->config.seed, i))
             continue;
+        BR_ASSERT(is_unplugged || node->unplugs > 0);
         node->unplugs = is_unplugged ? node->unplugs + 1 : node->unplugs - 1;
         bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
     }
@@ -262,6 +265,7 @@ static void set_unplugged(struct br_run_statement *st, bool is_unplugged)
 
 static void add_rule(struct br_run_statement *st)
 {
+    BR_ASSERT(!st->has_rule);
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
     struct bruit_sim_rule rule = s->rule;
@@ -295,6 +299,7 @@ static void remove_rule(struct br_run_statement *st)
     (void)bruit_sim_rule_remove(run->sim, st->rule);
     st->has_rule = false;
     set_unplugged(st, false);
+    BR_ASSERT(run->rules > 0);
     run->rules--;
     network_changed(run);
 }

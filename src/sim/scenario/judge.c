@@ -4,6 +4,7 @@
  * An expectation is checked from its time on until it is true, within its time limit, and then for as long as it must
  * stay true. Prohibitions are checked at each event and trace record.
  */
+#include "base/check.h"
 #include "sim/scenario/run.h"
 
 #include <bruit/event.h>
@@ -38,6 +39,7 @@ static bool fits(uint32_t wanted, int state)
 
 static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
 {
+    BR_ASSERT(st->subjects != NULL);
     const struct br_run *run = st->run;
     for (uint32_t o = 0; o < run->count; o++) {
         if (!is_observer(st, o) || !br_run_is_member(run, o))
@@ -151,6 +153,7 @@ static bool is_expectation(const struct br_run_statement *st)
 
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
+    BR_ASSERT(!st->is_over);
     st->is_over = true;
     br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s", what, why);
 }

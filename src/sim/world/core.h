@@ -214,7 +214,8 @@ struct br_sim_shard {
     size_t told_capacity;
     struct br_sim_kept kept[BR_SIM_KEPT_MAX];
     uint32_t kept_count;
-    size_t held; /* bytes of its engines and of the roster */
+    size_t held;            /* bytes of its engines and of the roster */
+    size_t ticks_to_verify; /* of any of its engines, so that short runs of large worlds check some too */
     uint8_t *buffer;
     pthread_t thread;
     bool has_thread;

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/world/clock.h"
 #include "sim/world/core.h"
 
@@ -83,6 +84,7 @@ static void show_datagram(struct br_sim_node *node, const struct br_sim_packet *
 /* Most of what happens: without the detour. */
 static void take_datagram(struct br_sim_node *node, const struct br_sim_packet *packet)
 {
+    BR_ASSERT_SLOW(node->engine != NULL);
     struct bruit_sim_stats *stats = &node->shard->stats;
     stats->datagrams_delivered++;
     stats->bytes_delivered += packet->size;
@@ -222,6 +224,8 @@ static void enqueue(struct br_sim_node *node, struct br_sim_packet *packet)
 
 static struct br_sim_packet *dequeue(struct br_sim_node *node)
 {
+    BR_ASSERT(node->inbox != NULL);
+    BR_ASSERT(node->inbox_size >= node->inbox->size);
     struct br_sim_packet *packet = node->inbox;
     node->inbox = packet->next;
     node->inbox_size -= packet->size;
@@ -293,6 +297,7 @@ void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
 
 static void tick(struct br_sim_node *node)
 {
+    BR_ASSERT_SLOW(node->engine != NULL);
     struct bruit_sim_stats *stats = &node->shard->stats;
     stats->events++;
     stats->deadlines++;
@@ -303,6 +308,7 @@ static void tick(struct br_sim_node *node)
         br_sim_note(node, salts[BRUIT_SIM_IN_TICK]);
         (void)bruit_tick(node->engine, br_sim_clock_show(&node->clock, node->shard->now));
     }
+    br_engine_verify_when_due(node->engine, &node->shard->ticks_to_verify);
     br_sim_settle(node);
     /*
      * A turn of a real loop takes time: an engine whose deadline stays in the past must not stop the world's.

@@ -6,6 +6,7 @@
  * each has one burst that begins at a random time and has an exponentially distributed length with the mean
  * `burst_length`. These are the two states of Gilbert (1960) and Elliott (1963) without stored state.
  */
+#include "base/check.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "sim/world/clock.h"
@@ -159,6 +160,7 @@ bruit_time br_sim_pass_line(struct br_sim_node *node, size_t size, bool may_drop
 
 void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason)
 {
+    BR_ASSERT_SLOW(reason < BRUIT_SIM_LOST_COUNT);
     shard->stats.lost[reason]++;
 }
 
@@ -260,6 +262,7 @@ static bool may_pass(struct br_sim_node *node, uint32_t to, const struct bruit_d
 
 void br_sim_send(struct br_sim_node *node, const struct bruit_datagram *datagram, const uint8_t *bytes)
 {
+    BR_ASSERT_SLOW(datagram->size <= BR_SIM_BUFFER);
     struct bruit_sim *sim = node->sim;
     struct br_sim_shard *shard = node->shard;
     uint32_t to = br_sim_whose(sim, &datagram->to);

@@ -1,6 +1,8 @@
 /* Packets by their time of arrival; see queue.h. */
 #include "sim/world/queue.h"
 
+#include "base/check.h"
+
 #include <bruit/error.h>
 
 #include <stdlib.h>
@@ -52,6 +54,7 @@ int br_sim_queue_push(struct br_sim_queue *queue, bruit_time time, uint64_t orde
 
 struct br_sim_packet *br_sim_queue_pop(struct br_sim_queue *queue)
 {
+    BR_ASSERT_SLOW(queue->count > 0);
     struct br_sim_item *items = queue->items;
     struct br_sim_packet *first = items[0].packet;
     size_t count = --queue->count;

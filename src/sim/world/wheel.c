@@ -1,6 +1,8 @@
 /* The timers of nodes; see wheel.h. */
 #include "sim/world/wheel.h"
 
+#include "base/check.h"
+
 #include <bruit/error.h>
 
 #include <string.h>
@@ -60,6 +62,7 @@ static void hang(struct br_sim_wheel *wheel, uint32_t id, uint32_t place)
 
 static void take_down(struct br_sim_wheel *wheel, uint32_t id)
 {
+    BR_ASSERT_SLOW(wheel->entries[id].place <= FAR);
     const struct br_sim_wheel_entry *entry = &wheel->entries[id];
     uint32_t place = entry->place;
     if (entry->previous == 0)
@@ -76,6 +79,7 @@ static void take_down(struct br_sim_wheel *wheel, uint32_t id)
 
 static void put(struct br_sim_wheel *wheel, uint32_t id, bruit_time time)
 {
+    BR_ASSERT_SLOW(time != BRUIT_NEVER);
     uint64_t slot = time >> BR_SIM_WHEEL_SHIFT;
     if (slot <= wheel->turn) {
         wheel->entries[id].place = NEAR;
@@ -90,6 +94,7 @@ static void put(struct br_sim_wheel *wheel, uint32_t id, bruit_time time)
 
 void br_sim_wheel_set(struct br_sim_wheel *wheel, uint32_t id, bruit_time time)
 {
+    BR_ASSERT_SLOW(id < wheel->capacity);
     struct br_sim_wheel_entry *entry = &wheel->entries[id];
     entry->time = time;
     if (entry->place == NEAR) {

@@ -1,6 +1,7 @@
 /* Our current queries; see collect.h. */
 #include "module/serf/query/collect.h"
 
+#include "base/check.h"
 #include "base/siphash.h"
 #include "base/time.h"
 
@@ -175,6 +176,7 @@ int br_collector_hear(struct br_collectors *cs, struct br_collector *c, struct b
     if (party == NULL && (party = add_party(cs, c, name)) == NULL)
         return BRUIT_ENOMEM;
     bool was_waited_for = is_waited_for(c, party);
+    BR_ASSERT_SLOW(!was_waited_for || c->waiting > 0);
     party->flags |= flag;
     if (was_waited_for && !is_waited_for(c, party))
         c->waiting--;
@@ -194,6 +196,7 @@ void br_collectors_forget(struct br_collectors *cs, struct bruit_bytes name, bru
         if (party == NULL || !is_waited_for(cs->items[i], party))
             continue;
         party->flags &= ~(uint32_t)EXPECTED;
+        BR_ASSERT(cs->items[i]->waiting > 0);
         cs->items[i]->waiting--;
         br_collector_check(cs->items[i], now);
     }

@@ -4,6 +4,7 @@
  *     module.c  what the engine finds out, timers, leaving, force-leaves; the module's table
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
+ *     verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
 #define BR_MODULE_SERF_STATUS_CORE_H
@@ -73,6 +74,11 @@ void br_status_prune(struct br_status *s, uint32_t entry);
 void br_status_add_member(struct br_status *s, bruit_node node);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
+
+/* ---- verify.c ---- */
+
+/* For br_host_set_verify(). */
+size_t br_status_verify(const void *self);
 
 /* ---- intent.c ---- */
 

@@ -25,6 +25,8 @@ static void free_copy(struct br_roll *roll, struct br_roll_copy *copy)
 
 struct bruit_bytes br_roll_name(const struct br_roll *roll, uint32_t entry)
 {
+    BR_ASSERT_SLOW(entry < roll->used);
+    BR_ASSERT_SLOW(roll->entries[entry].used);
     const struct br_roll_entry *e = &roll->entries[entry];
     return e->copy != NULL ? name_of(e->copy) : bruit_member_name(roll->engine, e->node);
 }
@@ -121,6 +123,8 @@ static uint32_t take_entry(struct br_roll *roll)
 
 uint32_t br_roll_add(struct br_roll *roll, bruit_node node)
 {
+    BR_ASSERT_SLOW(node != 0);
+    BR_ASSERT_SLOW(br_roll_of_node(roll, node) == BR_ROLL_NONE);
     if (reserve_node(roll, node) != 0 || reserve_entry(roll) != 0)
         return BR_ROLL_NONE;
     uint32_t entry = take_entry(roll);
@@ -145,6 +149,7 @@ int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node)
     struct br_roll_entry *e = &roll->entries[entry];
     if (e->node == node)
         return 0;
+    BR_ASSERT(e->node == 0);
     if (reserve_node(roll, node) != 0)
         return BRUIT_ENOMEM;
     e->node = node;
@@ -155,6 +160,7 @@ int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node)
 
 int br_roll_unbind(struct br_roll *roll, uint32_t entry)
 {
+    BR_ASSERT(roll->entries[entry].copy == NULL);
     struct br_roll_entry *e = &roll->entries[entry];
     struct bruit_member member;
     if (bruit_member_get(roll->engine, e->node, &member) != 0)
@@ -180,6 +186,8 @@ int br_roll_unbind(struct br_roll *roll, uint32_t entry)
 
 void br_roll_erase(struct br_roll *roll, uint32_t entry)
 {
+    BR_ASSERT(roll->entries[entry].used);
+    BR_ASSERT_SLOW(roll->entries[entry].prune_at == BRUIT_NEVER);
     struct br_roll_entry *e = &roll->entries[entry];
     roll->count[e->status]--;
     if (e->node != 0)
@@ -191,6 +199,8 @@ void br_roll_erase(struct br_roll *roll, uint32_t entry)
 
 void br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status)
 {
+    BR_ASSERT_SLOW(roll->entries[entry].used);
+    BR_ASSERT_SLOW(roll->count[roll->entries[entry].status] > 0);
     struct br_roll_entry *e = &roll->entries[entry];
     roll->count[e->status]--;
     roll->count[status]++;

@@ -17,6 +17,7 @@
  * numbers of kept intents and of former members are bounded.
  */
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/time.h"
 #include "codec/serf.h"
 #include "module/serf/status/core.h"
@@ -44,6 +45,7 @@ static int queue_event(struct br_status *s, uint32_t entry, uint32_t change)
     br_write_bytes(&w, br_bytes(&member, sizeof member));
     br_write_bytes(&w, member.name);
     br_write_bytes(&w, member.meta);
+    BR_ASSERT_SLOW(!w.failed);
     struct bruit_event event = {.type = BRUIT_EVENT_STATUS,
                                 .node = s->roll.entries[entry].node,
                                 .changes = change,
@@ -102,6 +104,7 @@ static void report_join(struct br_status *s, uint32_t entry)
 
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced)
 {
+    BR_ASSERT_SLOW(s->roll.entries[entry].status == BRUIT_STATUS_LEFT);
     struct bruit_status_member member = describe(s, entry);
     if (forced)
         BR_TRACE(s->tracer, member_leave_forced, .name = member.name, .ip = member.addr);
@@ -264,6 +267,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
  */
 static void keep_on_roll(struct br_status *s, uint32_t entry)
 {
+    BR_ASSERT_SLOW(s->roll.entries[entry].status >= BRUIT_STATUS_LEFT);
     uint32_t other = entry;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max) {
         while (!br_roll_is_kept(&s->roll, other))
@@ -343,6 +347,7 @@ static bool on_leave(void *self)
 
 static void end_goodbye(struct br_status *s)
 {
+    BR_ASSERT(s->leaving);
     s->goodbye = 0;
     s->goodbye_deadline = BRUIT_NEVER;
     bruit_host_leave_ready(s->host);
@@ -359,6 +364,8 @@ static void emit_removal(struct br_status *s, uint32_t request, int error)
 
 static void end_removal(struct br_status *s, struct br_status_removal *removal, int error)
 {
+    BR_ASSERT(s->removal_count > 0);
+    BR_ASSERT_SLOW(removal->request != 0);
     emit_removal(s, removal->request, error);
     *removal = (struct br_status_removal){.deadline = BRUIT_NEVER};
     s->removal_count--;
@@ -446,6 +453,7 @@ static void reap(struct br_status *s)
 /* The nth of the failed members. */
 static uint32_t failed_at(const struct br_status *s, uint64_t n)
 {
+    BR_ASSERT(n < s->roll.count[BRUIT_STATUS_FAILED]);
     for (uint32_t i = 0;; i++) {
         const struct br_roll_entry *entry = &s->roll.entries[i];
         if (entry->used && entry->status == BRUIT_STATUS_FAILED && n-- == 0)
@@ -519,6 +527,7 @@ static int init(void *self, struct bruit_host *host)
     s->host = host;
     s->tracer = br_host_tracer(host);
     bruit_status_options_default(&s->options);
+    br_host_set_verify(host, br_status_verify);
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);

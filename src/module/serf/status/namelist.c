@@ -80,6 +80,7 @@ void br_namelist_put(struct br_namelist *list, struct bruit_bytes name)
     uint64_t hash = br_siphash13(list->key, name);
     if (find(list, name, hash) != BR_TABLE_NONE)
         return;
+    BR_ASSERT_SLOW(list->count < list->capacity);
     list->names[list->count] = name;
     br_table_insert(&list->table, hash, list->count++);
 }

@@ -4,6 +4,7 @@
 #include "module/serf/status/recent_intents.h"
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/siphash.h"
 
 struct query {
@@ -62,6 +63,8 @@ static uint32_t free_item(struct br_intents *intents)
 
 static bool add(struct br_intents *intents, struct bruit_bytes name, struct br_intent intent)
 {
+    BR_ASSERT_SLOW(name.size <= UINT8_MAX);
+    BR_ASSERT_SLOW(intents->count <= intents->used);
     if (br_table_reserve(&intents->by_name, 1) != 0)
         return false;
     uint32_t index = free_item(intents);
