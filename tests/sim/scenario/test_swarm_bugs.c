@@ -22,6 +22,8 @@
 #define SEEDS 600
 #define RUNS 400
 #define LINES 20
+/* Larger clusters show the same mistakes, and take most of the time. */
+#define NODES_MAX 4
 
 enum bug {
     NO_BUG,
@@ -82,6 +84,13 @@ bool __wrap_br_probe_ack(struct br_probe *p, uint32_t seq, bruit_time now, uint3
     if (bug == IGNORES_REFUTATION && seq / 2 % 16 == 0)
         return false;
     return __real_br_probe_ack(p, seq, now, slot, rtt);
+}
+
+void __real_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now);
+void __wrap_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now);
+void __wrap_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now)
+{
+    __real_br_probe_stream_result(p, seq, ok && bug != IGNORES_REFUTATION, now);
 }
 
 void __real_br_claim_reap(struct bruit_engine *engine);
@@ -152,13 +161,26 @@ static struct bruit_bytes bytes(const char *text, size_t size)
     return (struct bruit_bytes){(const uint8_t *)text, size};
 }
 
+/* Passes large clusters unseen. Shrinking makes them too, when it tries to do without the line "nodes". */
+static void judge_small(struct bruit_bytes text, struct br_judgement *verdict)
+{
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    *verdict = (struct br_judgement){.outcome = BR_OUTCOME_GOOD};
+    if (br_scenario_parse(&scenario, text, &error) != 0)
+        return;
+    if (scenario->config.nodes <= NODES_MAX)
+        br_swarm_judge(text, verdict);
+    br_scenario_free(scenario);
+}
+
 /* The first seed in which this check is the first to notice; 0: none. */
 static uint64_t find_seed(const char *check, char text[BR_SWARM_TEXT_MAX], size_t *size,
                           struct br_judgement *verdict)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         *size = br_swarm_text(seed, text);
-        br_swarm_judge(bytes(text, *size), verdict);
+        judge_small(bytes(text, *size), verdict);
         if (strcmp(verdict->check, check) == 0)
             return seed;
     }
@@ -170,7 +192,7 @@ static void expect_found(enum bug which, const char *check)
     char text[BR_SWARM_TEXT_MAX];
     size_t size;
     struct br_judgement verdict;
-    struct br_shrink_options options = {.judge = br_swarm_judge, .runs_max = RUNS};
+    struct br_shrink_options options = {.judge = judge_small, .runs_max = RUNS};
     struct br_shrink_result result;
     bug = which;
     uint64_t seed = find_seed(check, text, &size, &verdict);
