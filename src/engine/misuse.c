@@ -25,7 +25,7 @@ static const char *const sentences[] = {
     [OVERLAP] =
         "The engine was called during another call: use it from one thread at a time, and not from hooks",
     [NO_STATUS] =
-        "Agents will show this member as failed, not as left: add bruit_status_module to config.modules",
+        "Serf agents will show this member as failed, not as left: add bruit_status_module to config.modules",
 };
 
 static void report_once(struct bruit_engine *engine, enum mistake mistake)

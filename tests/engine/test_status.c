@@ -1157,6 +1157,32 @@ static void test_a_join_without_memory_is_told_later(void **state)
     world_free(w);
 }
 
+/* Three members left long ago, and are said to be alive again. Only those that show a sign of life can fail. */
+static void test_a_left_member_that_old_news_revives_stays_left(void **state)
+{
+    static const char *const names[] = {"ghost", "joins", "peer"};
+    (void)state;
+    struct world *w = serf_world(79, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    for (uint8_t i = 0; i < 3; i++) {
+        say_alive(p, names[i], i, 1);
+        say_dead(p, names[i], 1, names[i]);
+    }
+    world_run(w, 60 * S);
+    peer_alive(p, 1);
+    assert_int_equal(peer_send(p), 0);
+    peer_live(p, 3 * S); /* it answers probes */
+    say_alive(p, "ghost", 0, 1);
+    say_alive(p, "joins", 1, 1);
+    say_join(p, 9, "joins");
+    for (uint8_t i = 0; i < 3; i++) {
+        say_dead(p, names[i], 1, "n0");
+        assert_int_equal(status_of(w, 0, names[i]), i == 0 ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
+    }
+    peer_free(p);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1203,6 +1229,7 @@ int main(void)
         cmocka_unit_test(test_a_leave_is_repeated_above_a_former_life),
         cmocka_unit_test(test_a_join_that_ends_during_a_leave_does_not_revoke_it),
         cmocka_unit_test(test_a_join_without_memory_is_told_later),
+        cmocka_unit_test(test_a_left_member_that_old_news_revives_stays_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,6 +65,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         return is_news;
     }
     struct br_roll_entry *e = &s->roll.entries[entry];
+    if (time > e->status_time || route == BY_MESSAGE)
+        e->may_be_ghost = false;
     if (time == e->status_time && route == BY_MESSAGE)
         e->is_time_synced = false;
     if (time <= e->status_time)

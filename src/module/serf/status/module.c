@@ -243,14 +243,15 @@ static void catch_up(struct br_status *s)
 
 /*
  * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count the member's own goodbye
- * in membership, because it can overtake the leave intent.
+ * in membership, because it can overtake the leave intent. And a member that left stays left if only the sync of a
+ * stale peer has revived it.
  */
 static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
         return;
-    bool announced = said_goodbye || e->status == BRUIT_STATUS_LEAVING;
+    bool announced = said_goodbye || e->may_be_ghost || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
     if (announced)
@@ -269,6 +270,7 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
 {
     BR_ASSERT_SLOW(s->roll.entries[entry].status >= BRUIT_STATUS_LEFT);
     uint32_t other = entry;
+    s->roll.entries[entry].may_be_ghost = s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max) {
         while (!br_roll_is_kept(&s->roll, other))
             other = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
@@ -313,6 +315,18 @@ static void on_member(void *self, bruit_node node, uint32_t changes)
         report_update(s, entry);
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         keep_on_roll(s, entry);
+    else if (changes & (BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_UPDATED))
+        s->roll.entries[entry].may_be_ghost = false;
+}
+
+static void on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+{
+    struct br_status *s = self;
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    (void)rtt;
+    (void)payload;
+    if (entry != BR_ROLL_NONE)
+        s->roll.entries[entry].may_be_ghost = false;
 }
 
 /* ------------------------------------------------------------------ joining and leaving */
@@ -560,6 +574,7 @@ const struct bruit_module bruit_status_module = {
     .init = init,
     .fini = fini,
     .on_member = on_member,
+    .on_ack = on_ack,
     .on_message = br_status_on_message,
     .on_broadcast_done = on_broadcast_done,
     .export_section = br_status_export_section,

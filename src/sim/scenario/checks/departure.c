@@ -4,6 +4,7 @@
  * A network can lose every word of a leave. So the rule binds each observer that received the leave intent, or took
  * over the goodbye, while it knew the node as a live member. It does not matter what else the observer hears, or in
  * which order. An intent counts only if it is the newest: the observer may know a later time from a former life.
+ * The rule ends when the observer sees the node join again, because it cannot always tell old news from a restart.
  */
 #include "sim/scenario/run.h"
 
@@ -49,6 +50,11 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         const struct br_trace_declared *declared = record->fields;
         if (strcmp(declared->what, "gone") == 0)
             note_leave(run, state, node, declared->node);
+    } else if (record->id == br_trace_id_member_join) {
+        const struct br_trace_member_join *join = record->fields;
+        uint32_t about = bruit_sim_named(run->sim, join->name);
+        if (about != BRUIT_SIM_NOBODY)
+            *has_heard(run, state, node, about) = false;
     } else if (record->id == br_trace_id_member_failed) {
         const struct br_trace_member_failed *failed = record->fields;
         uint32_t about = bruit_sim_named(run->sim, failed->name);
