@@ -76,7 +76,7 @@ static void test_events_are_delivered_together_one_second_after_the_last(void **
 }
 
 /* Members join every half second without end: nobody waits longer than three seconds. */
-static void test_nobody_waits_longer_than_three_seconds(void **state)
+static void test_no_event_waits_longer_than_three_seconds(void **state)
 {
     (void)state;
     for (unsigned i = 0; i <= 5; i++)
@@ -88,7 +88,7 @@ static void test_nobody_waits_longer_than_three_seconds(void **state)
  * A member fails and is back within the window: what counts is its latest event, and that was delivered
  * already.
  */
-static void test_a_member_that_is_as_it_was_last_delivered_is_left_out(void **state)
+static void test_repeated_status_is_not_delivered(void **state)
 {
     (void)state;
     add(BRUIT_MEMBER_JOIN, "a", "", 0);
@@ -226,9 +226,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_events_are_delivered_together_one_second_after_the_last, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_nobody_waits_longer_than_three_seconds, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_member_that_is_as_it_was_last_delivered_is_left_out, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(test_no_event_waits_longer_than_three_seconds, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_repeated_status_is_not_delivered, setup, teardown),
         cmocka_unit_test_setup_teardown(test_updates_are_always_delivered_and_only_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members_are_copied, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reaped_members_are_forgotten, setup, teardown),

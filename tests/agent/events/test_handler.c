@@ -1,7 +1,4 @@
-/*
- * Event handlers: what scripts are told, what becomes of what they say, and that none of them holds up anything
- * (docs/wire/serf-agent.md section 5). Real scripts of the real shell on a real loop.
- */
+/* Event handlers with the real shell: input, output, order and limits (docs/wire/serf-agent.md section 5). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -201,7 +198,7 @@ static void join(const char *name)
     br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-join", &member, 1));
 }
 
-/* ------------------------------------------------------------------ what scripts are told */
+/* ------------------------------------------------------------------ input */
 
 /* A member with a tab in its name fails: fields, escapes, address without a port. No metadata is an empty role. */
 /* conformance: agent 8 */
@@ -223,7 +220,7 @@ static void test_member_events_are_lines_of_four_fields(void **state)
 }
 
 /* conformance: agent 8 */
-static void test_the_environment_is_serfs_over_our_own(void **state)
+static void test_serf_variables_override_inherited_ones(void **state)
 {
     (void)state;
     assert_int_equal(setenv("SERF_EVENT", "stale", 1), 0);
@@ -253,7 +250,7 @@ static void test_payloads_end_with_a_line_end_if_they_are_not_empty(void **state
     assert_string_equal(output(), "[]one\n.[]two\n.[].");
 }
 
-/* ------------------------------------------------------------------ what scripts say */
+/* ------------------------------------------------------------------ output */
 
 /* A query is answered with what was printed to either stream, if the script ended well and printed anything. */
 /* conformance: agent 9 */
@@ -295,7 +292,7 @@ static void test_the_last_8192_bytes_count(void **state)
     free(big);
 }
 
-static void test_a_script_that_is_not_there_is_told(void **state)
+static void test_missing_script_is_logged(void **state)
 {
     (void)state;
     add("/nowhere/script.sh");
@@ -318,7 +315,7 @@ static bool the_next_one_runs(void)
     return handlers.stats.waiting == 15;
 }
 
-/* One hangs for ever: others, and the loop, go on; events wait for it, and it is told; then it is killed. */
+/* A script hangs. Other handlers go on, its backlog is logged, and it is killed after the timeout. */
 /* conformance: agent 11 */
 static void test_a_script_that_hangs_blocks_nobody_and_is_killed(void **state)
 {
@@ -410,7 +407,7 @@ static void test_a_script_that_prints_without_end_is_read_at_a_bounded_pace(void
 }
 
 /* More than may wait: the oldest wait, later ones are dropped and counted. */
-static void test_what_waits_is_bounded(void **state)
+static void test_queue_is_bounded(void **state)
 {
     (void)state;
     add(HANG);
@@ -478,8 +475,8 @@ static void test_a_handler_that_stays_keeps_its_order(void **state)
     assert_string_equal(output(), "3\n2\n1\n");
 }
 
-/* The agent stops: what runs gets its input and a second; what waits is dropped and told. */
-static void test_closing_lets_what_runs_end(void **state)
+/* The agent stops. A running script gets its input and a second; queued events are dropped and logged. */
+static void test_closing_lets_running_scripts_end(void **state)
 {
     (void)state;
     add("member-join=sleep 0.1; cat > $OUT");
@@ -537,19 +534,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_member_events_are_lines_of_four_fields),
-        TEST(test_the_environment_is_serfs_over_our_own),
+        TEST(test_serf_variables_override_inherited_ones),
         TEST(test_payloads_end_with_a_line_end_if_they_are_not_empty),
         TEST(test_output_of_a_query_is_its_response),
         TEST(test_the_last_8192_bytes_count),
-        TEST(test_a_script_that_is_not_there_is_told),
+        TEST(test_missing_script_is_logged),
         TEST(test_a_script_that_hangs_blocks_nobody_and_is_killed),
         TEST(test_a_script_that_forks_is_killed_with_its_children),
         TEST(test_a_script_that_prints_without_end_is_read_at_a_bounded_pace),
-        TEST(test_what_waits_is_bounded),
+        TEST(test_queue_is_bounded),
         TEST(test_events_of_one_handler_keep_their_order),
         TEST(test_new_handlers_do_not_disturb_the_old_ones),
         TEST(test_a_handler_that_stays_keeps_its_order),
-        TEST(test_closing_lets_what_runs_end),
+        TEST(test_closing_lets_running_scripts_end),
         TEST(test_member_events_of_one_script_keep_their_order),
         TEST(test_flood_of_user_events_does_not_displace_a_member_event),
         TEST(test_failure_is_logged_with_its_cause),

@@ -90,7 +90,7 @@ static void expect_answer(struct client *client, uint64_t seq, double value)
     (void)skip_body(client);
 }
 
-static void test_what_is_published_is_told(void **state)
+static void test_published_value_is_aggregated(void **state)
 {
     static const char *const questions[] = {"sum", "mean", "min", "max", "quantile"};
     struct br_blob out = BR_BLOB_EMPTY;
@@ -152,7 +152,7 @@ static void test_lists_and_tops_hold_texts(void **state)
 }
 
 /* What cannot be published or asked is refused in words, and the client may go on. */
-static void test_mistakes_are_told_in_words(void **state)
+static void test_invalid_requests_get_an_error_message(void **state)
 {
     struct br_blob out = BR_BLOB_EMPTY;
     char name[16];
@@ -184,8 +184,8 @@ static void test_mistakes_are_told_in_words(void **state)
     close_client(&client);
 }
 
-/* A program whose version is empty, and one that forgot the value, are told so: 0 would be in everybody's mean. */
-static void test_no_value_is_not_0(void **state)
+/* An empty text and a missing value are refused, because a 0 would distort the mean. */
+static void test_missing_value_is_refused(void **state)
 {
     static const char *const error = "Names and texts must not be empty, numbers must be finite and at most "
                                      "1e150, and quantiles from 0 to 1";
@@ -204,7 +204,7 @@ static void test_no_value_is_not_0(void **state)
     close_client(&client);
 }
 
-/* Who waits for a survey and goes away is forgotten; a body that is no map costs the connection. */
+/* A client disconnects during a survey and is forgotten. A body that is not a map closes the connection. */
 static void test_clients_that_go_are_forgotten(void **state)
 {
     struct br_rpc_stats stats;
@@ -228,10 +228,10 @@ static void test_clients_that_go_are_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_what_is_published_is_told, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_published_value_is_aggregated, setup_agent, teardown),
         cmocka_unit_test_setup_teardown(test_lists_and_tops_hold_texts, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_mistakes_are_told_in_words, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_no_value_is_not_0, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_invalid_requests_get_an_error_message, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_missing_value_is_refused, setup_agent, teardown),
         cmocka_unit_test_setup_teardown(test_clients_that_go_are_forgotten, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

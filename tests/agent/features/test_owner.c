@@ -64,7 +64,7 @@ static void expect_view(struct br_reader *r)
 }
 
 /* Two keys and three owners wanted, but there is one member: it is told once for each key, with the view. */
-static void test_owners_are_told_key_by_key(void **state)
+static void test_owners_are_listed_for_each_key(void **state)
 {
     struct br_blob out = BR_BLOB_EMPTY;
     struct br_reader r;
@@ -90,7 +90,7 @@ static void test_owners_are_told_key_by_key(void **state)
     close_client(&client);
 }
 
-static void test_shares_are_told_of_every_member(void **state)
+static void test_shares_are_listed_for_every_member(void **state)
 {
     struct br_reader r;
     (void)state;
@@ -136,7 +136,7 @@ static void test_body_may_come_byte_by_byte(void **state)
 }
 
 /* 256 keys and 32 owners are answered; one more of either is refused in words, and the client may go on. */
-static void test_limits_are_told_in_words(void **state)
+static void test_errors_name_the_limits(void **state)
 {
     static const struct {
         uint64_t count;
@@ -189,7 +189,7 @@ static void test_undecodable_body_ends_the_connection(void **state)
 }
 
 /* Before the handshake, and by a name that is nearly right: the two ends that Serf's commands have. */
-static void test_order_of_the_checks_is_serfs(void **state)
+static void test_checks_come_in_the_same_order_as_in_serf(void **state)
 {
     (void)state;
     struct client early = open_client(0), wrong = open_client(0);
@@ -209,12 +209,12 @@ static void test_order_of_the_checks_is_serfs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_owners_are_told_key_by_key, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_shares_are_told_of_every_member, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_owners_are_listed_for_each_key, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_shares_are_listed_for_every_member, setup_agent, teardown),
         cmocka_unit_test_setup_teardown(test_body_may_come_byte_by_byte, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_limits_are_told_in_words, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_errors_name_the_limits, setup_agent, teardown),
         cmocka_unit_test_setup_teardown(test_undecodable_body_ends_the_connection, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_order_of_the_checks_is_serfs, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_checks_come_in_the_same_order_as_in_serf, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,7 +72,7 @@ static void expect_status(struct client *client, struct br_reader *r, const char
 }
 
 /* A member's story has what was said of it and nothing else; ours has what we did; "" is everybody's. */
-static void test_each_member_has_its_story(void **state)
+static void test_lines_are_selected_by_member(void **state)
 {
     struct br_tracer tracer = tracer_of_log();
     struct br_reader r;
@@ -108,7 +108,7 @@ static void test_odd_names_are_found(void **state)
 }
 
 /* Somebody of another cluster knocks every second: once a minute is enough. A late ack is nobody's fault. */
-static void test_strangers_are_kept_once(void **state)
+static void test_refused_senders_are_recorded_once(void **state)
 {
     struct br_tracer tracer = tracer_of_log();
     struct bruit_addr from = {.ip = {10, 0, 0, 9}, .size = 4, .port = 7946};
@@ -130,7 +130,7 @@ static void test_strangers_are_kept_once(void **state)
     close_client(&client);
 }
 
-static void test_the_oldest_make_room(void **state)
+static void test_oldest_lines_are_dropped(void **state)
 {
     struct br_tracer tracer = tracer_of_log();
     struct br_reader r;
@@ -149,10 +149,10 @@ static void test_the_oldest_make_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_each_member_has_its_story, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_lines_are_selected_by_member, setup_agent, teardown),
         cmocka_unit_test_setup_teardown(test_odd_names_are_found, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_strangers_are_kept_once, setup_agent, teardown),
-        cmocka_unit_test_setup_teardown(test_the_oldest_make_room, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_refused_senders_are_recorded_once, setup_agent, teardown),
+        cmocka_unit_test_setup_teardown(test_oldest_lines_are_dropped, setup_agent, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -193,12 +193,9 @@ static void expect_nothing_held(void)
     assert_int_equal(stats.held, 0);
 }
 
-/*
- * Whoever does not shake hands is told so and sees the end of the connection, even with a megabyte behind the command
- * that nobody will read.
- */
+/* A client without a handshake gets an error and is disconnected, even if a megabyte follows its command. */
 /* conformance: rpc 4 */
-static void test_every_command_before_the_handshake_is_refused_in_words(void **state)
+static void test_every_command_before_the_handshake_is_refused_with_an_error(void **state)
 {
     char *large = long_text();
     (void)state;
@@ -221,7 +218,7 @@ static void test_every_command_before_the_handshake_is_refused_in_words(void **s
 
 /* Without the token each is refused once, whatever its body, and the connection goes on until the token comes. */
 /* conformance: rpc 4 */
-static void test_every_command_before_the_token_is_refused_in_words(void **state)
+static void test_every_command_before_the_token_is_refused_with_an_error(void **state)
 {
     char *large = long_text();
     (void)state;
@@ -547,9 +544,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_filter_that_takes_too_long_is_cut_off, setup, teardown),
         cmocka_unit_test_setup_teardown(test_streams_and_connections_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_random_bytes_do_no_harm, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_every_command_before_the_handshake_is_refused_in_words, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_every_command_before_the_token_is_refused_in_words, setup,
+        cmocka_unit_test_setup_teardown(test_every_command_before_the_handshake_is_refused_with_an_error,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_every_command_before_the_token_is_refused_with_an_error, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_texts_of_a_megabyte_get_a_clear_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_requests_that_never_end_hold_a_bounded_memory, setup, teardown),

@@ -201,7 +201,7 @@ static void test_body_is_not_waited_for_before_the_handshake(void **state)
 }
 
 /* A query with all its fields, in another order than Serf's own command line has. */
-static void test_query_is_taken_apart(void **state)
+static void test_query_is_decoded(void **state)
 {
     struct bruit_bytes text, value;
     (void)state;
@@ -249,7 +249,7 @@ static int error_of(struct bruit_bytes input)
 
 /* A browser, a TLS client, numbers, a body whose parts have other types: all end the connection. */
 /* conformance: rpc 6 */
-static void test_what_is_no_request_is_an_error(void **state)
+static void test_invalid_request_is_an_error(void **state)
 {
     (void)state;
     assert_int_equal(error_of(br_bytes_text("GET / HTTP/1.1\r\n")), BRUIT_EFORMAT);
@@ -413,8 +413,8 @@ int main(void)
         cmocka_unit_test_setup(test_header_may_be_an_array, setup),
         cmocka_unit_test_setup(test_missing_and_nil_fields_are_zero, setup),
         cmocka_unit_test_setup(test_body_is_not_waited_for_before_the_handshake, setup),
-        cmocka_unit_test_setup(test_query_is_taken_apart, setup),
-        cmocka_unit_test_setup(test_what_is_no_request_is_an_error, setup),
+        cmocka_unit_test_setup(test_query_is_decoded, setup),
+        cmocka_unit_test_setup(test_invalid_request_is_an_error, setup),
         cmocka_unit_test_setup(test_object_is_waited_for_up_to_one_mib, setup),
         cmocka_unit_test_setup(test_damaged_requests_do_no_harm, setup),
         cmocka_unit_test_setup(test_member_is_written_as_serf_writes_it, setup),

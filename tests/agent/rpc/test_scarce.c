@@ -1,6 +1,4 @@
-/*
- * The RPC server when descriptors, memory or places run out: who comes then is refused, and the next one is served.
- */
+/* The RPC server without descriptors, memory or places: it refuses a client, and serves the next one. */
 #include "agent/rpc/lab.h"
 
 #include "support/files.h"
@@ -20,8 +18,8 @@ int __wrap_uv_tcp_init(uv_loop_t *loop, uv_tcp_t *tcp)
     return UV_ENOMEM;
 }
 
-/* For one client there was no memory. It is told so by the end of its connection, and the next one is served. */
-static void test_after_one_without_memory_the_next_is_served(void **state)
+/* The allocation for one client fails. Its connection is closed, and the next client is served. */
+static void test_server_recovers_from_a_failed_allocation(void **state)
 {
     struct br_rpc_stats stats;
     (void)state;
@@ -171,7 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_one_client_leaves_room_for_the_queries_of_others, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_after_one_without_memory_the_next_is_served, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_server_recovers_from_a_failed_allocation, setup, teardown),
         cmocka_unit_test_setup_teardown(test_clients_leave_descriptors_for_others, setup, teardown),
         cmocka_unit_test_setup_teardown(test_requests_that_never_end_leave_memory_for_others, setup,
                                         teardown),

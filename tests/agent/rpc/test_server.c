@@ -154,7 +154,7 @@ static void test_second_handshake_is_refused_and_harmless(void **state)
     close_client(&client);
 }
 
-/* A pattern that is none ends the connection without an answer: that is what Serf's command line expects. */
+/* An invalid pattern ends the connection without an answer, as Serf's command line expects. */
 /* conformance: rpc 13 */
 static void test_bad_pattern_ends_the_connection(void **state)
 {
@@ -206,7 +206,7 @@ static void deliver_query(const char *name, uint64_t handle, bruit_time deadline
 
 /* A filter that names events gets those and no others, each once though two of its words fit. */
 /* conformance: rpc 10 */
-static void test_stream_hears_of_the_events_that_it_names(void **state)
+static void test_stream_receives_the_events_that_it_names(void **state)
 {
     (void)state;
     start("");
@@ -243,12 +243,9 @@ static void respond(struct client *client, uint64_t seq, uint64_t id)
     receive(client);
 }
 
-/*
- * A query is told to two streams of one connection under two numbers; both lead to it until its deadline, what the
- * cluster says against a response is passed on, and another connection knows neither number.
- */
+/* Two streams of one client deliver a query under two IDs. Both work until the deadline, for that client only. */
 /* conformance: rpc 12 */
-static void test_query_is_responded_to_by_the_number_it_was_told_with(void **state)
+static void test_response_uses_the_id_from_the_stream(void **state)
 {
     (void)state;
     start("");
@@ -280,7 +277,7 @@ static void test_query_is_responded_to_by_the_number_it_was_told_with(void **sta
     close_client(&other);
 }
 
-/* Whoever goes away while his query runs is not written to, and the query is over. */
+/* A client disconnects while its query runs: the query stops, and late answers go nowhere. */
 static void test_query_ends_with_the_client_that_asked(void **state)
 {
     (void)state;
@@ -476,7 +473,7 @@ static void test_server_may_close_before_the_answer(void **state)
 }
 
 /* Nothing to join is no error, and too much is one; neither reaches the driver. */
-static void test_join_of_nobody_and_of_too_many(void **state)
+static void test_join_without_addresses_and_with_too_many(void **state)
 {
     struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
@@ -622,9 +619,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_recorded_command_line_gets_the_same_answers, setup, teardown),
         cmocka_unit_test_setup_teardown(test_body_of_a_command_before_the_token_is_skipped, setup, teardown),
         cmocka_unit_test_setup_teardown(test_second_handshake_is_refused_and_harmless, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_stream_hears_of_the_events_that_it_names, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_query_is_responded_to_by_the_number_it_was_told_with, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(test_stream_receives_the_events_that_it_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_response_uses_the_id_from_the_stream, setup, teardown),
         cmocka_unit_test_setup_teardown(test_query_ends_with_the_client_that_asked, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_event_and_query_are_answered_with_the_reason, setup,
                                         teardown),
@@ -634,7 +630,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_later_commands_wait_for_the_one_that_runs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_may_leave_before_its_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_server_may_close_before_the_answer, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_join_of_nobody_and_of_too_many, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_join_without_addresses_and_with_too_many, setup, teardown),
         cmocka_unit_test_setup_teardown(test_streams_and_monitor_share_a_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stop_ends_streams_and_monitor, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_requests_are_logged, setup, teardown),

@@ -1,7 +1,4 @@
-/*
- * Clients of the RPC server that do not read: what they lose, what they hold, who is told of it, and that nobody else
- * has to pay. And the log, which is followed like a stream.
- */
+/* RPC clients that do not read: their losses, their memory, and their effect on others. Also the monitor. */
 #include "agent/rpc/lab.h"
 
 #include <inttypes.h>
@@ -191,12 +188,9 @@ static void flood(unsigned events)
         deliver(BR_USER_EVENT(&event));
 }
 
-/*
- * A client does not read while events come by the thousand. It is told of in the log when the first is dropped and when
- * it has caught up, with their number, and hears of what comes from then on.
- */
+/* A client does not read. The log reports the first dropped record, and their number once it has caught up. */
 /* conformance: rpc 11 */
-static void test_dropping_is_told_when_it_begins_and_when_it_ends(void **state)
+static void test_dropping_is_logged_when_it_begins_and_when_it_ends(void **state)
 {
     struct br_rpc_stats before, after;
     (void)state;
@@ -223,8 +217,8 @@ static void test_dropping_is_told_when_it_begins_and_when_it_ends(void **state)
     close_client(&slow);
 }
 
-/* It goes away instead: what it lost is told then. */
-static void test_what_a_client_lost_is_told_when_it_goes_away(void **state)
+/* The client disconnects instead: the log then reports the number. */
+static void test_dropped_records_are_logged_at_disconnect(void **state)
 {
     struct br_rpc_stats stats;
     (void)state;
@@ -240,8 +234,8 @@ static void test_what_a_client_lost_is_told_when_it_goes_away(void **state)
     assert_int_equal(stats.held, 0);
 }
 
-/* Somebody monitors and does not read; that lines were dropped is a line, too, and must not be told for ever. */
-static void test_monitor_that_does_not_read_is_told_of_once(void **state)
+/* A monitor does not read. The warning about dropped lines is itself a line, and must not cause another. */
+static void test_monitor_that_does_not_read_is_logged_once(void **state)
 {
     struct br_rpc_stats stats;
     (void)state;
@@ -302,7 +296,7 @@ static void test_many_slow_clients_hold_a_bounded_memory(void **state)
  * that, but not before the answers have gone out: to close at once would lose those that wait, and the last word.
  */
 /* conformance: rpc 4 */
-static void test_what_was_answered_before_the_end_still_arrives(void **state)
+static void test_queued_answers_arrive_before_the_disconnect(void **state)
 {
     (void)state;
     start("");
@@ -488,12 +482,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_client_that_never_reads_is_cut_off, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_log_line_makes_no_request_of_the_engine, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_that_does_not_read_is_not_read_from, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_dropping_is_told_when_it_begins_and_when_it_ends, setup,
+        cmocka_unit_test_setup_teardown(test_dropping_is_logged_when_it_begins_and_when_it_ends, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_what_a_client_lost_is_told_when_it_goes_away, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_monitor_that_does_not_read_is_told_of_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_dropped_records_are_logged_at_disconnect, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_monitor_that_does_not_read_is_logged_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_slow_clients_hold_a_bounded_memory, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_what_was_answered_before_the_end_still_arrives, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_queued_answers_arrive_before_the_disconnect, setup, teardown),
         cmocka_unit_test_setup_teardown(test_monitor_replays_the_last_512_lines_and_follows, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shutdown_begins_no_further_command, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shutdown_closes_every_connection, setup, teardown),
