@@ -30,14 +30,21 @@ struct br_call *br_call_open(struct br_request *request, struct br_calls *list, 
     return call;
 }
 
+/* The bytes of a filter that count as held for its client. The number of streams bounds the short ones. */
+static size_t filter_cost(const struct br_call *call)
+{
+    return call->filter.size > 256 ? call->filter.capacity : 0;
+}
+
 struct br_call *br_call_open_filtered(struct br_request *request, struct br_calls *list,
                                       struct bruit_bytes filter)
 {
     struct br_call *call = br_call_open(request, list, BR_CALL_STREAM, request->seq);
-    if (call != NULL)
-        br_blob_add(&call->filter, filter);
-    if (call != NULL && call->filter.failed)
-        br_client_close(request->client);
+    if (call == NULL)
+        return NULL;
+    br_blob_add(&call->filter, filter);
+    if (!br_client_account(call->client, 0, filter_cost(call)) || call->filter.failed)
+        br_client_reject_oversized(call->client, "the filters of all clients take too much memory");
     return call;
 }
 
@@ -61,6 +68,7 @@ void br_call_close(struct br_call *call)
     call->list->count--;
     call->list = NULL;
     br_list_remove(&call->client_link);
+    (void)br_client_account(call->client, filter_cost(call), 0);
     br_blob_release(&call->filter);
     if (call->client->blocking_call == call) {
         call->client->blocking_call = NULL;

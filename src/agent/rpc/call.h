@@ -40,7 +40,7 @@ struct br_call {
     /* The rest belongs to the feature. */
     uint64_t id; /* usually the engine's number for the request */
     uint64_t value;
-    struct br_blob filter; /* freed with the call */
+    struct br_blob filter; /* set by br_call_open_filtered(); read only */
 };
 
 /* Appends a call for `request` to `list`. Without memory it closes the connection and returns NULL. */

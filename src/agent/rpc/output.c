@@ -206,6 +206,14 @@ void br_client_flush(struct br_client *client)
     write_batch(client, &(struct br_record){.shared = NULL}, NULL);
 }
 
+/* Whether a body is empty or exactly one value. A wrong count of pairs would derail the client's decoder. */
+static inline bool is_well_formed(const struct br_blob *body)
+{
+    size_t size = 0;
+    return body->failed || body->size == 0 ||
+           (br_mp_scan(br_blob_bytes(body), &size) == 0 && size == body->size);
+}
+
 void br_client_answer(struct br_client *client, const struct br_rpc_command *command, uint64_t seq,
                       const char *error, struct br_blob *body)
 {
@@ -213,6 +221,7 @@ void br_client_answer(struct br_client *client, const struct br_rpc_command *com
     body = body == NULL ? &empty : body;
     if (body->size == 0 && command != NULL && command->write_error_body != NULL)
         command->write_error_body(body);
+    BR_ASSERT_SLOW(is_well_formed(body));
     br_rpc_write_header(&client->batch, seq, error == NULL ? "" : error);
     br_blob_add(&client->batch, br_blob_bytes(body));
     client->batch.failed |= body->failed;
@@ -249,6 +258,7 @@ void br_call_send_shared(struct br_call *call, struct br_record *record)
         drop_record(client);
         return;
     }
+    BR_ASSERT_SLOW(record->shared != NULL || is_well_formed(&record->body));
     br_rpc_write_header(&client->batch, call->seq, "");
     write_batch(client, record, call);
 }

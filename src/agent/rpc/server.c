@@ -82,9 +82,25 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
     return 0;
 }
 
+/* Whether the server's counts agree with its clients, and exactly the queued clients are in the turn queue. */
+static inline bool is_server_consistent(const struct br_rpc *rpc)
+{
+    size_t open = 0, held = 0;
+    BR_LIST_EACH(link, &rpc->clients)
+    {
+        const struct br_client *client = BR_LIST_OF(link, struct br_client, link);
+        if ((client->state == BR_CLIENT_QUEUED) == br_list_is_empty(&client->turn_link))
+            return false;
+        open += client->state != BR_CLIENT_CLOSED;
+        held += client->held;
+    }
+    return open == rpc->stats.clients + rpc->surplus_count && held <= rpc->stats.held;
+}
+
 void br_rpc_release(struct br_rpc *rpc)
 {
     BR_ASSERT(rpc->handle_count > 0);
+    BR_ASSERT_SLOW(is_server_consistent(rpc));
     if (--rpc->handle_count > 0)
         return;
     BR_ASSERT(rpc->stats.held == 0);

@@ -35,7 +35,7 @@ struct br_rpc_stats {
     uint64_t cut_slow;        /* disconnected: lost records, and then read nothing for a long time */
     uint64_t records_dropped; /* because their client did not read */
     size_t clients;           /* now */
-    size_t held;              /* now: bytes of buffered input and queued output */
+    size_t held;              /* now: bytes of buffered input, long filters and queued output */
 };
 
 struct br_rpc;

@@ -536,6 +536,22 @@ static void test_damaged_requests_do_no_harm(void **state)
     close_client(&last);
 }
 
+/* Thousands of clients with 64 long filters each would take gigabytes, so long filters count towards the limit. */
+static void test_long_filters_count_as_held_memory(void **state)
+{
+    char filter[16001];
+    (void)state;
+    (void)snprintf(filter, sizeof filter, "user:%015995d", 1);
+    start("");
+    struct client client = open_client(0);
+    handshake(&client);
+    command(&client, "stream", 1, "Type", filter);
+    expect_header(&client, 1, "");
+    assert_true(f.rpc->stats.held >= 16000);
+    close_client(&client);
+    expect_nothing_held();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +571,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_costly_commands_take_turns_with_everything_else, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_damaged_requests_do_no_harm, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_long_filters_count_as_held_memory, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
