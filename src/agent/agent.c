@@ -65,7 +65,7 @@ static bool read_options(struct br_agent *agent)
     if (result == BR_FLAGS_HELP) {
         struct br_blob help = BR_BLOB_EMPTY;
         br_options_help(&help);
-        (void)fputs(br_blob_string(&help), stderr);
+        (void)fputs(br_blob_string(&help), stdout);
         br_blob_release(&help);
         return false;
     }

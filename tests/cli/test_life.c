@@ -589,15 +589,13 @@ static void test_tags_change_over_rpc_and_come_back_with_hangup(void **state)
 
     (void)kill(process->pid, SIGHUP);
     expect(process, "Reloading configuration");
-    assert_int_equal(br_session_call(&session, "members", br_bytes(NULL, 0)), 0);
-    assert_int_equal(br_session_read(&session, &answer), 0);
-    assert_non_null(memmem(answer.data, answer.size,
-                           "\x82\xa1"
-                           "a\xa1"
-                           "1\xa1"
-                           "b\xa1"
-                           "2",
-                           9));
+    /* Another thread reads the configuration, so the tags return a little later. */
+    time_t deadline = time(NULL) + 60;
+    do {
+        assert_true(time(NULL) < deadline);
+        assert_int_equal(br_session_call(&session, "members", br_bytes(NULL, 0)), 0);
+        assert_int_equal(br_session_read(&session, &answer), 0);
+    } while (!memmem(answer.data, answer.size, "\202\241a\2411\241b\2412", 9));
     br_session_close(&session);
     (void)kill(process->pid, SIGTERM);
     expect_end(process, 1);

@@ -187,3 +187,9 @@ def test_burst_of_events_arrives_whole(lab):
     threading.Thread(target=sender.rpc().socket.sendall, args=(request * 2000,), daemon=True).start()
     assert all(sender.rpc().read()["Error"] == "" for _ in range(2000))
     until(lambda: len(lab.reports("user")) == 2000, 10, lambda: f"all events, not {len(lab.reports('user'))}")
+
+
+@interop(**OURS)
+def test_requested_help_goes_to_stdout(lab):
+    code, out, errors = lab.command("ours", "agent", "-help")
+    assert (code, errors) == (0, "") and "-retry-join" in out
