@@ -302,6 +302,18 @@ void br_kv_write_session(struct br_writer *w, const struct br_kv_session *sessio
     br_write_u8(w, session->flags);
 }
 
+void br_kv_read_position(struct br_reader *r, struct br_kv_position *position)
+{
+    br_kv_read_name(r, &position->after);
+    position->extent = br_kv_read_number(r, BR_KV_COUNTER_MAX);
+}
+
+void br_kv_write_position(struct br_writer *w, const struct br_kv_position *position)
+{
+    br_kv_write_name(w, position->after);
+    br_kv_write_number(w, position->extent);
+}
+
 /* A key size of 0 announces the hash instead. */
 void br_kv_read_want(struct br_reader *r, struct br_kv_want *want, struct br_kv_dot *dots)
 {

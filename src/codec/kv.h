@@ -109,8 +109,8 @@ enum br_kv_kind {
     BR_KV_CONTEXT,   /* my whole context, as of this moment or an earlier one of the session */
     BR_KV_BRANCHES,  /* branches of my hash tree */
     BR_KV_LEAVES,    /* keys below branches */
-    BR_KV_DONE,      /* I have told you all that you asked in this session */
-    BR_KV_RESET,     /* you were away beyond the horizon: take my state whole */
+    BR_KV_EXTENSION, /* enum br_kv_extension */
+    BR_KV_RESET,     /* reserved */
     BR_KV_KIND_END
 };
 
@@ -143,7 +143,7 @@ void br_kv_write_ack(struct br_writer *w, const struct br_kv_ack *ack);
 
 /*
  * All messages of a comparison (WANT to RESET) begin with the session: a number that the side which began it chose; 0
- * outside of a comparison. DONE has nothing else but a status (0: complete), RESET nothing at all.
+ * outside of a comparison.
  */
 struct br_kv_session {
     uint64_t id;   /* below 2^32 */
@@ -151,6 +151,25 @@ struct br_kv_session {
 };
 void br_kv_read_session(struct br_reader *r, struct br_kv_session *session);
 void br_kv_write_session(struct br_writer *w, const struct br_kv_session *session);
+
+/*
+ * BR_KV_EXTENSION has session 0 with the flag for a push, the name, and one of these bytes. Members of version 0.1
+ * ignore such a message silently, and later ones ignore bytes that they do not know.
+ */
+enum br_kv_extension {
+    BR_KV_OFFER = 1, /* a dot: the sender's log has the writes of that actor up to this one */
+    BR_KV_PULL,      /* a position with the bytes wanted */
+    BR_KV_BATCH,     /* the position of the pull with the newest counter of the log, then writes with keys */
+    BR_KV_FULL,      /* two bytes: the limit at which the named member refuses writes, and the hops left */
+    BR_KV_CLOCK,     /* a byte, 1 if an answer is wanted; the wall time in seconds */
+};
+
+struct br_kv_position {
+    struct br_kv_dot after; /* its counter may be 0 */
+    uint64_t extent;        /* PULL: bytes; BATCH: a counter */
+};
+void br_kv_read_position(struct br_reader *r, struct br_kv_position *position);
+void br_kv_write_position(struct br_writer *w, const struct br_kv_position *position);
 
 /* An item of WANT: a key by name, or by hash when the name is not known (all keys of that hash are meant). */
 struct br_kv_want {

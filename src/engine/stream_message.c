@@ -9,13 +9,19 @@
 
 /* ---- writing ---- */
 
+/* Bulk data of modules is sent as it is: LZW is slower than a LAN, and makes random bytes a third longer. */
+#define COMPRESSED_USER_MAX 8192
+
 static int send_message(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes message)
 {
     bool dialled = stream->purpose != BR_STREAM_THEIRS;
     br_frame_free(&stream->out, &engine->core.alloc);
     stream->out = (struct br_frame){0};
     stream->out_sent = 0;
-    return br_frame_write(&engine->wire, &engine->scratch, message, dialled, &stream->out);
+    struct br_wire wire = engine->wire;
+    if (stream->purpose == BR_STREAM_USER && message.size > COMPRESSED_USER_MAX)
+        wire.compression = false;
+    return br_frame_write(&wire, &engine->scratch, message, dialled, &stream->out);
 }
 
 static int send_state(struct bruit_engine *engine, struct br_stream *stream, bool join)

@@ -79,6 +79,23 @@ struct world *kv_cluster(uint64_t seed, uint32_t count)
     return w;
 }
 
+struct world *kv_cluster_with(uint64_t seed, uint32_t count, const struct bruit_kv_options *options,
+                              bool has_disks)
+{
+    static struct bruit_kv_options copy;
+    struct world *w = kv_world(seed);
+    w->has_disks = w->config.has_store = has_disks;
+    bruit_kv_options_default(&copy);
+    if (options != NULL)
+        copy = *options;
+    kv_options = &copy;
+    for (uint32_t i = 0; i < count; i++)
+        kv_start(w, world_add(w));
+    assert_true(world_wait_all_alive(w, 60 * S));
+    world_run(w, 5 * S);
+    return w;
+}
+
 void kv_restart(struct world *w, uint32_t i, uint32_t seed_node)
 {
     struct world_node *node = &w->nodes[i];
@@ -112,6 +129,19 @@ int kv_put_how(struct world *w, uint32_t node, const char *key, const char *valu
 void kv_put(struct world *w, uint32_t node, const char *key, const char *value)
 {
     assert_int_equal(kv_put_how(w, node, key, value, NULL, NULL), 0);
+}
+
+void kv_put_many(struct world *w, uint32_t node, uint32_t first, uint32_t count, size_t size)
+{
+    static const uint8_t value[BRUIT_KV_VALUE_MAX];
+    for (uint32_t i = first; i < first + count; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "key-%07u", i);
+        assert_int_equal(bruit_kv_put(w->nodes[node].engine, world_bytes(key),
+                                      (struct bruit_bytes){value, size}, NULL, NULL, w->now),
+                         0);
+    }
+    world_settle(w, node);
 }
 
 void kv_delete(struct world *w, uint32_t node, const char *key)

@@ -12,6 +12,9 @@
 /* A world whose members carry the module, without any; and one of `count` who know each other and the time. */
 struct world *kv_world(uint64_t seed);
 struct world *kv_cluster(uint64_t seed, uint32_t count);
+/* The same with these options (NULL: the defaults), which stay in kv_options. */
+struct world *kv_cluster_with(uint64_t seed, uint32_t count, const struct bruit_kv_options *options,
+                              bool has_disks);
 /* Starts one, which joins n0. */
 void kv_start(struct world *w, uint32_t node);
 /* It is some time in 2023, and `ahead` later. */
@@ -26,6 +29,8 @@ void kv_restart(struct world *w, uint32_t node, uint32_t seed_node);
 int kv_put_how(struct world *w, uint32_t node, const char *key, const char *value,
                const struct bruit_kv_write *how, uint32_t *request);
 void kv_put(struct world *w, uint32_t node, const char *key, const char *value);
+/* Writes the keys "key-0000000" and so on, from number `first`, at one moment. */
+void kv_put_many(struct world *w, uint32_t node, uint32_t first, uint32_t count, size_t size);
 void kv_delete(struct world *w, uint32_t node, const char *key);
 
 /* The winner's value as text, until the next call; NULL: none. And is it this one? */

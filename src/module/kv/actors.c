@@ -26,11 +26,14 @@
 /* After so many stale or new peers in a row, we assume that there are no others. */
 #define MEETINGS 6
 
-/* Nothing is retired while this fraction of actors_max is not reached. */
+/* Actors are retired above this fraction of actors_max, or above actors_kept. */
 #define RETIRE_FRACTION 4
 
 /* The saved time of the last comparison is late by at most this fraction of the horizon. */
 #define PRECISION 16
+
+/* Twice the time that BR_KV_CONFIRMATIONS comparisons take by default. */
+#define CONFIRMATION_WAIT (60 * BRUIT_SECOND)
 
 /* The last write of an actor that others may have seen, and so may have deleted. */
 static uint64_t last_seen(const struct br_kv *kv, uint64_t actor)
@@ -120,20 +123,21 @@ void br_kv_actor_renew_if_impersonated(struct br_kv *kv)
     br_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
 }
 
-/*
- * A disk that was loaded may be a backup that was put back: what we wrote after it was made has the names that we
- * would give next. So whoever writes before enough others have said that they know of no such writes does it as another
- * actor. Each such life costs all others some ten bytes; a member that crashes all the time must not use up actors_max,
- * and trusts its disk in the end.
- */
-void br_kv_actor_prepare_write(struct br_kv *kv)
+/* Without this wait, a member that crashes all the time would use up actors_max for everybody. */
+bool br_kv_actor_awaits_confirmation(const struct br_kv *kv)
 {
     const struct br_kv_context *c = &kv->store.context;
+    return kv->actors.confirmations_due > 0 && c->actor_count >= c->actors_max / 2 &&
+           br_time_since(kv->actors.started_at, br_kv_now(kv)) < CONFIRMATION_WAIT;
+}
+
+/* A loaded disk may be a restored backup, whose next dots belong to writes that others know. */
+bool br_kv_actor_prepare_write(struct br_kv *kv)
+{
     br_kv_actor_renew_if_impersonated(kv);
-    bool may_be_old = kv->actors.confirmations_due > 0;
-    kv->actors.confirmations_due = 0;
-    if (may_be_old && c->actor_count < c->actors_max / 2)
-        (void)renew_actor(kv); /* since it was loaded nothing was written */
+    if (kv->actors.confirmations_due == 0)
+        return !kv->store.is_impersonated;
+    return !br_kv_actor_awaits_confirmation(kv) && renew_actor(kv);
 }
 
 void br_kv_actors_fini(struct br_kv *kv)
@@ -250,7 +254,7 @@ static void collect_actors(struct br_kv *kv, bruit_time now)
     struct br_kv_context *c = &kv->store.context;
     bruit_time horizon = kv->options.horizon, before = now > horizon ? now - horizon : 0;
     uint32_t old = 0;
-    if (c->actor_count <= c->actors_max / RETIRE_FRACTION)
+    if (c->actor_count <= c->actors_max / RETIRE_FRACTION && c->actor_count <= kv->options.actors_kept)
         return; /* remembering is always safe */
     for (uint32_t i = 0; i < c->slot_count; i++) {
         const struct br_kv_actor *actor = &c->actors[i];

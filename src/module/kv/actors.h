@@ -14,9 +14,10 @@ struct br_kv;
 
 struct br_kv_actors {
     uint8_t confirmations_due; /* until we may write under the actor ID of the loaded disk */
-    uint64_t synced_counter;   /* another member has seen our writes up to this one */
-    uint64_t synced_ms;        /* of the loaded record "a", or of our first one */
-    struct br_kv_dot *former;  /* owned; our earlier actors with unseen writes, and the last seen counter */
+    bruit_time started_at;
+    uint64_t synced_counter;  /* another member has seen our writes up to this one */
+    uint64_t synced_ms;       /* of the loaded record "a", or of our first one */
+    struct br_kv_dot *former; /* owned; our earlier actors with unseen writes, and the last seen counter */
     uint32_t former_count;
     uint32_t former_capacity;
 
@@ -32,8 +33,13 @@ void br_kv_actors_fini(struct br_kv *kv);
 uint64_t br_kv_actor_draw(struct br_kv *kv);
 /* Takes a new actor ID if others have seen writes under ours that we have not made. */
 void br_kv_actor_renew_if_impersonated(struct br_kv *kv);
-/* Call this before each write. Takes a new actor ID if the disk may be a restored backup. */
-void br_kv_actor_prepare_write(struct br_kv *kv);
+/*
+ * Call this before each write. Takes a new actor ID if the disk may be a restored backup. Returns false if there is no
+ * safe ID yet; the write must then be refused.
+ */
+bool br_kv_actor_prepare_write(struct br_kv *kv);
+/* Must writes wait until comparisons have confirmed the loaded disk? */
+bool br_kv_actor_awaits_confirmation(const struct br_kv *kv);
 /* Call this before the actor ID changes. Remembers the old one while it has writes that nobody has seen. */
 void br_kv_actor_end(struct br_kv *kv);
 /* Adds an entry to `former`. Returns 0, or BRUIT_ENOMEM. */

@@ -152,6 +152,8 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
                       size_t size)
 {
     const struct br_kv_store *s = &kv->store;
+    if (s->live_keys < s->limits.keys_max && s->bytes + key.size + value.size <= s->limits.bytes_max)
+        return 0;
     uint32_t slot = br_kv_store_find(s, key);
     if (slot == BR_KV_NONE && s->live_keys >= s->limits.keys_max)
         return refuse(BRUIT_EFULL, text, size, "the store is full: keys_max is ", s->limits.keys_max,
@@ -185,7 +187,17 @@ int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, st
     const struct br_kv *kv = br_kv_of(engine);
     if (size > 0)
         text[0] = '\0';
-    return kv == NULL ? BRUIT_ENOENT : check_sizes(kv, key, value, text, size);
+    int status = kv == NULL ? BRUIT_ENOENT : check_sizes(kv, key, value, text, size);
+    if (status != 0)
+        return status;
+    if (!br_kv_disk_has_room(kv, key, value.size + RECORD_MORE))
+        return refuse(BRUIT_EFULL, text, size, "the disk is behind by ", kv->disk.bytes,
+                      " bytes: try again later");
+    if (br_kv_actor_awaits_confirmation(kv))
+        return refuse(
+            BRUIT_EFULL, text, size, "with ", kv->store.context.actor_count,
+            " known writers, a restarted store first has its disk confirmed by others: try again later");
+    return 0;
 }
 
 static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
@@ -208,6 +220,8 @@ static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
 static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const struct bruit_kv_write *how,
                            bool is_delete)
 {
+    if (how->mode != BRUIT_KV_COMPARE && !is_delete)
+        return 0;
     uint32_t slot = br_kv_store_find(&kv->store, key), count = 0;
     uint64_t version = slot == BR_KV_NONE ? 0 : shown_version(kv, slot, &count);
     if (how->mode == BRUIT_KV_COMPARE && how->version != version)
@@ -253,9 +267,8 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
     struct br_kv_before before;
     struct br_kv_write write;
     struct br_kv_merged merged;
-    br_kv_actor_prepare_write(kv);
-    if (kv->store.is_impersonated || !br_kv_disk_has_room(kv, put->key, put->value.size + RECORD_MORE))
-        return BRUIT_EFULL; /* temporary: both end when the disk has caught up */
+    if (!br_kv_actor_prepare_write(kv) || !br_kv_disk_has_room(kv, put->key, put->value.size + RECORD_MORE))
+        return BRUIT_EFULL; /* both are temporary */
     struct br_buf *item = br_kv_item_space(kv, put);
     if (item == NULL)
         return BRUIT_ENOMEM;
@@ -278,6 +291,7 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
                                              .is_delete = put->is_delete,
                                              .hash = br_kv_hash(write.key)});
     br_kv_notify_watchers(kv);
+    br_kv_sync_wake(kv);
     return 0;
 }
 
@@ -328,8 +342,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         return status;
     uint32_t number = 0;
     if (request != NULL) {
-        bruit_time timeout = how->ack_timeout != 0 ? how->ack_timeout : kv->options.ack_timeout;
-        number = br_kv_request_new(kv, how->ack, timeout);
+        number = br_kv_request_new(kv, how->ack, how->ack_timeout);
         if (number == 0)
             return BRUIT_EFULL;
         *request = number;
@@ -371,12 +384,12 @@ int bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *ou
 
 /* ------------------------------------------------------------------ watching */
 
-/* Emits one event until the program reads changes. */
+/* Emits one event until the program reads changes. A full queue takes it too: no later change may follow. */
 void br_kv_notify_watchers(struct br_kv *kv)
 {
     if (kv->is_change_notified || br_kv_store_cursor(&kv->store) == kv->change_notified)
         return;
-    if (bruit_host_emit(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_CHANGED}) == 0)
+    if (br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_CHANGED}) == 0)
         kv->is_change_notified = true;
 }
 
@@ -433,9 +446,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .counter = s->counter,
                                   .change = kv->change_base + br_kv_store_cursor(s),
                                   .peers = count_peers(kv),
-                                  .sync = kv->sync.result,
                                   .synced_at = kv->sync.equal_at,
-                                  .is_incomplete = kv->is_incomplete,
                                   .is_failed = br_kv_disk_is_failed(&kv->disk),
                                   .writes = kv->writes,
                                   .merged = kv->merged,
@@ -445,6 +456,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .bytes_out = kv->bytes_out,
                                   .bytes_in = kv->bytes_in,
                                   .requests = kv->requests.count};
+    br_kv_health_report(kv, out);
     if (out->peers == 0)
         out->sync = BRUIT_KV_ALONE;
     return 0;

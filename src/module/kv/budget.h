@@ -9,14 +9,14 @@
 #include "base/time.h"
 
 struct br_kv_budget {
-    uint64_t rate; /* bytes a second; at least 1 */
+    uint64_t rate; /* bytes a second; 0: no limit */
     int64_t left;
     bruit_time at; /* when `left` was true */
 };
 
 static inline void br_kv_budget_init(struct br_kv_budget *b, uint64_t rate, bruit_time now)
 {
-    *b = (struct br_kv_budget){.rate = rate == 0 ? 1 : rate, .left = (int64_t)rate, .at = now};
+    *b = (struct br_kv_budget){.rate = rate, .left = rate == 0 ? 1 : (int64_t)rate, .at = now};
 }
 
 static inline void br_kv_budget_fill(struct br_kv_budget *b, bruit_time now)
@@ -37,13 +37,15 @@ static inline void br_kv_budget_fill(struct br_kv_budget *b, bruit_time now)
 
 static inline bool br_kv_budget_has(struct br_kv_budget *b, bruit_time now)
 {
-    br_kv_budget_fill(b, now);
+    if (b->rate != 0)
+        br_kv_budget_fill(b, now);
     return b->left > 0;
 }
 
 static inline void br_kv_budget_take(struct br_kv_budget *b, size_t bytes)
 {
-    b->left -= (int64_t)bytes;
+    if (b->rate != 0)
+        b->left -= (int64_t)bytes;
 }
 
 /* When there will be something in it. */

@@ -7,6 +7,7 @@
  *     request.c       our writes that the program waits for: durable here, held by k members
  *     actors.c        our actor ID, long absences, and the collection of old actors
  *     expiry.c        expired values, values of members that are gone, tombstones
+ *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
  *     api.c           the functions of <bruit/kv.h>
  *
@@ -17,6 +18,7 @@
 #ifndef BR_MODULE_KV_CORE_H
 #define BR_MODULE_KV_CORE_H
 
+#include "module/kv/health.h"
 #include "module/host.h"
 #include "module/kv/actors.h"
 #include "module/kv/budget.h"
@@ -42,9 +44,12 @@ struct br_kv {
     struct br_kv_expiry expiry;
     struct br_kv_requests requests;
     struct br_kv_gossip gossip;
+    struct br_kv_log log;
+    struct br_kv_feeds feeds;
     struct br_kv_sync sync;
     struct br_kv_server server;
     struct br_kv_budget budget;
+    struct br_kv_health health;
 
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
     bool is_started; /* there was a write or a message: too late to configure or load */
@@ -59,7 +64,6 @@ struct br_kv {
     size_t scratch_size;
     uint8_t *seen; /* owned; bruit_kv_entry.seen of the last read */
 
-    bool is_incomplete;
     uint64_t writes, merged, resets, clock_ahead, bytes_out, bytes_in;
 };
 

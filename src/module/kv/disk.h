@@ -101,6 +101,9 @@ void br_kv_disk_fini(struct br_kv *kv);
 /* Do the queues have room for the record of `key` with `size` more bytes, and for one more wait? */
 bool br_kv_disk_has_room(const struct br_kv *kv, struct bruit_bytes key, size_t size);
 
+/* Is the disk so far behind that we should not ask others for more data? */
+bool br_kv_disk_is_busy(const struct br_kv *kv);
+
 /* These two enclose every change of a key in the store. */
 void br_kv_disk_before_change(struct br_kv *kv, struct bruit_bytes key, struct br_kv_before *before);
 void br_kv_disk_after_change(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_before *before);

@@ -7,11 +7,16 @@
  *   serve        questions that wait for the budget
  *   requests     missing acknowledgements, and the timeout of a request
  *   alarms       values that expire or whose owner is gone; tombstones to remove
+ *   bursts       pulls, offers, and the expiry of the log
+ *   full         repeats the notice that we refuse writes
  */
 #include "module/kv/core.h"
 
 #include "base/bytes.h"
 #include "base/check.h"
+
+/* Keeps the size of all runs within 32 bits. */
+#define RUN_KEYS_MAX (1u << 25)
 
 struct br_kv *br_kv_of(const struct bruit_engine *engine)
 {
@@ -69,6 +74,8 @@ static bruit_time deadline(const void *self)
     bruit_time next = br_time_min(br_kv_sync_deadline(kv), br_kv_serve_deadline(kv));
     next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(kv)));
     next = br_time_min(next, br_kv_expiry_deadline(kv));
+    next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
+    next = br_time_min(next, br_kv_health_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -81,6 +88,9 @@ static void on_time(void *self)
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_sync_tick(kv);
+    br_kv_log_expire(kv);
+    br_kv_feeds_tick(kv);
+    br_kv_health_tick(kv);
 }
 
 /* ------------------------------------------------------------------ options */
@@ -93,7 +103,7 @@ void bruit_kv_options_default(struct bruit_kv_options *options)
                                          .bytes_max = limits.bytes_max,
                                          .siblings_max = limits.siblings_max,
                                          .actors_max = limits.actors_max,
-                                         .sync_budget = 262144,
+                                         .actors_kept = 1024,
                                          .sync_interval = 10 * BRUIT_SECOND,
                                          .horizon = 7 * 24 * 3600 * BRUIT_SECOND,
                                          .ttl_grace = 10 * BRUIT_SECOND,
@@ -106,7 +116,7 @@ void bruit_kv_options_default(struct bruit_kv_options *options)
 static bool is_sane(const struct bruit_kv_options *o)
 {
     return o->struct_size == sizeof *o && o->keys_max > 0 && o->bytes_max > 0 && o->siblings_max >= 2 &&
-           o->siblings_max <= BR_KV_SIBLINGS_MAX && o->actors_max > 0 && o->sync_budget > 0 &&
+           o->siblings_max <= BR_KV_SIBLINGS_MAX && o->actors_max > 0 &&
            o->sync_budget <= (UINT64_C(1) << 40) && o->horizon > 0 && o->ack_timeout > 0 &&
            o->changes_max >= 16 && o->changes_max <= 1048576;
 }
@@ -119,6 +129,8 @@ static void open_store(struct br_kv *kv)
     limits.bytes_max = kv->options.bytes_max;
     limits.siblings_max = kv->options.siblings_max;
     limits.actors_max = kv->options.actors_max;
+    /* Until its first comparison ends, a newcomer may have a run for each value. */
+    limits.runs_max += 2 * (limits.keys_max < RUN_KEYS_MAX ? limits.keys_max : RUN_KEYS_MAX);
     limits.changes_max = kv->options.changes_max;
     br_kv_store_init(&kv->store, kv->alloc, &limits, br_kv_actor_draw(kv), secret);
     kv->life = (uint32_t)br_kv_actor_draw(kv);
@@ -162,10 +174,12 @@ static int init(void *self, struct bruit_host *host)
     kv->host = host;
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
-    kv->requests.due_at = BRUIT_NEVER;
+    kv->requests.due_at = kv->feeds.due_at = BRUIT_NEVER;
+    kv->actors.started_at = br_kv_now(kv);
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(kv);
     br_kv_sync_init(kv);
+    br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     return kv->seen == NULL ? BRUIT_ENOMEM : 0;
@@ -178,6 +192,8 @@ static void fini(void *self)
     br_kv_requests_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_sync_fini(kv);
+    br_kv_feeds_fini(kv);
+    br_kv_log_fini(kv);
     br_kv_expiry_fini(kv);
     br_kv_disk_fini(kv);
     br_kv_actors_fini(kv);

@@ -4,6 +4,8 @@
  *     replication/message.c     peers, sending, and dispatching what arrives
  *     replication/apply.c       passes writes of others to the store, the disk and the watchers
  *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
+ *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
+ *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/serve.c       comparison with a peer: answers its questions
@@ -11,6 +13,7 @@
 #ifndef BR_MODULE_KV_REPLICATION_H
 #define BR_MODULE_KV_REPLICATION_H
 
+#include "base/ring.h"
 #include "base/buf.h"
 #include "module/broadcast_log.h"
 #include "module/kv/store/map.h"
@@ -33,6 +36,7 @@ enum {
     BR_KV_STALE = 16,  /* the sender was away for longer than the horizon */
     BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
     BR_KV_NEW = 64,    /* the sender started empty, and has met only new or stale peers */
+    BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 };
 
 struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
@@ -47,11 +51,19 @@ struct bruit_bytes br_kv_read_from(struct br_reader *r);
 /* Writes type, kind, session and our name: at most BR_KV_BEGIN_MAX bytes. */
 void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id,
                          uint8_t flags);
+void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, struct bruit_bytes name);
 #define BR_KV_BEGIN_MAX 288
+
+/* Our wall time may end a BR_KV_DIGEST. Version 0.1 neither sends nor reads it. */
+void br_kv_write_clock(const struct br_kv *kv, struct br_writer *w);
+void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
 /* Sends a datagram, or opens a stream if the message is too long. Returns 0, or the error of the host. */
 int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
 int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message);
+
+/* Gossips a message to all peers. Returns 0 without a peer or without memory. */
+bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message);
 
 /* The hook on_message. */
 void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
@@ -84,6 +96,7 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put);
 void br_kv_item_fill(struct br_buf *item, const struct br_kv_write *write);
 struct bruit_bytes br_kv_item_bytes(const struct br_buf *item);
 
+bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item);
 /* Broadcasts our write, or announces it if it does not fit into a datagram. */
 void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size);
@@ -95,6 +108,53 @@ void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack,
 void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes message);
 void br_kv_on_announce(struct br_kv *kv, struct br_reader *r);
 void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
+
+/* ---- log.c ---- */
+
+/* Bytes of a batch, or of an answer with BR_KV_BULK. Merging them takes a few milliseconds. */
+#define BR_KV_BULK_MAX 262144
+
+/* A receiver asks for larger answers only while they arrive within this time, so slow links do not time out. */
+#define BR_KV_QUICK (300 * BRUIT_MILLISECOND)
+
+struct br_kv_log {
+    struct br_ring segments; /* the oldest first */
+    size_t size;             /* their memory */
+};
+
+void br_kv_log_init(struct br_kv *kv);
+void br_kv_log_fini(struct br_kv *kv);
+/* Copies an exposed write into the log. Returns false without memory or without a peer. */
+bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item);
+bruit_time br_kv_log_deadline(const struct br_kv *kv);
+void br_kv_log_expire(struct br_kv *kv);
+void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r);
+
+/* ---- feed.c ---- */
+
+/* Measures whether our writes come faster than gossip should carry them. */
+struct br_kv_pace {
+    bruit_time busy_until;
+    bool is_burst;
+};
+
+struct br_kv_feeds {
+    struct br_kv_feed *items; /* owned; one for each actor with a current burst */
+    uint32_t count;
+    uint32_t capacity;
+    bruit_time due_at;              /* no feed has a timer before this */
+    struct br_kv_pace small, large; /* separate, so that a burst of large values does not delay small ones */
+};
+
+void br_kv_feeds_fini(struct br_kv *kv);
+void br_kv_feeds_tick(struct br_kv *kv);
+/* Sends our exposed write to the others: by gossip, or as part of a burst. */
+void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Are we pulling the writes of this actor? And does any feed know of writes that we lack? */
+bool br_kv_is_following(const struct br_kv *kv, uint64_t actor);
+bool br_kv_feeds_are_behind(const struct br_kv *kv);
+void br_kv_on_offer(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
 /* ---- sync.c and sync_reply.c ---- */
 
@@ -156,12 +216,16 @@ struct br_kv_sync {
     uint8_t *push; /* an unfinished message with keys that the peer lacks */
     size_t push_size;
     size_t push_capacity;
+    size_t pushed;    /* bytes sent so far */
+    uint32_t refused; /* keys that did not fit into the store */
 
     /* The open question. */
     uint32_t id;
     struct br_buf *question; /* held, to be repeated */
     uint32_t attempts;
+    bruit_time asked_at;
     bruit_time repeat_at;
+    uint8_t bulk; /* BR_KV_BULK while answers are large and quick, else 0 */
 
     /* The next comparison. */
     bruit_time at;   /* BRUIT_NEVER: none is planned */
@@ -171,6 +235,8 @@ struct br_kv_sync {
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
     uint32_t failures;         /* incomplete ones in a row */
+    bool is_in_use;            /* we or a peer have had a write */
+    bruit_node yielded_to;     /* the last newcomer that we left to compare with us */
     bruit_time equal_at;       /* the end of the last complete one */
     uint64_t count;            /* complete ones */
 };
@@ -179,6 +245,10 @@ void br_kv_sync_init(struct br_kv *kv);
 void br_kv_sync_fini(struct br_kv *kv);
 /* Plans a comparison with `node` (0: any peer) after one to two times `delay`. */
 void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay);
+/* We lack writes of an actor up to `dot`, which `node` (0: some peer) has. Plans a comparison. */
+void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot);
+/* We or a peer have data: ends the long interval of an unused store. */
+void br_kv_sync_wake(struct br_kv *kv);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);

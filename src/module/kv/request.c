@@ -2,13 +2,13 @@
  * Our writes that the program waits for: until they are durable here, and until k members hold them.
  *
  * A member that should hold a write receives it directly, with a number, and confirms it when it is durable there. At
- * first as many members are asked as are missing. After each ASK_AGAIN, those without an answer are asked again, and
- * one more member for each holder that is still missing. So a few members that do not answer cost time but do not
- * prevent the result. At the timeout the program is told how many hold the write.
+ * first as many members are asked as are missing, preferably those that confirmed earlier writes. If they are late,
+ * each further round asks four times as many. So a member in a small partition soon finds the few that it can reach,
+ * and then keeps to them. At the timeout the program is told how many hold the write.
  *
  *     state       event                                       next state
  *     STORING     the write is durable, and needs holders     ASKING
- *     STORING     any other result of the disk                REPORTING
+ *     STORING     any other result, or the timeout            REPORTING
  *     ASKING      enough members hold it, or the timeout      REPORTING
  *     REPORTING   the queue of events takes the result        (the slot is free)
  */
@@ -20,6 +20,12 @@
 #define ASK_AGAIN (500 * BRUIT_MILLISECOND)
 #define EMIT_AGAIN (100 * BRUIT_MILLISECOND)
 #define ASKED_MAX 128
+/* A very short timeout means "do not wait for others". It must not fail on a healthy disk. */
+#define DISK_TIMEOUT_MIN BRUIT_SECOND
+/* The first round lasts this long plus three usual answer times. Later rounds double it, up to ASK_AGAIN. */
+#define ROUND_MIN (30 * BRUIT_MILLISECOND)
+/* With more open requests, late answers probably mean overload, which wider rounds would make worse. */
+#define WIDENING_MAX 16
 
 enum request_state { STORING, ASKING, REPORTING };
 enum holder_answer { SILENT, HOLDS, REFUSES };
@@ -27,6 +33,7 @@ enum holder_answer { SILENT, HOLDS, REFUSES };
 struct br_kv_holder {
     bruit_node node;
     enum holder_answer answer;
+    bruit_time asked_at; /* the last time; BRUIT_NEVER: not yet */
 };
 
 struct br_kv_request {
@@ -34,9 +41,11 @@ struct br_kv_request {
     enum request_state state;
     uint32_t wanted;
     uint32_t held;
+    uint32_t round;
     int error; /* REPORTING */
     struct br_kv_dot dot;
     bruit_time deadline;
+    bruit_time disk_deadline; /* applies in STORING instead */
     bruit_time retry_at;
     struct br_buf *item;        /* held from ASKING on */
     struct br_kv_holder *asked; /* owned */
@@ -69,11 +78,11 @@ static bool grow_slots(struct br_kv *kv)
 
 static struct br_kv_request *find_free(struct br_kv *kv, uint32_t *number)
 {
-    uint32_t slot = 0;
     if (kv->requests.count == kv->requests.capacity && !grow_slots(kv))
         return NULL;
+    uint32_t slot = kv->requests.last % kv->requests.capacity; /* requests mostly end in order */
     while (kv->requests.slots[slot].number != 0)
-        slot++;
+        slot = (slot + 1) % kv->requests.capacity;
     if (++kv->requests.last > UINT32_MAX / BRUIT_KV_REQUESTS_MAX)
         kv->requests.last = 1;
     *number = kv->requests.last * BRUIT_KV_REQUESTS_MAX + slot;
@@ -89,10 +98,13 @@ uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout
     struct br_kv_request *r = find_free(kv, &number);
     if (r == NULL)
         return 0;
-    *r = (struct br_kv_request){.number = number,
-                                .wanted = wanted == 0 ? 1 : wanted,
-                                .deadline = br_time_add(br_kv_now(kv), timeout),
-                                .retry_at = BRUIT_NEVER};
+    *r = (struct br_kv_request){
+        .number = number,
+        .wanted = wanted == 0 ? 1 : wanted,
+        .deadline = br_time_add(br_kv_now(kv), timeout != 0 ? timeout : kv->options.ack_timeout),
+        .disk_deadline =
+            timeout == 0 ? BRUIT_NEVER : br_time_add(br_kv_now(kv), br_time_max(timeout, DISK_TIMEOUT_MIN)),
+        .retry_at = BRUIT_NEVER};
     kv->requests.count++;
     kv->requests.due_at = br_time_min(kv->requests.due_at, r->deadline);
     return number;
@@ -135,6 +147,7 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
     done.wanted = r->wanted;
     done.held = r->held;
     done.error = r->error;
+    done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {.type = BRUIT_EVENT_KV_DONE,
                                 .request = r->number,
                                 .error = r->error,
@@ -163,37 +176,85 @@ static void choose_random(struct br_kv *kv, struct br_kv_request *r, uint32_t co
     uint32_t first = r->asked_count, room = r->asked_capacity - first;
     uint64_t seen = 0;
     count = count < room ? count : room;
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+    for (bruit_node node = 0; count > 0 && (node = br_kv_next_peer(kv, node)) != 0;) {
         if (first > 0 && was_asked(r, node))
             continue;
         uint64_t place = seen < count ? seen : bruit_host_random_below(kv->host, seen + 1);
         seen++;
         if (place >= count)
             continue;
-        r->asked[first + place] = (struct br_kv_holder){.node = node};
+        r->asked[first + place] = (struct br_kv_holder){.node = node, .asked_at = BRUIT_NEVER};
         if (first + place >= r->asked_count)
             r->asked_count = first + (uint32_t)place + 1;
     }
 }
 
-/* A write that is not durable yet has no timeout: the disk says what becomes of it, and only then is it known. */
 static bruit_time request_deadline(const struct br_kv_request *r)
 {
-    if (r->state == REPORTING)
-        return r->retry_at;
-    return r->state == ASKING ? br_time_min(r->deadline, r->retry_at) : BRUIT_NEVER;
+    if (r->state == STORING)
+        return r->disk_deadline;
+    return r->state == REPORTING ? r->retry_at : br_time_min(r->deadline, r->retry_at);
 }
 
-/* Those who have not said anything, and for each that is still missing one more. */
+static void set_responder(struct br_kv *kv, bruit_node node, bool responds)
+{
+    bruit_node *place = NULL;
+    for (uint32_t i = BR_KV_RESPONDERS_MAX; i-- > 0;) {
+        bruit_node *entry = &kv->requests.responders[i];
+        if (*entry == node || (*entry != 0 && !bruit_host_is_peer(kv->host, *entry)))
+            *entry = 0;
+        if (*entry == 0)
+            place = entry;
+    }
+    if (responds && place != NULL)
+        *place = node;
+}
+
+/* Adds up to `count` peers: first responders, then random ones. */
+static void choose_holders(struct br_kv *kv, struct br_kv_request *r, uint32_t count)
+{
+    for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX && count > 0 && r->asked_count < r->asked_capacity; i++) {
+        bruit_node node = kv->requests.responders[i];
+        if (node == 0 || !bruit_host_is_peer(kv->host, node) || was_asked(r, node))
+            continue;
+        r->asked[r->asked_count++] = (struct br_kv_holder){.node = node, .asked_at = BRUIT_NEVER};
+        count--;
+    }
+    choose_random(kv, r, count);
+}
+
+/* How many peers this round asks for each missing holder. A large write needs a stream for each, and those are few. */
+static uint32_t round_width(const struct br_kv *kv, const struct br_kv_request *r)
+{
+    if (r->round == 0 || kv->requests.count > WIDENING_MAX)
+        return 1;
+    return br_kv_fits_datagram(kv, br_kv_item_bytes(r->item)) ? 1u << 2 * r->round : 2;
+}
+
 static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
 {
     BR_ASSERT(r->state == ASKING);
     BR_ASSERT(r->held < r->wanted);
-    choose_random(kv, r, r->wanted - r->held);
-    for (uint32_t i = 0; i < r->asked_count; i++)
-        if (r->asked[i].answer == SILENT && bruit_host_is_peer(kv->host, r->asked[i].node))
-            (void)br_kv_send_write(kv, r->asked[i].node, r->item, r->number); /* lost: asked again */
-    r->retry_at = br_time_add(br_kv_now(kv), ASK_AGAIN);
+    bruit_time now = br_kv_now(kv);
+    bruit_time duration = br_time_min((ROUND_MIN + 3 * kv->requests.answer_time) << r->round, ASK_AGAIN);
+    r->retry_at = br_time_add(now, duration);
+    choose_holders(kv, r, (r->wanted - r->held) * round_width(kv, r));
+    for (uint32_t i = 0; i < r->asked_count; i++) {
+        struct br_kv_holder *holder = &r->asked[i];
+        bool is_late = holder->asked_at != BRUIT_NEVER;
+        if (holder->answer != SILENT || !bruit_host_is_peer(kv->host, holder->node))
+            continue;
+        if (is_late)
+            set_responder(kv, holder->node, false);
+        if (is_late && br_time_since(holder->asked_at, now) < ASK_AGAIN) {
+            r->retry_at = br_time_min(r->retry_at, br_time_add(holder->asked_at, ASK_AGAIN));
+            continue;
+        }
+        holder->asked_at = now;
+        (void)br_kv_send_write(kv, holder->node, r->item, r->number); /* lost: asked again */
+    }
+    r->round += duration < ASK_AGAIN;
+
     kv->requests.due_at = br_time_min(kv->requests.due_at, request_deadline(r));
 }
 
@@ -201,7 +262,7 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
                            int error)
 {
     struct br_kv_request *r = find_request(kv, number);
-    if (r == NULL)
+    if (r == NULL || r->state != STORING)
         return;
     r->dot = dot;
     r->held = error == 0;
@@ -228,6 +289,9 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
             continue;
         asked->answer = status == 0 ? HOLDS : REFUSES;
         r->held += status == 0;
+        set_responder(kv, node, status == 0);
+        bruit_time took = br_time_min(br_time_since(asked->asked_at, br_kv_now(kv)), ASK_AGAIN);
+        kv->requests.answer_time = (3 * kv->requests.answer_time + took) / 4;
     }
     if (r->held >= r->wanted)
         report_result(kv, r, 0);
@@ -237,11 +301,13 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
 
 static void tick_request(struct br_kv *kv, struct br_kv_request *r, bruit_time now)
 {
-    if (r->state == REPORTING && r->retry_at <= now)
+    if (request_deadline(r) > now)
+        return;
+    if (r->state == REPORTING)
         report_result(kv, r, r->error);
-    else if (r->state == ASKING && r->deadline <= now)
-        report_result(kv, r, BRUIT_ETIMEOUT);
-    else if (r->state == ASKING && r->retry_at <= now)
+    else if (r->deadline <= now)
+        report_result(kv, r, r->state == ASKING ? BRUIT_ETIMEOUT : BRUIT_EBUSY);
+    else
         ask_holders(kv, r);
 }
 

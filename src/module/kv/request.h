@@ -7,18 +7,25 @@
 
 struct br_kv;
 
+#define BR_KV_RESPONDERS_MAX 16
+
 struct br_kv_requests {
     struct br_kv_request *slots; /* owned; at most BRUIT_KV_REQUESTS_MAX */
     uint32_t capacity;
     uint32_t count;
-    uint32_t last;     /* counts requests, to make their numbers unique */
-    bruit_time due_at; /* no request has a timer before this */
+    uint32_t last;                               /* counts requests, to make their numbers unique */
+    bruit_time due_at;                           /* no request has a timer before this */
+    bruit_node responders[BR_KV_RESPONDERS_MAX]; /* peers that confirmed their last write; 0: a free place */
+    bruit_time answer_time;                      /* smoothed time until a confirmation */
 };
 
 void br_kv_requests_fini(struct br_kv *kv);
 void br_kv_requests_tick(struct br_kv *kv);
 
-/* Returns the number of a new request, or 0 at the limit or without memory. The others ignore unknown numbers. */
+/*
+ * Returns the number of a new request, or 0 at the limit or without memory. `timeout` 0: options.ack_timeout for the
+ * peers, and none for our disk. The functions below ignore unknown numbers.
+ */
 uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout);
 /* Ends a request without an event. */
 void br_kv_request_drop(struct br_kv *kv, uint32_t number);

@@ -187,6 +187,7 @@ static void list_figures(struct br_report *report, const uint64_t figures[BR_FIG
         {BR_STATE_BACKUPS, "backups", "of these with an old backup put back"},
         {BR_STATE_PARTITIONS, "partitions", "partitions"},
         {BR_STATE_OTHER_FAULTS, "other_faults", "pauses, failing disks, wrong clocks, lossy ways"},
+        {BR_STATE_BURSTS, "bursts", "bursts of writes"},
         {BR_STATE_HERMITS, "hermits", "nodes that went on by themselves before an absence"},
         {BR_STATE_RESETS, "resets", "nodes that came back beyond the horizon, and were forgotten"},
     };

@@ -51,10 +51,10 @@ struct br_write {
     uint32_t words;
     uint32_t size; /* of the value */
     bool is_delete;
-    bool is_owned;  /* dies with its writer */
-    bruit_time ttl; /* 0: for ever */
-    bool is_buried; /* replaced or deleted, and everybody who ran knew it */
-    bool is_spread; /* somebody else has shown it */
+    bool is_owned;   /* dies with its writer */
+    bruit_time ttl;  /* 0: for ever */
+    bool is_buried;  /* replaced or deleted, and everybody who ran knew it */
+    bool is_spread;  /* somebody else has shown it */
     bool may_return; /* its writer was away beyond the horizon, and cannot know that others have seen it */
     uint8_t wanted;
     uint8_t held; /* as the writer was told */
@@ -108,6 +108,7 @@ struct br_state_world {
     bool has_wrong_clocks; /* from the beginning, and others after a restart */
     bool has_bad_disks;    /* they fail again and again */
     bool has_hermits;      /* some are cut off from all before they are absent, and write, crash and write */
+    bool has_many_writers; /* 10,000 members have written and are gone */
     bruit_time horizon;    /* 0: the default, which no run reaches; else the others forget who is absent */
 };
 
@@ -129,12 +130,13 @@ enum br_state_figure {
     BR_STATE_OTHER_FAULTS,
     BR_STATE_HERMITS, /* who went on writing while cut off from all, before an absence */
     BR_STATE_RESETS,  /* stores that were away for longer than the horizon, among others that had forgotten */
-    BR_STATE_EXCUSED,  /* writes that need not have survived, and did not */
+    BR_STATE_EXCUSED, /* writes that need not have survived, and did not */
     BR_STATE_QUIET_MS, /* from the end of the faults to equal stores, all epochs together */
     BR_STATE_EPOCHS,
     BR_STATE_FLEETING, /* times a value was shown beside one that had replaced it */
     BR_STATE_HALF, /* values beside one that need not have survived and had replaced them, when all is quiet */
     BR_STATE_MORTAL, /* writes with a lifetime */
+    BR_STATE_BURSTS,
     BR_STATE_FIGURES,
 };
 
@@ -167,9 +169,9 @@ struct br_state_node {
     uint32_t request_capacity;
     uint64_t actor; /* of its last write; and that one's count */
     uint64_t counter;
-    bruit_time disk_lost;  /* the last time; 0: never */
-    int64_t wall_offset;   /* of its wall clock, in seconds */
-    uint32_t hermitage;    /* the rule that cuts it off from all */
+    bruit_time disk_lost; /* the last time; 0: never */
+    int64_t wall_offset;  /* of its wall clock, in seconds */
+    uint32_t hermitage;   /* the rule that cuts it off from all */
     bool is_hermit;
     bruit_time down_since; /* BRUIT_NEVER: it runs */
     bruit_time met;        /* when it was last equal with somebody, before it stopped */
@@ -190,6 +192,8 @@ enum br_state_undo_kind {
     BR_UNDO_BACKUP,
     BR_UNDO_JOIN,
     BR_UNDO_HERMIT,
+    BR_UNDO_BURST,
+    BR_UNDO_LIMIT,
 };
 
 struct br_state_undo {
@@ -250,6 +254,8 @@ void br_state_write(struct br_state *state, uint32_t node);
 void br_state_join(struct br_state *state, uint32_t node);
 
 void br_state_draw_world(struct br_state *state);
+/* Adds the writers of has_many_writers to the context of the first node. */
+void br_state_add_writers(struct br_state *state);
 void br_state_log_world(const struct br_state *state);
 
 /* The name of a key, and its number: BR_STATE_NONE when it is none of ours. */

@@ -4,6 +4,8 @@
  * At most a third of the nodes are down at the same time, and there are at most two partitions, so that the rest can
  * continue. A node that loses its disk returns as a new node with the old name.
  */
+#include "sim/world/core.h"
+#include "module/kv/core.h"
 #include "base/time.h"
 #include "sim/state/campaign.h"
 
@@ -12,6 +14,8 @@
 #include <stdlib.h>
 
 #define RULES_MAX 2
+/* A burst has three such waves on average. Each is more than gossip takes at once. */
+#define WAVE_WRITES 40
 /* Of a thousand nodes a few dozens: whoever is cut off is suspected by all others, and half a thousand would be. */
 #define CUT_MAX 25
 /* Who crashed while cut off from all remembers nobody, and asks as an agent does that is told whom to join. */
@@ -32,13 +36,15 @@ enum fault {
     PAUSE,
     FAIL_DISK,
     CLOCK,
+    HANG_DISK,
+    BURST,
     FAULTS
 };
 
 /* Parts in a hundred. */
 static const uint8_t shares[FAULTS] = {
-    [PARTITION] = 18, [LOSS] = 6,    [CRASH] = 16, [CRASH_AT_ONCE] = 10, [LOSE_DISK] = 10,
-    [BACKUP] = 6,     [ABSENCE] = 6, [PAUSE] = 14, [FAIL_DISK] = 6,      [CLOCK] = 8};
+    [PARTITION] = 16, [LOSS] = 6,   [CRASH] = 14,    [CRASH_AT_ONCE] = 9, [LOSE_DISK] = 9, [BACKUP] = 6,
+    [ABSENCE] = 6,    [PAUSE] = 11, [FAIL_DISK] = 6, [CLOCK] = 7,         [HANG_DISK] = 4, [BURST] = 6};
 
 /* ------------------------------------------------------------------ ends */
 
@@ -193,6 +199,30 @@ static void go_on_alone(struct br_state *state, uint32_t node)
         leave_for_long(state, node);
 }
 
+static void write_wave(struct br_state *state, uint32_t node)
+{
+    if (state->is_calm || bruit_sim_condition(state->sim, node) != BRUIT_SIM_RUNNING)
+        return;
+    for (uint32_t i = 0; i < WAVE_WRITES && !state->nodes[node].is_doomed && !br_state_is_over(state); i++)
+        br_state_write(state, node);
+    if (br_state_chance(state, 67))
+        br_state_undo_later(state, br_state_between(state, 0, 500 * BRUIT_MILLISECOND), BR_UNDO_BURST, node);
+}
+
+/* Lowers the memory limit of a running store to a little above its contents, or restores it. */
+static void set_limit(struct br_state *state, uint32_t node, bool is_tight)
+{
+    if (is_down(state, node))
+        return;
+    struct br_kv *kv = br_kv_of(bruit_sim_engine(state->sim, node));
+    kv->store.limits.bytes_max = is_tight ? (size_t)kv->store.bytes + 1000 : kv->options.bytes_max;
+    br_state_log(state, "the store of n%u %s", (unsigned)node,
+                 is_tight ? "is almost full" : "has room again");
+    if (is_tight)
+        br_state_undo_later(state, br_state_between(state, BRUIT_SECOND, 15 * BRUIT_SECOND), BR_UNDO_LIMIT,
+                            node);
+}
+
 void br_state_undo_one(struct br_state *state)
 {
     uint32_t first = first_undo(state);
@@ -221,6 +251,8 @@ void br_state_undo_one(struct br_state *state)
         break;
     case BR_UNDO_BACKUP: put_back(state, undo.node); break;
     case BR_UNDO_JOIN: join_again(state, undo.node); break;
+    case BR_UNDO_BURST: write_wave(state, undo.node); break;
+    case BR_UNDO_LIMIT: set_limit(state, undo.node, false); break;
     case BR_UNDO_HERMIT: go_on_alone(state, undo.node); break;
     }
 }
@@ -296,15 +328,14 @@ static void disturb(struct br_state *state, bool is_cut)
 }
 
 /* For good: what was on it is nowhere but at others. */
-static void lose_disk(struct br_state *state, uint32_t node)
+static void lose_disk(struct br_state *state, uint32_t node, bruit_time away)
 {
     br_state_log(state, "n%u loses its disk", (unsigned)node);
     br_state_count(state, BR_STATE_LOST_DISKS, 1);
     bruit_sim_lose_disk(state->sim, node);
     state->nodes[node].disk_lost = bruit_sim_now(state->sim);
     state->nodes[node].is_wiped = true;
-    br_state_undo_later(state, br_state_between(state, BRUIT_SECOND, 20 * BRUIT_SECOND), BR_UNDO_LOST_DISK,
-                        node);
+    br_state_undo_later(state, away, BR_UNDO_LOST_DISK, node);
 }
 
 static void back_up(struct br_state *state, uint32_t node)
@@ -361,6 +392,55 @@ static void pause_for_a_while(struct br_state *state, uint32_t node)
     br_state_undo_later(state, br_state_between(state, BRUIT_SECOND, 15 * BRUIT_SECOND), BR_UNDO_PAUSE, node);
 }
 
+static void hang_disk(struct br_state *state, uint32_t node)
+{
+    bruit_time duration = br_state_between(state, BRUIT_SECOND, 12 * BRUIT_SECOND);
+    if (br_sim_hang_disk(state->sim, node, bruit_sim_now(state->sim) + duration) != 0)
+        return;
+    br_state_log(state, "the disk of n%u hangs for %u s", (unsigned)node,
+                 (unsigned)(duration / BRUIT_SECOND));
+    br_state_count(state, BR_STATE_OTHER_FAULTS, 1);
+}
+
+static void slow_down(struct br_state *state, uint32_t node)
+{
+    struct bruit_sim_rule rule;
+    uint32_t id;
+    bruit_sim_rule_default(&rule);
+    rule.from = (struct bruit_sim_set){&node, 1, true};
+    rule.to = (struct bruit_sim_set){&node, 1, false};
+    rule.delay = rule.jitter = br_state_between(state, 0, BRUIT_SECOND);
+    if (state->rules >= RULES_MAX || bruit_sim_rule_add(state->sim, &rule, &id) != 0)
+        return;
+    state->rules++;
+    br_state_log(state, "rule %u: n%u receives slowly", (unsigned)id, (unsigned)node);
+    br_state_undo_later(state, br_state_between(state, BRUIT_SECOND, 10 * BRUIT_SECOND), BR_UNDO_PARTITION,
+                        id);
+}
+
+/* A burst comes alone, with a newcomer, with a slow receiver, or from two nodes whose stores are almost full. */
+static void start_burst(struct br_state *state, uint32_t node)
+{
+    enum { ALONE, NEWCOMER, SLOW_RECEIVER, TWO_SIDES, KINDS };
+    uint32_t other = draw_victim(state);
+    br_state_log(state, "n%u writes a burst", (unsigned)node);
+    br_state_count(state, BR_STATE_BURSTS, 1);
+    switch (other == node || other == BR_STATE_NONE ? ALONE : br_state_below(state, KINDS)) {
+    case NEWCOMER:
+        crash(state, other);
+        lose_disk(state, other, br_state_between(state, 0, 300 * BRUIT_MILLISECOND));
+        break;
+    case SLOW_RECEIVER: slow_down(state, other); break;
+    case TWO_SIDES:
+        set_limit(state, node, true);
+        set_limit(state, other, true);
+        write_wave(state, other);
+        break;
+    default: break;
+    }
+    write_wave(state, node);
+}
+
 static enum fault draw_fault(struct br_state *state)
 {
     uint32_t luck = br_state_below(state, 100), fault = 0;
@@ -394,7 +474,7 @@ void br_state_fault(struct br_state *state)
         break;
     case LOSE_DISK:
         crash(state, node);
-        lose_disk(state, node);
+        lose_disk(state, node, br_state_between(state, BRUIT_SECOND, 20 * BRUIT_SECOND));
         break;
     case BACKUP: back_up(state, node); break;
     case ABSENCE:
@@ -405,6 +485,8 @@ void br_state_fault(struct br_state *state)
         break;
     case PAUSE: pause_for_a_while(state, node); break;
     case FAIL_DISK: fail_disk(state, node); break;
+    case HANG_DISK: hang_disk(state, node); break;
+    case BURST: start_burst(state, node); break;
     case CLOCK: set_clock(state, node); break;
     default: break;
     }
@@ -417,7 +499,7 @@ static void strike(struct br_state *state, uint32_t node)
 {
     state->nodes[node].is_doomed = true;
     crash(state, node);
-    lose_disk(state, node);
+    lose_disk(state, node, br_state_between(state, BRUIT_SECOND, 20 * BRUIT_SECOND));
 }
 
 void br_state_assassinate(struct br_state *state, uint32_t number)

@@ -28,7 +28,7 @@
 #define PATIENCE (15 * 60 * BRUIT_SECOND)
 #define QUIET (15 * BRUIT_SECOND)
 #define WALL_EVERY (60 * BRUIT_SECOND)
-/* With a short horizon: few, so that actors are forgotten, and enough for a name in each life. */
+/* With a short horizon actors are scarce: so many, and one for each second of faults, since lost disks use them up. */
 #define ACTORS_A_NODE 4
 /* An actor is forgotten two horizons after its last write. */
 #define HORIZONS 3
@@ -229,7 +229,9 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     bruit_kv_options_default(&options);
     if (state->world.horizon != 0) {
         options.horizon = state->world.horizon;
-        options.actors_max = state->config->nodes * ACTORS_A_NODE;
+        options.actors_max = state->config->nodes * ACTORS_A_NODE +
+                             (state->config->keys + state->config->writes) / WRITES_A_SECOND;
+        options.actors_kept = state->config->nodes;
     }
     options.entropy = br_sim_mix(state->config->seed ^ (uint64_t)node << 32 ^ bruit_sim_starts(sim, node));
     (void)bruit_kv_configure(engine, &options); /* what is sane, right after birth */
@@ -486,7 +488,7 @@ static int do_write(struct br_state *state, uint32_t number, const struct plan *
 static void judge_status(struct br_state *state, uint32_t number, const struct plan *plan, int status)
 {
     const struct br_write *write = &state->history.writes[number];
-    if (plan->is_stale && status != BRUIT_ECHANGED)
+    if (plan->is_stale && status == 0)
         br_state_fail(state, "compare", "n%u wrote key-%u though its version had changed (w%u)",
                       (unsigned)write->node, (unsigned)write->key, (unsigned)number);
     else if (!plan->is_stale && status == BRUIT_ECHANGED)
@@ -708,6 +710,7 @@ static void run(struct br_state *state)
         return;
     }
     br_state_log_world(state);
+    br_state_add_writers(state);
     tell_walls(state->sim, state);
     for (uint32_t i = 0; i < EPOCHS && !br_state_is_over(state); i++)
         epoch(state, i);

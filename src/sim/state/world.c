@@ -5,6 +5,7 @@
  *
  * Drawn from a stream of its own, so that a plain world is the same whatever others there may be.
  */
+#include "module/kv/core.h"
 #include "base/bytes.h"
 #include "sim/state/campaign.h"
 
@@ -18,6 +19,8 @@
 
 /* Larger clusters have plain worlds: few seeds of them are run, and long keys and values would not fit into memory. */
 #define NODES_MAX 100
+
+#define MANY_WRITERS 10000
 
 void br_state_draw_world(struct br_state *state)
 {
@@ -35,17 +38,30 @@ void br_state_draw_world(struct br_state *state)
     world->has_hermits = br_rng_below(&rng, 2) == 0;
     if (br_rng_below(&rng, 2) == 0)
         world->horizon = SHORT_HORIZON;
+    else
+        world->has_many_writers = br_rng_below(&rng, 16) == 0;
+}
+
+void br_state_add_writers(struct br_state *state)
+{
+    struct br_kv *kv = br_kv_of(bruit_sim_engine(state->sim, 0));
+    for (uint64_t actor = 1; state->world.has_many_writers && actor <= MANY_WRITERS; actor++) {
+        struct br_kv_dot dot = {actor, 1};
+        if (br_kv_context_reserve(&kv->store.context, &dot, 1) == BR_KV_ACCEPTED)
+            (void)br_kv_context_add(&kv->store.context, dot, br_kv_now(kv));
+    }
 }
 
 void br_state_log_world(const struct br_state *state)
 {
     static const char *const keys[] = {"short keys", "keys of all lengths", "keys of 512 bytes"};
     const struct br_state_world *world = &state->world;
-    br_state_log(state, "a world of %s%s%s%s%s%s%s", keys[world->keys],
+    br_state_log(state, "a world of %s%s%s%s%s%s%s%s", keys[world->keys],
                  world->has_large_values ? ", large values" : "",
                  world->has_uptimes ? ", machines that were started at any time" : "",
                  world->has_wrong_clocks ? ", wrong clocks" : "", world->has_bad_disks ? ", bad disks" : "",
-                 world->has_hermits ? ", hermits" : "", world->horizon != 0 ? ", a short horizon" : "");
+                 world->has_hermits ? ", hermits" : "", world->horizon != 0 ? ", a short horizon" : "",
+                 world->has_many_writers ? ", many writers" : "");
 }
 
 /* ------------------------------------------------------------------ keys */

@@ -51,6 +51,7 @@ struct br_sim_store {
     uint64_t at_token; /* the last of those */
     int at_error;      /* they will not be: why */
     bruit_time ready;  /* when they are; BRUIT_NEVER: nothing is being written */
+    bruit_time hangs_until;
     int error;         /* of every write from now on; 0: none */
     struct br_rng rng;
 };
@@ -286,7 +287,8 @@ static void begin(struct br_sim_node *node)
     store->at_work = store->owed.size;
     store->at_token = store->token;
     store->at_error = store->error;
-    store->ready = br_time_add(br_time_add(node->shard->now, config->disk_latency),
+    bruit_time start = br_time_max(node->shard->now, store->hangs_until);
+    store->ready = br_time_add(br_time_add(start, config->disk_latency),
                                br_sim_up_to(&store->rng, config->disk_jitter));
 }
 
@@ -422,6 +424,15 @@ void br_sim_disk_defaults(struct bruit_sim_config *config)
 {
     config->disk_latency = DISK_LATENCY;
     config->disk_jitter = DISK_JITTER;
+}
+
+int br_sim_hang_disk(struct bruit_sim *sim, uint32_t index, bruit_time until)
+{
+    struct br_sim_store *store = store_of(br_sim_node(sim, index));
+    if (store == NULL)
+        return BRUIT_ENOMEM;
+    store->hangs_until = until;
+    return 0;
 }
 
 int bruit_sim_fail_disk(struct bruit_sim *sim, uint32_t index, int error)

@@ -777,7 +777,8 @@ static void test_names_do_not_run_out(void **state)
         snprintf(key, sizeof key, "k%u", i);
         world_kill(w, 0);
         kv_restart(w, 0, 1);
-        kv_put(w, 0, key, "v");
+        for (uint32_t tries = 0; tries < 60 && kv_put_how(w, 0, key, "v", NULL, NULL) == BRUIT_EFULL; tries++)
+            world_run(w, 1 * S); /* with few names left, it waits until its disk is confirmed */
         world_run(w, 1 * S);
     }
     kv_options = NULL;

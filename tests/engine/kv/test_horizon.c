@@ -318,7 +318,11 @@ enum { ALONE = 5 };
 
 static struct world *forgetful_world(uint64_t seed, bruit_time away)
 {
-    struct world *w = world_with_actors(seed, ALONE + 1, 16);
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.horizon = 3600 * S;
+    options.actors_kept = 0;
+    struct world *w = kv_cluster_with(seed, ALONE + 1, &options, true);
     for (uint32_t i = 0; i < ALONE; i++) {
         kv_put(w, i, "x", "y");
         world_run(w, 1 * S);
@@ -378,8 +382,9 @@ static void hear_while_barred(uint64_t seed, enum br_kv_kind kind)
     world_run(w, 1 * S);
     assert_true(kv_has(w, ALONE, "k", "secret"));
     assert_null(kv_get(w, 0, "k"));
-    barred = BR_KV_DONE;
-    world_run(w, 60 * S);
+    barred = BR_KV_EXTENSION;
+    for (uint32_t i = 0; i < 30 && (i == 0 || kv_stat(w, ALONE).resets == 0); i++)
+        world_run(w, 60 * S); /* it picks its peers at random */
     assert_int_equal(kv_stat(w, ALONE).resets, 1);
     w->passes = NULL;
     world_run(w, 60 * S);
@@ -608,6 +613,8 @@ static void test_nor_do_two_who_have_only_met_each_other(void **state)
 static bool returns_unseen(const struct world *w, uint32_t from, uint32_t to, struct bruit_bytes packet)
 {
     (void)w;
+    if (from == ALONE - 1 && contains(packet, "\xb1\x01\x02", 3))
+        return false; /* the old value's writer knows that it is gone, and a fetch from there would say so */
     return !contains(packet, "\xb1\x01\x06", 3) || (from != ALONE && to != ALONE);
 }
 

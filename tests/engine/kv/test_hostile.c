@@ -121,6 +121,21 @@ static void test_replayed_packets_change_nothing(void **state)
     world_free(w);
 }
 
+/* Three members with a budget of 256 KiB a second. */
+static struct world *budget_cluster(uint64_t seed)
+{
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 262144;
+    struct world *w = kv_world(seed);
+    kv_options = &options;
+    for (uint32_t i = 0; i < 3; i++)
+        kv_start(w, world_add(w));
+    kv_options = NULL;
+    world_run(w, 5 * S);
+    return w;
+}
+
 /* 300 keys that n0 holds, and everybody else who can hear it. */
 static void fill(struct world *w)
 {
@@ -158,7 +173,7 @@ static void ask(struct world *w, struct peer *p, uint32_t number, const char *fr
 static void test_questions_are_answered_within_the_budget(void **state)
 {
     (void)state;
-    struct world *w = kv_cluster(2, 3);
+    struct world *w = budget_cluster(2);
     fill(w);
     struct peer *p = peer_new(w, 0, "n1", 1); /* in the name of a member who carries the module */
     uint64_t before = kv_bytes_sent(w, 0);
@@ -180,7 +195,7 @@ static void test_questions_are_answered_within_the_budget(void **state)
 static void test_who_asks_much_does_not_keep_others_waiting(void **state)
 {
     (void)state;
-    struct world *w = kv_cluster(9, 3);
+    struct world *w = budget_cluster(9);
     fill(w);
     world_cut(w, 1, 2, true); /* for good: n2 can learn from n0 alone */
     world_cut(w, 0, 2, true);
@@ -350,6 +365,7 @@ static void test_a_broken_answer_ends_one_comparison(void **state)
 {
     (void)state;
     struct world *w = kv_cluster(26, 2);
+    kv_put(w, 0, "in", "use");
     struct peer *p = peer_new(w, 0, "n1", 1);
     uint64_t malformed = drops(w, 0, BRUIT_DROP_MALFORMED);
     wait_for_question(w);
@@ -407,6 +423,7 @@ static void test_an_endless_answer_ends(void **state)
 {
     (void)state;
     struct world *w = kv_cluster(27, 3);
+    kv_put(w, 0, "in", "use");
     struct peer *p = peer_new(w, 0, "n1", 1);
     uint32_t lies = 0;
     w->hearing = w;

@@ -24,6 +24,8 @@
 #define DIRTY_AT_ONCE 128
 /* Bytes of the host's queue that are kept free for contexts and dirty keys. */
 #define QUEUE_MARGIN 2097152
+/* Acknowledgements wait behind the backlog, so it is kept to a few transactions. */
+#define BACKLOG_MAX 1048576
 
 void br_kv_disk_init(struct br_kv *kv)
 {
@@ -50,6 +52,11 @@ void br_kv_disk_fini(struct br_kv *kv)
     }
     br_ring_fini(&kv->disk.waits);
     free_dirty(kv);
+}
+
+bool br_kv_disk_is_busy(const struct br_kv *kv)
+{
+    return kv->disk.state == BR_KV_DISK_WORKING && kv->disk.bytes > BACKLOG_MAX;
 }
 
 /* The key is looked up only where its siblings could make the difference. */
@@ -136,6 +143,7 @@ void br_kv_disk_save_context(struct br_kv *kv)
     if (w.failed)
         return; /* no memory: the records d still say it */
     queue_op(kv, br_bytes_text("c"), br_writer_bytes(&w));
+    br_kv_context_saved(&kv->store.context);
     /* Old records "d" may name forgotten actors, of which a restart would then know a part of the writes. */
     while (kv->disk.deltas > 0)
         queue_op(kv, delta_key(key, --kv->disk.deltas), br_bytes(NULL, 0));
@@ -152,7 +160,7 @@ void br_kv_key_dots(const struct br_kv *kv, struct bruit_bytes key, struct br_kv
         out->dots[out->count++] = br_kv_store_dot(s, i);
 }
 
-/* Writes a record "d" with those dots that the context covers and the key does not hold. */
+/* Writes a record "d" with those covered dots that neither the key nor the record "c" has. */
 static void save_gone_dots(struct br_kv *kv, uint32_t slot, const struct br_kv_dot *dots, uint32_t count)
 {
     BR_ASSERT(count <= BR_KV_SIBLINGS_MAX);
@@ -162,7 +170,8 @@ static void save_gone_dots(struct br_kv *kv, uint32_t slot, const struct br_kv_d
     br_write_u8(&w, BR_KV_VERSION);
     for (uint32_t i = 0; i < count; i++)
         if ((slot == BR_KV_NONE || br_kv_store_find_dot(&kv->store, slot, dots[i]) == BR_KV_NONE) &&
-            br_kv_context_covers(&kv->store.context, dots[i]))
+            br_kv_context_covers(&kv->store.context, dots[i]) &&
+            !br_kv_context_is_saved(&kv->store.context, dots[i]))
             br_kv_write_dot(&w, dots[i]);
     BR_ASSERT(!w.failed);
     if (br_writer_size(&w) == 1)

@@ -36,7 +36,7 @@ void br_kv_wait_finish(struct br_kv *kv, struct br_kv_wait *wait, int error)
     } else {
         if (kv->disk.state == BR_KV_DISK_WORKING && error == 0 && wait->dot.actor == kv->store.actor)
             kv->disk.durable = wait->dot.counter;
-        br_kv_gossip_write(kv, wait->dot, wait->item);
+        br_kv_publish(kv, wait->dot, wait->item);
         br_kv_request_durable(kv, wait->request, wait->dot, wait->item, error);
     }
     br_kv_wait_release(kv, wait);

@@ -14,6 +14,7 @@ static void after_merge(struct br_kv *kv, struct bruit_bytes key, const struct b
     if (merged->added > 0)
         br_kv_expiry_on_key(kv, key);
     br_kv_notify_watchers(kv);
+    br_kv_sync_wake(kv);
 }
 
 static void see_stamp(struct br_kv *kv, uint64_t hlc)
@@ -25,15 +26,13 @@ static void see_stamp(struct br_kv *kv, uint64_t hlc)
 }
 
 /* Our context does not cover a refused write, so a later comparison requests it again. */
-static int refuse_write(struct br_kv *kv, int status)
+static int refuse_write(struct br_kv *kv, int status, enum bruit_kv_limit limit)
 {
     BR_ASSERT(status != 0);
-    if (status == BRUIT_EINVAL) {
+    if (status == BRUIT_EINVAL)
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
-    } else {
-        kv->is_incomplete = true;
-        br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
-    }
+    else
+        br_kv_health_refused(kv, limit);
     br_kv_actor_renew_if_impersonated(kv);
     return status;
 }
@@ -43,11 +42,11 @@ int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct 
     struct br_kv_before before;
     *merged = (struct br_kv_merged){.key = BR_KV_NONE};
     if (!br_kv_disk_has_room(kv, write->key, write->value.size))
-        return refuse_write(kv, BRUIT_EFULL);
+        return refuse_write(kv, BRUIT_EFULL, BRUIT_KV_LIMIT_DISK);
     br_kv_disk_before_change(kv, write->key, &before);
     int status = br_kv_store_merge(&kv->store, write, br_kv_now(kv), merged);
     if (status != 0)
-        return refuse_write(kv, status);
+        return refuse_write(kv, status, br_kv_limit_of(merged->refusal));
     see_stamp(kv, write->hlc);
     before.incoming[before.incoming_count++] = write->dot;
     after_merge(kv, write->key, &before, merged);
@@ -74,11 +73,11 @@ int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forw
         size += state->writes[i].value.size;
     }
     if (!br_kv_disk_has_room(kv, state->key, size))
-        return refuse_write(kv, BRUIT_EFULL);
+        return refuse_write(kv, BRUIT_EFULL, BRUIT_KV_LIMIT_DISK);
     br_kv_disk_before_change(kv, state->key, &before);
     int status = br_kv_store_merge_key(&kv->store, state, br_kv_now(kv), &merged);
     if (status != 0)
-        return refuse_write(kv, status);
+        return refuse_write(kv, status, br_kv_limit_of(merged.refusal));
     for (uint32_t i = 0; i < state->write_count; i++)
         if (is_new[i]) {
             see_stamp(kv, state->writes[i].hlc);

@@ -3,7 +3,8 @@
  * it forwards the received bytes. A write that does not fit into a datagram is only announced. A member that lacks it
  * requests it from the announcing member, receives it over a stream, and announces it in turn.
  *
- * Comparisons repair losses (sync.c). A gap in the writes of one actor triggers a comparison.
+ * Comparisons repair losses (sync.c). A gap in the writes of one actor triggers a comparison. Bursts take another
+ * way (feed.c).
  *
  *     write      ack item [name, when ack is not 0]     name: the member that gets the acknowledgement
  *     announce   key dot size name                      name: the member to ask
@@ -14,9 +15,6 @@
 #include "module/kv/core.h"
 #include "module/kv/store/edit.h"
 
-/* Order among our broadcasts: modules with a capability have a queue of their own. */
-#define ORDER 0
-
 /* Type, version, kind, a number of ten bytes, and a name. */
 #define HEAD_MAX 280
 
@@ -25,9 +23,6 @@
 
 /* An item begins with its used size, because its buffer is reserved for the worst case. */
 #define SIZE_SIZE 4
-
-/* Time for messages under way to fill a gap, before a comparison does. */
-#define GAP_DELAY BRUIT_SECOND
 
 /* ------------------------------------------------------------------ items */
 
@@ -38,11 +33,16 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put)
                                .life = put->life,
                                .ttl_ms = put->ttl_ms,
                                .owner = put->owner,
-                               .past_count = BR_KV_PAST_MAX};
+                               .past_count = put->replaces_count};
     /* Its past is what the key holds now, what is given, and what those have pending. */
     uint32_t slot = br_kv_store_find(&kv->store, put->key);
-    if (slot == BR_KV_NONE && put->replaces_count == 0)
-        most.past_count = 0;
+    uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, slot);
+    for (; at != BR_KV_NONE; at = br_kv_store_next(&kv->store, at)) {
+        const struct br_kv_pending *pending = br_kv_store_sibling(&kv->store, at)->pending;
+        most.past_count += 1 + (pending == NULL ? 0 : pending->count);
+    }
+    if (most.past_count > BR_KV_PAST_MAX || br_kv_disk_is_failed(&kv->disk))
+        most.past_count = BR_KV_PAST_MAX; /* a write that is reissued in an outage brings its old past */
     return br_buf_space(kv->alloc, SIZE_SIZE + br_kv_item_size_max(&most));
 }
 
@@ -91,10 +91,9 @@ static uint64_t identity_of(const struct br_kv *kv, struct bruit_bytes item)
 
 static void broadcast_write(struct br_kv *kv, uint64_t counter, uint64_t identity, struct bruit_bytes message)
 {
-    bruit_handle handle = bruit_host_broadcast(kv->host, message, ORDER);
+    bruit_handle handle = br_kv_broadcast(kv, message);
     if (handle == 0)
         return; /* no peer or no memory: a comparison spreads the write */
-    kv->bytes_out += message.size;
     br_told_add(&kv->gossip.sent, counter, identity, handle);
 }
 
@@ -117,13 +116,18 @@ void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_b
     broadcast_write(kv, dot.counter, dot.actor, br_writer_bytes(&w));
 }
 
+bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item)
+{
+    return item.size + HEAD_MAX - BRUIT_NAME_MAX <= bruit_host_message_room(kv->host);
+}
+
 void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
 {
     BR_ASSERT(br_kv_is_exposed(kv, dot));
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
     struct bruit_bytes bytes = br_kv_item_bytes(item);
-    if (bytes.size + HEAD_MAX - BRUIT_NAME_MAX <= bruit_host_message_room(kv->host))
+    if (br_kv_fits_datagram(kv, bytes))
         broadcast_write(kv, dot.counter, identity_of(kv, bytes), write_message(kv, bytes, 0));
     else if (read_item(item, &write, past))
         br_kv_announce_write(kv, dot, write.key, write.value.size);
@@ -199,15 +203,17 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
     if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
     int status = br_kv_apply_write(kv, &write, &merged);
-    if (merged.has_gap)
-        br_kv_sync_soon(kv, 0, GAP_DELAY);
+    bool is_in_burst =
+        br_kv_is_following(kv, write.dot.actor); /* the feed fills gaps and reaches the others */
+    if (merged.has_gap && !is_in_burst)
+        br_kv_sync_gap(kv, 0, write.dot);
     if (tell.ack != 0 && from != 0)
         ack_when_durable(kv, from, tell.ack, write.dot, status);
-    if (status != 0 || !merged.is_news)
+    if (status != 0 || !merged.is_news || (is_in_burst && tell.ack != 0))
         return;
     if (tell.ack == 0)
         broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
-    else if (plain.size + HEAD_MAX - BRUIT_NAME_MAX <= bruit_host_message_room(kv->host))
+    else if (br_kv_fits_datagram(kv, plain))
         broadcast_write(kv, write.dot.counter, identity, write_message(kv, plain, 0));
     else
         br_kv_announce_write(kv, write.dot, write.key, write.value.size);
@@ -255,6 +261,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
+    br_kv_health_on_dot(kv, a.dot);
     if (br_kv_context_covers(&kv->store.context, a.dot))
         (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
     else if (from != 0 && !is_fetched(kv, a.dot))

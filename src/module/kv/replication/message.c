@@ -59,6 +59,33 @@ void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind 
         br_write_u32(w, kv->life);
 }
 
+void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, struct bruit_bytes name)
+{
+    br_kv_write_head(w, BR_KV_MESSAGE, BR_KV_EXTENSION);
+    br_kv_write_session(w, &(struct br_kv_session){.flags = BR_KV_PUSH});
+    br_kv_write_from(w, name);
+    br_write_u8(w, (uint8_t)extension);
+}
+
+void br_kv_write_clock(const struct br_kv *kv, struct br_writer *w)
+{
+    br_kv_write_number(w, br_kv_wall_ms(kv) / 1000);
+}
+
+void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    if (!r->failed && br_reader_left(r) > 0)
+        br_kv_health_on_clock(kv, from, br_kv_read_number(r, BR_KV_STAMP_MAX / BRUIT_SECOND) * 1000);
+}
+
+bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)
+{
+    bruit_handle handle = message.size == 0 ? 0 : bruit_host_broadcast(kv->host, message, 0);
+    if (handle != 0)
+        kv->bytes_out += message.size;
+    return handle;
+}
+
 int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message)
 {
     BR_ASSERT(message.size > 0);
@@ -75,6 +102,24 @@ int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message)
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
         return BRUIT_ENOENT;
     return br_kv_send_addr(kv, &member.addr, message);
+}
+
+/* An unknown name is no fault here: broadcasts may overtake the news of a join, and our own notices come back. */
+static void on_extension(struct br_kv *kv, struct br_reader *r)
+{
+    struct br_kv_session session;
+    br_kv_read_session(r, &session);
+    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    switch (from == 0 ? 0 : br_read_u8(r)) {
+    case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
+    case BR_KV_PULL: br_kv_on_pull(kv, from, r); break;
+    case BR_KV_BATCH: br_kv_on_batch(kv, from, r); break;
+    case BR_KV_FULL: br_kv_health_on_full(kv, from, r); break;
+    case BR_KV_CLOCK: br_kv_health_on_clock_message(kv, from, r); break;
+    default: break;
+    }
+    if (r->failed)
+        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
 }
 
 /* Dispatches the questions and answers of comparisons. `r` stands behind the kind. */
@@ -107,6 +152,7 @@ void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes
     switch (kind) {
     case BR_KV_WRITE: br_kv_on_write(kv, &r, message); break;
     case BR_KV_ANNOUNCE: br_kv_on_announce(kv, &r); break;
+    case BR_KV_EXTENSION: on_extension(kv, &r); break;
     case BR_KV_ACK: br_kv_on_ack(kv, &r); break;
     default:
         if (r.failed)

@@ -8,7 +8,7 @@
  *     BRANCHES path...                 LEAVES (branch or leaf)...     children of a branch, or its few keys
  *     WANT key or hash, dots...        KEYS key gone siblings...      as many as fit; BR_KV_LAST: these are all
  *
- * sync_budget limits the bytes a second for answers. Questions beyond it wait, up to a limit.
+ * sync_budget, if set, limits the bytes a second for answers. Questions beyond it wait, up to a limit.
  *
  * Writes that are not yet durable are not shown (core.h). The context in the answer is that of our last durable
  * write. KEYS omits a key with a later write, and a leaf with a later delete is marked as incomplete. The hash of
@@ -20,6 +20,8 @@
 
 /* Up to so many keys, a list (10 bytes a key) is shorter than a branch (70 bytes). */
 #define LEAF_KEYS 8
+/* A peer that lacks most keys needs the lists anyway, and saves a level of the tree. */
+#define BULK_LEAF_KEYS 48
 
 /* Questions that wait for the disk are looked at again after this. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
@@ -68,7 +70,10 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
 {
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
+    br_kv_read_clock(kv, from, r);
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
+    if (theirs.context != 0)
+        br_kv_sync_wake(kv);
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv);
     bool is_hidden =
         (flags & BR_KV_STALE) &&
@@ -78,7 +83,9 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     struct br_writer w = br_kv_scratch_writer(kv, size);
     br_kv_begin_session(kv, &w, is_equal ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
     br_kv_write_digest(&w, &ours);
-    if (!is_equal)
+    if (is_equal)
+        br_kv_write_clock(kv, &w);
+    else
         write_context(kv, &w, ours.actors != theirs.actors);
     send_answer(kv, from, &w);
 }
@@ -87,7 +94,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
 
 static void write_leaf(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path, uint64_t salt)
 {
-    uint32_t keys[BR_KV_LEAVES_MAX]; /* more than LEAF_KEYS only when so many names have one hash */
+    uint32_t keys[BR_KV_LEAVES_MAX]; /* many names may have one hash */
     uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
     bool is_whole = count <= BR_KV_LEAVES_MAX && !br_kv_disk_has_pending_delete(kv, path);
     count = count <= BR_KV_LEAVES_MAX ? count : 0;
@@ -101,11 +108,12 @@ static void write_leaf(const struct br_kv *kv, struct br_writer *w, struct br_kv
     }
 }
 
-static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path, uint64_t salt)
+static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path, uint64_t salt,
+                         uint32_t leaf_keys)
 {
     BR_ASSERT(path.depth <= 16);
     struct br_kv_branch branch = {.path = path, .key_count = br_kv_store_sum(&kv->store, path).count};
-    if (branch.key_count <= LEAF_KEYS || path.depth >= 16) {
+    if (branch.key_count <= leaf_keys || path.depth >= 16) {
         write_leaf(kv, w, path, salt);
         return;
     }
@@ -121,9 +129,10 @@ static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_
 }
 
 /* Each question repeats the salt, because this side keeps no state. */
-static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, struct br_reader *r)
+static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool is_bulk, struct br_reader *r)
 {
-    size_t size = BR_KV_BEGIN_MAX + BR_KV_PATHS_MAX * 192;
+    uint32_t leaf_keys = is_bulk ? BULK_LEAF_KEYS : LEAF_KEYS;
+    size_t size = BR_KV_BEGIN_MAX + BR_KV_PATHS_MAX * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);
     br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST);
     uint64_t salt = br_read_u64(r);
@@ -131,7 +140,7 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, stru
         struct br_kv_path path;
         br_kv_read_path(r, &path);
         if (!r->failed)
-            write_branch(kv, &w, path, salt);
+            write_branch(kv, &w, path, salt, leaf_keys);
     }
     send_answer(kv, from, &w);
 }
@@ -234,12 +243,12 @@ static void add_want(struct br_kv *kv, struct keys_answer *a, const struct br_kv
  * Id 0 is a fetch after our announcement. A stale store then omits the older siblings: the others may have deleted
  * them and forgotten their actors.
  */
-static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, struct br_reader *r)
+static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, bool is_bulk, struct br_reader *r)
 {
     struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     struct br_kv_want want;
     struct keys_answer a = {.is_announced = id == 0 && br_kv_is_stale(kv)};
-    a.w = br_kv_scratch_writer(kv, BR_KV_CHUNK);
+    a.w = br_kv_scratch_writer(kv, is_bulk ? BR_KV_BULK_MAX : BR_KV_CHUNK);
     br_kv_begin_session(kv, &a.w, BR_KV_KEYS, id, BR_KV_ANSWER);
     size_t begin = br_writer_size(&a.w);
     bool is_last = false;
@@ -263,7 +272,9 @@ static void take_turn(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
+    br_kv_read_clock(kv, from, r);
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
+    br_kv_health_on_keys(kv, from, theirs.key_count);
     if (ours.root != theirs.root || ours.context != theirs.context)
         br_kv_sync_turn(kv, from);
 }
@@ -278,6 +289,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
     enum br_kv_kind kind = br_kv_read_head(&r);
     br_kv_read_session(&r, &session);
     (void)br_kv_read_from(&r);
+    bool is_bulk = (session.flags & BR_KV_BULK) && kv->budget.rate == 0;
     switch (kind) {
     case BR_KV_DIGEST:
         if (session.flags & BR_KV_TURN)
@@ -285,8 +297,8 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
         else
             answer_digest(kv, from, &session, &r);
         break;
-    case BR_KV_BRANCHES: answer_branches(kv, from, (uint32_t)session.id, &r); break;
-    case BR_KV_WANT: answer_want(kv, from, (uint32_t)session.id, &r); break;
+    case BR_KV_BRANCHES: answer_branches(kv, from, (uint32_t)session.id, is_bulk, &r); break;
+    case BR_KV_WANT: answer_want(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     default: r.failed = true;
     }
     if (r.failed)

@@ -12,8 +12,8 @@
  *     BRANCHES, WANT   the answer is handled                      READY
  *     any              no answer, a wrong one, or the time limit  IDLE
  *
- * READY lasts while the budget is used up. There is one open question at a time, each with a new number. Answers to
- * older questions are ignored, and a question without an answer is repeated a few times.
+ * READY lasts while the budget is used up or our disk is behind. There is one open question at a time, each with a
+ * new number. Answers to older questions are ignored, and a question without an answer is repeated a few times.
  *
  * Why merging the contexts is correct: the peer sends its context at the beginning. Later, each of its keys is found
  * equal to ours or is merged. So everything in its context has been merged or replaced here. If something was missing
@@ -46,9 +46,17 @@
 #define LONGEST (300 * BRUIT_SECOND)
 /* Debug builds check smaller stores after each repair, and larger ones only at the end. */
 #define CHECKED_KEYS_MAX 256
+/* Time for messages under way to fill a gap, before a comparison does. */
+#define GAP_DELAY BRUIT_SECOND
+/* A store that has never seen a write compares so much less often. Peers with data still find it. */
+#define UNUSED_FACTOR 30
+/* A new peer that lacks more keys than this is left to compare with us. */
+#define NEWCOMER_KEYS 1024
+#define BULK_WANTS_MAX 1536
 
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome);
 static void continue_sync(struct br_kv *kv);
+static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags);
 
 static bool has_context(const struct br_kv_sync *sync)
 {
@@ -89,7 +97,26 @@ void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
 static bruit_time usual_interval(struct br_kv *kv)
 {
     bruit_time interval = kv->options.sync_interval;
+    if (!kv->sync.is_in_use) /* well within the horizon, or the store would become stale */
+        interval =
+            br_time_max(interval, br_time_min(br_time_mul(interval, UNUSED_FACTOR), kv->options.horizon / 8));
     return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
+}
+
+void br_kv_sync_wake(struct br_kv *kv)
+{
+    if (kv->sync.is_in_use)
+        return;
+    kv->sync.is_in_use = true;
+    br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
+}
+
+/* A full store has gaps all the time, and keeps to the backoff of its failed comparisons. */
+void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
+{
+    br_kv_health_on_dot(kv, dot);
+    if (kv->health.limit == BRUIT_KV_LIMIT_NONE || kv->sync.failures == 0)
+        br_kv_sync_soon(kv, node, GAP_DELAY);
 }
 
 /* A new or returning peer probably has another state than we have. */
@@ -131,6 +158,7 @@ static void ask_question(struct br_kv *kv, enum br_kv_sync_state state, const st
     }
     sync->state = state;
     sync->attempts = 0;
+    sync->asked_at = br_kv_now(kv);
     send_question(kv);
 }
 
@@ -163,6 +191,9 @@ static void start_sync(struct br_kv *kv)
     sync->is_incomplete = false;
     sync->is_reset = false;
     sync->peer_flags = 0;
+    sync->bulk = 0;
+    sync->pushed = 0;
+    sync->refused = 0;
     sync->salt = bruit_host_random(kv->host);
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
@@ -170,6 +201,7 @@ static void start_sync(struct br_kv *kv)
     sync->ours_former = kv->actors.former_count;
     begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_horizon_flags(kv));
     br_kv_write_digest(&w, &sync->ours);
+    br_kv_write_clock(kv, &w);
     ask_question(kv, BR_KV_SYNC_DIGEST, &w);
 }
 
@@ -179,7 +211,9 @@ static void ask_branches(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
-    begin_question(kv, &w, BR_KV_BRANCHES, BR_KV_BEGIN_MAX + 8 + BR_KV_PATHS_MAX * 16, 0);
+    bool lacks_most = sync->ours.key_count < sync->digest.key_count / 2;
+    begin_question(kv, &w, BR_KV_BRANCHES, BR_KV_BEGIN_MAX + 8 + BR_KV_PATHS_MAX * 16,
+                   lacks_most ? sync->bulk : 0);
     br_write_u64(&w, sync->salt);
     sync->asked_count = 0;
     while (sync->path_count > 0 && sync->asked_count < BR_KV_PATHS_MAX) {
@@ -210,9 +244,9 @@ static void ask_keys(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
-    begin_question(kv, &w, BR_KV_WANT, BR_KV_CHUNK, 0);
-    uint32_t count = 0;
-    for (uint32_t i = sync->wanted_count; i-- > 0 && count < BR_KV_WANTS_MAX; count++) {
+    begin_question(kv, &w, BR_KV_WANT, BR_KV_CHUNK, sync->bulk);
+    uint32_t count = 0, most = sync->bulk != 0 ? BULK_WANTS_MAX : BR_KV_WANTS_MAX;
+    for (uint32_t i = sync->wanted_count; i-- > 0 && count < most; count++) {
         size_t before = br_writer_size(&w);
         write_wants(kv, &w, &sync->wanted[i]);
         if (w.failed) {
@@ -244,6 +278,8 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     if (status != 0) {
         if (status == BRUIT_EFORMAT && actors == sync->ours.actors)
             br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        if (status == BRUIT_EFULL && sync->digest.key_count <= s->limits.keys_max)
+            br_kv_health_refused(kv, BRUIT_KV_LIMIT_WRITERS);
         finish_sync(kv, false, "their context cannot be read");
         return;
     }
@@ -253,6 +289,8 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         finish_sync(kv, false, "they know nothing yet");
         return;
     }
+    if (yield_to_newcomer(kv, flags))
+        return;
     sync->peer_flags = flags;
     sync->is_reset =
         br_kv_is_stale(kv) && !(sync->peer_flags & BR_KV_STALE) && (sync->peer_flags & BR_KV_FORGOT);
@@ -273,12 +311,14 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
 {
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
+    br_kv_read_clock(kv, kv->sync.node, r);
     if (r->failed) {
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         finish_sync(kv, false, "an answer that cannot be read");
         return;
     }
     kv->sync.peer_flags = flags;
+    kv->sync.is_in_use |= theirs.context != 0;
     bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context;
     if (is_equal && ((flags & BR_KV_FORGOT) || kv->sync.ours.actors != theirs.actors))
         br_kv_horizon_mark_forgotten(
@@ -339,6 +379,10 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     if (sync->question == NULL || session->id != sync->id || from != sync->node)
         return; /* old */
     drop_question(kv);
+    bool is_quick = br_time_since(sync->asked_at, br_kv_now(kv)) < BR_KV_QUICK;
+    if (!is_quick ||
+        br_reader_left(r) > BR_KV_CHUNK / 4) /* a short answer says nothing about the bandwidth */
+        sync->bulk = is_quick ? BR_KV_BULK : 0;
     if (sync->state == BR_KV_SYNC_DIGEST)
         sync->life = life;
     if (sync->life != life)
@@ -355,14 +399,14 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
         finish_sync(kv, false, "an answer to something else");
 }
 
-/* Asks the next question if the budget allows it. Keys come first, to keep their list short. */
+/* Asks the next question if the budget and the disk allow it. Keys come first, to keep their list short. */
 static void continue_sync(struct br_kv *kv)
 {
     BR_ASSERT(has_context(&kv->sync));
     BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
     sync->state = BR_KV_SYNC_READY;
-    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)))
+    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)) || br_kv_disk_is_busy(kv))
         return;
     if (sync->asked == NULL)
         sync->asked = br_alloc_array(kv->alloc, BR_KV_PATHS_MAX, sizeof *sync->asked);
@@ -416,25 +460,42 @@ static void give_turn(struct br_kv *kv)
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_session(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
     br_kv_write_digest(&w, &ours);
+    br_kv_write_clock(kv, &w);
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, sync->node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
 }
 
+/*
+ * All members compare with a newcomer at once. Each would walk its whole tree only to learn that the newcomer lacks
+ * it. So we just ask the newcomer to compare with us; but only once, because it may be unable to catch up.
+ */
+static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (!(flags & BR_KV_NEW) || sync->is_turn || sync->yielded_to == sync->node ||
+        sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
+        return false;
+    sync->yielded_to = sync->node;
+    give_turn(kv);
+    release_sync(kv);
+    br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
+    return true;
+}
+
 static void join_contexts(struct br_kv *kv)
 {
-    BR_ASSERT(!kv->sync.is_incomplete);
-    BR_ASSERT(kv->sync.path_count == 0);
-    BR_ASSERT(kv->sync.wanted_count == 0);
     struct br_kv_sync *sync = &kv->sync;
+    BR_ASSERT(!sync->is_incomplete);
+    BR_ASSERT(sync->path_count == 0);
+    BR_ASSERT(sync->wanted_count == 0);
     uint64_t before = br_kv_context_digest(&kv->store.context);
-    if (br_kv_store_join(&kv->store, &sync->theirs, br_kv_now(kv)) != 0) {
-        kv->is_incomplete = true;
-        br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
+    int status = br_kv_store_join(&kv->store, &sync->theirs, br_kv_now(kv));
+    if (status != 0) {
+        br_kv_health_refused(kv, status == BRUIT_EFULL ? BRUIT_KV_LIMIT_WRITERS : BRUIT_KV_LIMIT_MEMORY);
         return;
     }
-    br_kv_actor_renew_if_impersonated(kv);
     BR_ASSERT_SLOW(kv->store.live_keys > CHECKED_KEYS_MAX || br_kv_store_is_consistent(&kv->store));
-    kv->is_incomplete = false;
+    br_kv_actor_renew_if_impersonated(kv);
     if ((sync->peer_flags & BR_KV_FORGOT) || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
         br_kv_horizon_mark_forgotten(kv);
     if (br_kv_context_digest(&kv->store.context) != before)
@@ -458,6 +519,8 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
         BR_TRACE(kv->tracer, kv_compared, .name = bruit_member_name(bruit_host_engine(kv->host), sync->node),
                  .outcome = outcome);
     br_kv_push_flush(kv);
+    if (is_complete)
+        br_kv_health_synced(kv, sync->node);
     if (is_complete && has_context(sync))
         join_contexts(kv);
     if (has_context(sync) && !sync->is_turn)
@@ -467,6 +530,7 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
     else if (is_complete)
         br_kv_horizon_synced(kv, has_context(sync) ? &sync->theirs : NULL);
     sync->count += is_complete;
+    sync->is_in_use |= kv->store.context.actor_count > 0 || kv->actors.has_forgotten;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
     sync->failures = is_complete ? 0 : sync->failures + 1;
     release_sync(kv);
@@ -482,7 +546,8 @@ bruit_time br_kv_sync_deadline(const struct br_kv *kv)
     if (sync->state == BR_KV_SYNC_IDLE)
         return sync->at;
     if (sync->state == BR_KV_SYNC_READY)
-        return br_time_min(sync->end_at, br_kv_budget_when(&kv->budget));
+        return br_kv_disk_is_busy(kv) ? sync->end_at
+                                      : br_time_min(sync->end_at, br_kv_budget_when(&kv->budget));
     return br_time_min(sync->end_at, sync->repeat_at);
 }
 

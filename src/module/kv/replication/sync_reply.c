@@ -12,6 +12,12 @@
 #define PATHS_WAIT_MAX 32768
 #define WANTED_MAX 8192
 
+/* Pushes have no back-pressure, and many members may push the same keys. The peer fetches the rest in its turn. */
+#define PUSHED_MAX (BR_KV_CHUNK / 2)
+
+/* After so many refusals the store is full. The comparison then skips new keys, but still finds deletes. */
+#define REFUSED_MAX 64
+
 /* ------------------------------------------------------------------ what they lack */
 
 void br_kv_push_flush(struct br_kv *kv)
@@ -22,6 +28,7 @@ void br_kv_push_flush(struct br_kv *kv)
     br_kv_budget_take(&kv->budget, sync->push_size);
     (void)br_kv_send(kv, sync->node,
                      br_bytes(sync->push, sync->push_size)); /* lost: found by the next comparison */
+    sync->pushed += sync->push_size;
     sync->push_size = 0;
 }
 
@@ -43,6 +50,8 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     BR_ASSERT(kv->sync.node != 0);
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
+    if (sync->pushed >= PUSHED_MAX)
+        return;
     size_t size = br_kv_key_delta_size(kv, delta);
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
         br_kv_push_flush(kv);
@@ -221,8 +230,10 @@ static void on_leaves(struct br_kv *kv, struct br_kv_path path, const struct br_
         bool is_alone = (i == 0 || leaves[i - 1].hash != leaves[i].hash) &&
                         (i + 1 == count || leaves[i + 1].hash != leaves[i].hash);
         bool is_known = at < ours && br_kv_store_key(s, keys[at])->hash == leaves[i].hash;
-        if (!is_known || !is_alone ||
-            br_kv_short(br_kv_store_version(s, keys[at]), kv->sync.salt) != leaves[i].state)
+        if (!is_known && kv->sync.refused >= REFUSED_MAX)
+            kv->sync.is_incomplete = true;
+        else if (!is_known || !is_alone ||
+                 br_kv_short(br_kv_store_version(s, keys[at]), kv->sync.salt) != leaves[i].state)
             add_wanted(kv, leaves[i].hash, !is_known || !is_alone);
         while (at < ours && br_kv_store_key(s, keys[at])->hash == leaves[i].hash && is_alone)
             at++;
@@ -355,8 +366,11 @@ static bool read_key(struct br_kv *kv, struct br_reader *r, bool is_answer, bool
                                 .gone = gone,
                                 .gone_count = head.gone_count,
                                 .joining = is_answer ? &kv->sync.theirs : NULL};
-    if (is_read && !merge_item(kv, &state, is_answer, forward))
+    if (is_read && !merge_item(kv, &state, is_answer, forward)) {
         kv->sync.is_incomplete = true;
+        kv->sync.refused +=
+            kv->health.limit == BRUIT_KV_LIMIT_MEMORY || kv->health.limit == BRUIT_KV_LIMIT_KEYS;
+    }
     if (is_read && is_answer)
         forget_wanted(kv, br_kv_hash(head.key));
     if (size > 0)

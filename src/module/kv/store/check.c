@@ -10,8 +10,8 @@ struct totals {
 static bool are_runs_sorted(const struct br_kv_actor *actor)
 {
     uint64_t last = actor->base;
-    for (uint32_t i = 0; i < actor->run_count; i++) {
-        struct br_kv_run run = actor->runs[i];
+    for (uint32_t i = 0; i < actor->runs.count; i++) {
+        struct br_kv_run run = *br_kv_runs_at(&actor->runs, i);
         if (run.from <= last + 1 || run.to < run.from)
             return false;
         last = run.to;
@@ -28,7 +28,7 @@ static bool is_context_consistent(const struct br_kv_context *c, uint32_t siblin
             !are_runs_sorted(actor))
             return false;
         previous = actor->id;
-        runs += actor->run_count;
+        runs += actor->runs.count;
         siblings += actor->sibling_count;
     }
     return runs == c->run_count && siblings == sibling_count;

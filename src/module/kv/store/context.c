@@ -13,6 +13,8 @@
 
 #include <string.h>
 
+#define SCANNED_MAX 16
+
 /* Digests are compared between members: any fixed key will do. */
 static const uint8_t digest_key[16] = "bruit kv context";
 
@@ -36,18 +38,11 @@ void br_kv_context_init(struct br_kv_context *c, struct br_alloc *alloc, uint32_
     br_table_init(&c->by_id, alloc);
 }
 
-void br_kv_context_free_runs(struct br_kv_context *c, struct br_kv_actor *actor)
-{
-    br_alloc_free(c->alloc, actor->runs, actor->run_capacity * sizeof *actor->runs);
-    actor->runs = NULL;
-    actor->run_count = actor->run_capacity = 0;
-}
-
 void br_kv_context_fini(struct br_kv_context *c)
 {
     for (uint32_t i = 0; i < c->slot_count; i++)
         if (c->actors[i].is_used)
-            br_kv_context_free_runs(c, &c->actors[i]);
+            br_kv_runs_fini(&c->actors[i].runs, c->alloc);
     br_alloc_free(c->alloc, c->actors, c->slot_capacity * sizeof *c->actors);
     br_alloc_free(c->alloc, c->order, c->slot_capacity * sizeof *c->order);
     br_table_fini(&c->by_id);
@@ -69,6 +64,10 @@ static bool is_wanted(const void *context, uint32_t index)
 
 uint32_t br_kv_context_find(const struct br_kv_context *c, uint64_t id)
 {
+    /* One write asks for its actor many times, and comparing a few IDs is faster than hashing one. */
+    for (uint32_t i = 0; c->slot_count <= SCANNED_MAX && i < c->slot_count; i++)
+        if (c->actors[i].id == id && c->actors[i].is_used)
+            return i;
     struct wanted wanted = {.actors = c->actors, .id = id};
     return br_table_find(&c->by_id, table_hash(c, id), is_wanted, &wanted);
 }
@@ -77,9 +76,9 @@ uint32_t br_kv_context_find(const struct br_kv_context *c, uint64_t id)
 static uint32_t find_run(const struct br_kv_actor *actor, uint64_t counter)
 {
     uint32_t low = 0;
-    for (uint32_t high = actor->run_count; low < high;) {
+    for (uint32_t high = actor->runs.count; low < high;) {
         uint32_t middle = low + (high - low) / 2;
-        if (actor->runs[middle].to < counter)
+        if (br_kv_runs_at(&actor->runs, middle)->to < counter)
             low = middle + 1;
         else
             high = middle;
@@ -92,7 +91,7 @@ static bool actor_covers(const struct br_kv_actor *actor, uint64_t counter)
     if (counter <= actor->base)
         return true;
     uint32_t at = find_run(actor, counter);
-    return at < actor->run_count && actor->runs[at].from <= counter;
+    return at < actor->runs.count && br_kv_runs_at(&actor->runs, at)->from <= counter;
 }
 
 bool br_kv_context_covers(const struct br_kv_context *c, struct br_kv_dot dot)
@@ -122,9 +121,21 @@ void br_kv_context_compared(struct br_kv_context *c)
     }
 }
 
+bool br_kv_context_is_saved(const struct br_kv_context *c, struct br_kv_dot dot)
+{
+    uint32_t at = br_kv_context_find(c, dot.actor);
+    return at != BR_KV_ACTOR_NONE && dot.counter <= c->actors[at].saved;
+}
+
+void br_kv_context_saved(struct br_kv_context *c)
+{
+    for (uint32_t i = 0; i < c->slot_count; i++)
+        c->actors[i].saved = c->actors[i].base;
+}
+
 uint64_t br_kv_actor_last(const struct br_kv_actor *actor)
 {
-    return actor->run_count == 0 ? actor->base : actor->runs[actor->run_count - 1].to;
+    return actor->runs.count == 0 ? actor->base : br_kv_runs_at(&actor->runs, actor->runs.count - 1)->to;
 }
 
 uint64_t br_kv_context_last(const struct br_kv_context *c, uint64_t id)
@@ -142,8 +153,8 @@ uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t id)
 static uint64_t count_missing(const struct br_kv_actor *actor)
 {
     uint64_t held = actor->base;
-    for (uint32_t i = 0; i < actor->run_count; i++)
-        held += actor->runs[i].to - actor->runs[i].from + 1;
+    for (uint32_t i = 0; i < actor->runs.count; i++)
+        held += br_kv_runs_at(&actor->runs, i)->to - br_kv_runs_at(&actor->runs, i)->from + 1;
     return br_kv_actor_last(actor) - held;
 }
 
@@ -175,8 +186,8 @@ uint64_t br_kv_context_digest(const struct br_kv_context *c)
         if (actor->is_retired || br_kv_actor_last(actor) == 0)
             continue;
         uint64_t one = fold(0, actor->id, actor->base);
-        for (uint32_t j = 0; j < actor->run_count; j++)
-            one = fold(one, actor->runs[j].from, actor->runs[j].to);
+        for (uint32_t j = 0; j < actor->runs.count; j++)
+            one = fold(one, br_kv_runs_at(&actor->runs, j)->from, br_kv_runs_at(&actor->runs, j)->to);
         digest += one;
     }
     return digest;
@@ -250,7 +261,7 @@ uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id)
     if (at == BR_KV_ACTOR_NONE)
         at = c->slot_count++;
     else
-        c->free = c->actors[at].run_capacity;
+        c->free = (uint32_t)c->actors[at].base;
     BR_ASSERT(at < c->slot_capacity);
     c->actors[at] = (struct br_kv_actor){.id = id, .is_used = true};
     uint32_t place = find_place(c, id);
@@ -270,9 +281,9 @@ static void drop_actor(struct br_kv_context *c, uint32_t at)
     c->actor_count--;
     memmove(c->order + place, c->order + place + 1, (c->actor_count - place) * sizeof *c->order);
     (void)br_table_remove(&c->by_id, table_hash(c, actor->id), at); /* it is in */
-    c->run_count -= actor->run_count;
-    br_kv_context_free_runs(c, actor);
-    *actor = (struct br_kv_actor){.run_capacity = c->free};
+    c->run_count -= actor->runs.count;
+    br_kv_runs_fini(&actor->runs, c->alloc);
+    *actor = (struct br_kv_actor){.base = c->free};
     c->free = at;
 }
 
@@ -282,18 +293,7 @@ static enum br_kv_refusal reserve_runs(struct br_kv_context *c, struct br_kv_act
 {
     if (extra > c->runs_max || c->run_count > c->runs_max - extra)
         return BR_KV_RUNS_FULL;
-    uint32_t count = actor->run_count + extra;
-    if (count <= actor->run_capacity)
-        return BR_KV_ACCEPTED;
-    uint32_t capacity = actor->run_capacity * 2;
-    capacity = capacity < count ? count : capacity;
-    size_t size = sizeof *actor->runs;
-    void *runs = br_alloc_resize(c->alloc, actor->runs, actor->run_capacity * size, capacity * size);
-    if (runs == NULL)
-        return BR_KV_NO_MEMORY;
-    actor->runs = runs;
-    actor->run_capacity = capacity;
-    return BR_KV_ACCEPTED;
+    return br_kv_runs_reserve(&actor->runs, c->alloc, extra) ? BR_KV_ACCEPTED : BR_KV_NO_MEMORY;
 }
 
 /* Does the dot need a run of its own, as things are? */
@@ -302,8 +302,8 @@ static bool needs_run(const struct br_kv_actor *actor, uint64_t counter)
     if (counter <= actor->base + 1)
         return false;
     uint32_t at = find_run(actor, counter);
-    bool touches_next = at < actor->run_count && actor->runs[at].from <= counter + 1;
-    return !touches_next && (at == 0 || actor->runs[at - 1].to + 1 != counter);
+    bool touches_next = at < actor->runs.count && br_kv_runs_at(&actor->runs, at)->from <= counter + 1;
+    return !touches_next && (at == 0 || br_kv_runs_at(&actor->runs, at - 1)->to + 1 != counter);
 }
 
 /* Removes the actors that a failed reservation has added. */
@@ -347,18 +347,13 @@ enum br_kv_refusal br_kv_context_reserve(struct br_kv_context *c, const struct b
 
 static void remove_run(struct br_kv_context *c, struct br_kv_actor *actor, uint32_t at)
 {
-    BR_ASSERT(at < actor->run_count);
-    actor->run_count--;
+    br_kv_runs_remove(&actor->runs, at);
     c->run_count--;
-    memmove(actor->runs + at, actor->runs + at + 1, (actor->run_count - at) * sizeof *actor->runs);
 }
 
 static void insert_run(struct br_kv_context *c, struct br_kv_actor *actor, uint32_t at, uint64_t counter)
 {
-    BR_ASSERT(actor->run_count < actor->run_capacity);
-    memmove(actor->runs + at + 1, actor->runs + at, (actor->run_count - at) * sizeof *actor->runs);
-    actor->runs[at] = (struct br_kv_run){.from = counter, .to = counter};
-    actor->run_count++;
+    br_kv_runs_insert(&actor->runs, at, (struct br_kv_run){.from = counter, .to = counter});
     c->run_count++;
 }
 
@@ -366,9 +361,9 @@ static void insert_run(struct br_kv_context *c, struct br_kv_actor *actor, uint3
 static void raise_base(struct br_kv_context *c, struct br_kv_actor *actor, uint64_t base)
 {
     actor->base = base;
-    if (actor->run_count == 0 || actor->runs[0].from != base + 1)
+    if (actor->runs.count == 0 || br_kv_runs_at(&actor->runs, 0)->from != base + 1)
         return;
-    actor->base = actor->runs[0].to;
+    actor->base = br_kv_runs_at(&actor->runs, 0)->to;
     remove_run(c, actor, 0);
 }
 
@@ -380,15 +375,15 @@ static void add_counter(struct br_kv_context *c, struct br_kv_actor *actor, uint
         return;
     }
     uint32_t at = find_run(actor, counter);
-    bool joins_next = at < actor->run_count && actor->runs[at].from == counter + 1;
-    bool joins_last = at > 0 && actor->runs[at - 1].to + 1 == counter;
+    bool joins_next = at < actor->runs.count && br_kv_runs_at(&actor->runs, at)->from == counter + 1;
+    bool joins_last = at > 0 && br_kv_runs_at(&actor->runs, at - 1)->to + 1 == counter;
     if (joins_next && joins_last) {
-        actor->runs[at - 1].to = actor->runs[at].to;
+        br_kv_runs_at(&actor->runs, at - 1)->to = br_kv_runs_at(&actor->runs, at)->to;
         remove_run(c, actor, at);
     } else if (joins_next) {
-        actor->runs[at].from = counter;
+        br_kv_runs_at(&actor->runs, at)->from = counter;
     } else if (joins_last) {
-        actor->runs[at - 1].to = counter;
+        br_kv_runs_at(&actor->runs, at - 1)->to = counter;
     } else {
         insert_run(c, actor, at, counter);
     }
@@ -456,13 +451,13 @@ void br_kv_context_unlearn(struct br_kv_context *c, uint32_t at, uint64_t last)
         if (last == 0 || reserve_runs(c, actor, 1) != BR_KV_ACCEPTED)
             return;
         insert_run(c, actor, 0, last + 1);
-        actor->runs[0].to = actor->base;
+        br_kv_runs_at(&actor->runs, 0)->to = actor->base;
     }
-    while (actor->run_count > 0 && actor->runs[0].to <= last)
+    while (actor->runs.count > 0 && br_kv_runs_at(&actor->runs, 0)->to <= last)
         remove_run(c, actor, 0);
-    if (actor->run_count > 0 && actor->runs[0].from <= last)
-        actor->runs[0].from = last + 1;
-    actor->base = actor->compared = actor->shared = 0;
+    if (actor->runs.count > 0 && br_kv_runs_at(&actor->runs, 0)->from <= last)
+        br_kv_runs_at(&actor->runs, 0)->from = last + 1;
+    actor->base = actor->compared = actor->shared = actor->saved = 0;
 }
 
 uint32_t br_kv_context_forget(struct br_kv_context *c, bruit_time horizon)
@@ -494,13 +489,13 @@ void br_kv_context_encode(const struct br_kv_context *c, struct br_writer *w, bo
         const struct br_kv_actor *actor = &c->actors[c->order[i]];
         struct br_kv_actor_item item = {.actor = actor->id,
                                         .base = actor->base,
-                                        .run_count = actor->run_count,
+                                        .run_count = actor->runs.count,
                                         .is_retired = actor->is_retired};
         br_kv_write_actor(w, has_names, &item);
         uint64_t after = actor->base;
-        for (uint32_t j = 0; j < actor->run_count; j++) {
-            br_kv_write_run(w, after, actor->runs[j]);
-            after = actor->runs[j].to;
+        for (uint32_t j = 0; j < actor->runs.count; j++) {
+            br_kv_write_run(w, after, *br_kv_runs_at(&actor->runs, j));
+            after = br_kv_runs_at(&actor->runs, j)->to;
         }
     }
 }
@@ -516,11 +511,12 @@ static int decode_runs(struct br_kv_context *c, struct br_reader *r, struct br_k
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
     uint64_t after = actor->base;
     for (uint32_t i = 0; i < count; i++) {
-        br_kv_read_run(r, after, &actor->runs[i]);
+        struct br_kv_run run;
+        br_kv_read_run(r, after, &run);
         if (r->failed)
             return BRUIT_EFORMAT;
-        after = actor->runs[i].to;
-        actor->run_count++;
+        after = run.to;
+        br_kv_runs_insert(&actor->runs, i, run);
         c->run_count++;
     }
     return 0;

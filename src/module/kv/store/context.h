@@ -15,6 +15,7 @@
 #ifndef BR_MODULE_KV_STORE_CONTEXT_H
 #define BR_MODULE_KV_STORE_CONTEXT_H
 
+#include "module/kv/store/runs.h"
 #include "base/alloc.h"
 #include "base/table.h"
 #include "codec/kv.h"
@@ -25,15 +26,14 @@
 struct br_kv_actor {
     uint64_t id;
     uint64_t base;
-    struct br_kv_run *runs; /* ascending, apart from each other and from base; owned */
-    uint32_t run_count;
-    uint32_t run_capacity;
+    struct br_kv_runs runs; /* ascending, apart from each other and from base */
     uint32_t sibling_count; /* the store's: siblings of that actor, tombstones included */
     bool is_retired;
     bool is_used;       /* else the slot is free */
     bruit_time changed; /* when a dot of it was first seen here, or when it was retired */
     uint64_t compared;  /* the base at the last comparison with somebody, */
     uint64_t shared;    /* and at the one before */
+    uint64_t saved;     /* the base in the last context that went to the disk */
 };
 
 struct br_kv_context {
@@ -42,7 +42,7 @@ struct br_kv_context {
     struct br_kv_actor *actors; /* slots; owned */
     uint32_t slot_count;        /* ever used: walk 0 .. slot_count - 1, skipping those that are not is_used */
     uint32_t slot_capacity;
-    uint32_t free;   /* the first free slot, linked by their `run_capacity`, or BR_KV_ACTOR_NONE */
+    uint32_t free;   /* the first free slot, linked by their `base`, or BR_KV_ACTOR_NONE */
     uint32_t *order; /* the slots in use, by id; owned, slot_capacity of them */
     uint32_t actor_count;
     uint32_t actors_max;
@@ -70,6 +70,10 @@ bool br_kv_context_covers_all(const struct br_kv_context *c, struct br_kv_dot la
  */
 bool br_kv_context_is_shared(const struct br_kv_context *c, struct br_kv_dot dot);
 void br_kv_context_compared(struct br_kv_context *c);
+
+/* Does the base of the last saved context cover the dot? Call br_kv_context_saved() after each saving. */
+bool br_kv_context_is_saved(const struct br_kv_context *c, struct br_kv_dot dot);
+void br_kv_context_saved(struct br_kv_context *c);
 
 /* The greatest counter covered of an actor, 0 when there is none; and up to which all are covered. */
 uint64_t br_kv_context_last(const struct br_kv_context *c, uint64_t actor);
@@ -148,7 +152,6 @@ void br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t las
 enum br_kv_refusal br_kv_context_reserve_actors(struct br_kv_context *c, uint32_t extra);
 /* Adds an actor without dots into reserved room, and returns its number. */
 uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id);
-void br_kv_context_free_runs(struct br_kv_context *c, struct br_kv_actor *actor);
 /* The greatest covered counter, or 0. */
 uint64_t br_kv_actor_last(const struct br_kv_actor *actor);
 

@@ -7,31 +7,30 @@ struct plan {
     uint32_t ours; /* or BR_KV_ACTOR_NONE: a new one */
     bool is_wanted;
     uint64_t base;
-    struct br_kv_run *runs;
-    uint32_t run_count;
-    uint32_t run_capacity;
+    struct br_kv_runs runs;
 };
 
 /* The pieces of an actor in order, the base being the first when there is one. */
 static bool next_piece(const struct br_kv_actor *actor, uint32_t *at, struct br_kv_run *piece)
 {
     uint32_t has_base = actor->base > 0;
-    if (*at >= actor->run_count + has_base)
+    if (*at >= actor->runs.count + has_base)
         return false;
-    *piece = *at < has_base ? (struct br_kv_run){.from = 1, .to = actor->base} : actor->runs[*at - has_base];
+    *piece = *at < has_base ? (struct br_kv_run){.from = 1, .to = actor->base}
+                            : *br_kv_runs_at(&actor->runs, *at - has_base);
     ++*at;
     return true;
 }
 
 static void add_piece(struct plan *plan, struct br_kv_run piece)
 {
-    uint64_t *last = plan->run_count > 0 ? &plan->runs[plan->run_count - 1].to : &plan->base;
+    uint64_t *last =
+        plan->runs.count > 0 ? &br_kv_runs_at(&plan->runs, plan->runs.count - 1)->to : &plan->base;
     if (piece.from <= *last + 1) {
         *last = piece.to > *last ? piece.to : *last;
         return;
     }
-    BR_ASSERT(plan->run_count < plan->run_capacity);
-    plan->runs[plan->run_count++] = piece;
+    br_kv_runs_insert(&plan->runs, plan->runs.count, piece);
 }
 
 static void unite_runs(struct plan *plan, const struct br_kv_actor *a, const struct br_kv_actor *b)
@@ -63,12 +62,8 @@ static enum br_kv_refusal plan_actor(struct br_kv_context *c, const struct br_kv
     if (!plan->is_wanted)
         return BR_KV_ACCEPTED;
     const struct br_kv_actor *ours = plan->ours == BR_KV_ACTOR_NONE ? &nobody : &c->actors[plan->ours];
-    plan->run_capacity = ours->run_count + theirs->run_count;
-    if (plan->run_capacity > 0) {
-        plan->runs = br_alloc_array(c->alloc, plan->run_capacity, sizeof *plan->runs);
-        if (plan->runs == NULL)
-            return BR_KV_NO_MEMORY;
-    }
+    if (!br_kv_runs_reserve(&plan->runs, c->alloc, ours->runs.count + theirs->runs.count))
+        return BR_KV_NO_MEMORY;
     unite_runs(plan, ours, theirs);
     return BR_KV_ACCEPTED;
 }
@@ -87,11 +82,11 @@ static enum br_kv_refusal plan_join(struct br_kv_context *c, const struct br_kv_
             return refusal;
         if (!plans[i].is_wanted)
             continue;
-        runs += plans[i].run_count;
+        runs += plans[i].runs.count;
         if (plans[i].ours == BR_KV_ACTOR_NONE)
             new_actors++;
         else
-            runs -= c->actors[plans[i].ours].run_count;
+            runs -= c->actors[plans[i].ours].runs.count;
     }
     return runs > c->runs_max ? BR_KV_RUNS_FULL : br_kv_context_reserve_actors(c, new_actors);
 }
@@ -104,14 +99,12 @@ static void apply_plan(struct br_kv_context *c, const struct br_kv_actor *theirs
         plan->ours = br_kv_context_add_actor(c, theirs->id);
     struct br_kv_actor *ours = &c->actors[plan->ours];
     uint64_t last = br_kv_actor_last(ours);
-    c->run_count += plan->run_count - ours->run_count;
-    br_kv_context_free_runs(c, ours);
+    c->run_count += plan->runs.count - ours->runs.count;
+    br_kv_runs_fini(&ours->runs, c->alloc);
     ours->base = plan->base;
-    if (plan->run_count > 0) {
+    if (plan->runs.count > 0) {
         ours->runs = plan->runs;
-        ours->run_count = plan->run_count;
-        ours->run_capacity = plan->run_capacity;
-        plan->runs = NULL;
+        plan->runs = (struct br_kv_runs){0};
     }
     if (br_kv_actor_last(ours) > last) {
         ours->changed = now;
@@ -135,7 +128,7 @@ static enum br_kv_refusal join_contexts(struct br_kv_context *c, const struct br
     for (uint32_t i = 0; i < other->actor_count; i++) {
         if (refusal == BR_KV_ACCEPTED && plans[i].is_wanted)
             apply_plan(c, &other->actors[other->order[i]], &plans[i], now);
-        br_alloc_free(c->alloc, plans[i].runs, plans[i].run_capacity * sizeof *plans[i].runs);
+        br_kv_runs_fini(&plans[i].runs, c->alloc);
     }
     br_alloc_free(c->alloc, plans, other->actor_count * sizeof *plans);
     return refusal;

@@ -18,7 +18,7 @@ struct br_kv_limits br_kv_limits_default(void)
     return (struct br_kv_limits){.keys_max = 1048576,
                                  .bytes_max = 64u << 20,
                                  .siblings_max = BR_KV_SIBLINGS_MAX,
-                                 .actors_max = 4096,
+                                 .actors_max = 65536,
                                  .runs_max = 65536,
                                  .changes_max = 4096,
                                  .tombstone_ns = 30 * BRUIT_SECOND};

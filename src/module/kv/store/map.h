@@ -47,7 +47,7 @@ struct br_kv_limits {
     bruit_time tombstone_ns; /* minimum lifetime of a tombstone that removed a value */
 };
 
-/* The defaults: 1,048,576 keys, 64 MiB, 64, 4,096, 65,536, 4,096, 30 s. */
+/* The defaults: 1,048,576 keys, 64 MiB, 64, 65,536, 65,536, 4,096, 30 s. */
 struct br_kv_limits br_kv_limits_default(void);
 
 struct br_kv_stats {

@@ -1,0 +1,235 @@
+/*
+ * The health of replication, for people and their tools; see health.h. Nothing here changes the store.
+ *
+ * A writer cannot see that a peer refuses its writes, so a full store broadcasts a notice as long as it is full.
+ * Claims of peers expire, because the peer may have lost its disk or may lie.
+ */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+#define NOTICE_INTERVAL (10 * BRUIT_SECOND)
+/* Gossip reaches 10,000 members in fewer hops. The limit keeps delayed copies from circulating for ever. */
+#define NOTICE_HOPS 16
+/* Longer than two intervals of notices, and than two of comparisons. */
+#define CLAIM_LIFETIME (25 * BRUIT_SECOND)
+#define LOG_INTERVAL (60 * BRUIT_SECOND)
+
+/* ------------------------------------------------------------------ limits */
+
+enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal)
+{
+    BR_ASSERT(refusal != BR_KV_ACCEPTED);
+    switch (refusal) {
+    case BR_KV_KEYS_FULL:
+    case BR_KV_RUNS_FULL: return BRUIT_KV_LIMIT_KEYS;
+    case BR_KV_ACTORS_FULL: return BRUIT_KV_LIMIT_WRITERS;
+    case BR_KV_SIBLINGS_FULL:
+    case BR_KV_PAST_FULL: return BRUIT_KV_LIMIT_SIBLINGS;
+    default: return BRUIT_KV_LIMIT_MEMORY;
+    }
+}
+
+static const char *explain_limit(enum bruit_kv_limit limit)
+{
+    switch (limit) {
+    case BRUIT_KV_LIMIT_KEYS: return "it has too many keys; delete some";
+    case BRUIT_KV_LIMIT_WRITERS:
+        return "it knows too many writers; rewrite or delete the keys of those that are gone";
+    case BRUIT_KV_LIMIT_SIBLINGS: return "a key has too many concurrent values; write it again";
+    case BRUIT_KV_LIMIT_DISK: return "its disk does not keep up";
+    default: return "its memory limit is reached; raise it, or delete keys";
+    }
+}
+
+static void broadcast_notice(struct br_kv *kv, struct bruit_bytes name, enum bruit_kv_limit limit,
+                             uint8_t hops)
+{
+    uint8_t bytes[BR_KV_BEGIN_MAX + 2];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_begin_extension(&w, BR_KV_FULL, name);
+    br_write_u8(&w, (uint8_t)limit);
+    br_write_u8(&w, hops);
+    BR_ASSERT(!w.failed);
+    (void)br_kv_broadcast(kv, br_writer_bytes(&w)); /* lost: the next notice follows */
+}
+
+void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit)
+{
+    BR_ASSERT(limit != BRUIT_KV_LIMIT_NONE);
+    kv->health.limit = limit;
+    br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
+}
+
+void br_kv_health_synced(struct br_kv *kv, bruit_node node)
+{
+    kv->health.limit = BRUIT_KV_LIMIT_NONE;
+    if (node == kv->health.keys_node)
+        kv->health.keys_until = 0;
+}
+
+static void report_own_limit(struct br_kv *kv)
+{
+    struct br_kv_health *health = &kv->health;
+    bruit_time now = br_kv_now(kv);
+    health->notice_at = br_time_add(now, NOTICE_INTERVAL);
+    broadcast_notice(kv, br_kv_own_name(kv), health->limit, NOTICE_HOPS);
+    if (health->log_at > now)
+        return;
+    health->log_at = br_time_add(now, LOG_INTERVAL);
+    BR_TRACE(kv->tracer, kv_full, .name = br_kv_own_name(kv), .why = explain_limit(health->limit));
+}
+
+bruit_node br_kv_health_full_peer(const struct br_kv *kv)
+{
+    const struct br_kv_health *health = &kv->health;
+    bool is_current =
+        health->full_node != 0 && br_time_since(health->full_at, br_kv_now(kv)) < CLAIM_LIFETIME;
+    return is_current && bruit_host_is_peer(kv->host, health->full_node) ? health->full_node : 0;
+}
+
+/* Forwards two notices in an interval at most, however many members are full. */
+void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    struct br_kv_health *health = &kv->health;
+    uint8_t limit = br_read_u8(r), hops = br_read_u8(r);
+    if (limit == BRUIT_KV_LIMIT_NONE || limit > BRUIT_KV_LIMIT_DISK || hops > NOTICE_HOPS)
+        br_reader_fail(r);
+    bool is_known = br_kv_health_full_peer(kv) != 0;
+    if (r->failed || (is_known && br_time_since(health->full_at, br_kv_now(kv)) < NOTICE_INTERVAL / 2))
+        return;
+    struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), from);
+    health->full_node = from;
+    health->full_limit = (enum bruit_kv_limit)limit;
+    health->full_at = br_kv_now(kv);
+    if (!is_known)
+        BR_TRACE(kv->tracer, kv_full, .name = name, .why = explain_limit(health->full_limit));
+    if (hops > 0)
+        broadcast_notice(kv, name, health->full_limit, (uint8_t)(hops - 1));
+}
+
+/* ------------------------------------------------------------------ being behind */
+
+static uint64_t count_lacking(const struct br_kv *kv, struct br_kv_dot dot)
+{
+    uint64_t base = br_kv_context_base(&kv->store.context, dot.actor);
+    return dot.counter > base ? dot.counter - base : 0;
+}
+
+static uint64_t count_expected(const struct br_kv *kv)
+{
+    return br_kv_now(kv) < kv->health.expected_until ? count_lacking(kv, kv->health.expected) : 0;
+}
+
+/* Keeps the write that is furthest ahead of us: it will probably arrive last. */
+void br_kv_health_on_dot(struct br_kv *kv, struct br_kv_dot dot)
+{
+    if (count_lacking(kv, dot) <= count_expected(kv))
+        return;
+    kv->health.expected = dot;
+    kv->health.expected_until = br_time_add(br_kv_now(kv), CLAIM_LIFETIME);
+}
+
+void br_kv_health_on_keys(struct br_kv *kv, bruit_node from, uint64_t count)
+{
+    if (count <= kv->store.live_keys)
+        return;
+    kv->health.expected_keys = count;
+    kv->health.keys_node = from;
+    kv->health.keys_until = br_time_add(br_kv_now(kv), CLAIM_LIFETIME);
+}
+
+static bool is_behind(const struct br_kv *kv)
+{
+    bool lacks_keys = br_kv_now(kv) < kv->health.keys_until && kv->store.live_keys < kv->health.expected_keys;
+    bool is_repairing = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.state != BR_KV_SYNC_DIGEST;
+    return lacks_keys || is_repairing || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+}
+
+/* ------------------------------------------------------------------ clocks */
+
+/* Seconds by which a wall time is ahead of ours; 0 within clock_ahead_max, or if ours is unknown. */
+static int64_t clock_error(const struct br_kv *kv, uint64_t wall_ms)
+{
+    uint64_t ours = br_kv_wall_ms(kv), apart = wall_ms > ours ? wall_ms - ours : ours - wall_ms;
+    if (ours == 0 || apart <= kv->options.clock_ahead_max / BRUIT_MILLISECOND)
+        return 0;
+    return (wall_ms > ours ? 1 : -1) * (int64_t)(apart / 1000);
+}
+
+static int64_t peer_clock_error(const struct br_kv *kv)
+{
+    const struct br_kv_health *health = &kv->health;
+    if (health->clock_node == 0 || !bruit_host_is_peer(kv->host, health->clock_node))
+        return 0;
+    return clock_error(kv,
+                       health->clock_ms + br_time_since(health->clock_at, br_kv_now(kv)) / BRUIT_MILLISECOND);
+}
+
+/* Sends our wall time. The answer brings the peer's, so that a finding ends when the clock is corrected. */
+static void send_clock(struct br_kv *kv, bruit_node to, bool wants_answer)
+{
+    uint8_t bytes[BR_KV_BEGIN_MAX + 16];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_begin_extension(&w, BR_KV_CLOCK, br_kv_own_name(kv));
+    br_write_u8(&w, wants_answer);
+    br_kv_write_clock(kv, &w);
+    BR_ASSERT(!w.failed);
+    (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: asked again */
+}
+
+void br_kv_health_on_clock_message(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    if (br_read_u8(r) != 0)
+        send_clock(kv, from, false);
+    br_kv_read_clock(kv, from, r);
+}
+
+static void check_clock_again(struct br_kv *kv)
+{
+    kv->health.clock_check_at = br_time_add(br_kv_now(kv), CLAIM_LIFETIME);
+    if (peer_clock_error(kv) == 0)
+        kv->health.clock_node = 0;
+    else
+        send_clock(kv, kv->health.clock_node, true);
+}
+
+void br_kv_health_on_clock(struct br_kv *kv, bruit_node from, uint64_t wall_ms)
+{
+    if (wall_ms == 0 || (from != kv->health.clock_node && clock_error(kv, wall_ms) == 0))
+        return;
+    kv->health.clock_node = from;
+    kv->health.clock_ms = wall_ms;
+    kv->health.clock_at = br_kv_now(kv);
+    kv->health.clock_check_at = br_time_add(br_kv_now(kv), CLAIM_LIFETIME);
+}
+
+/* ------------------------------------------------------------------ time and report */
+
+bruit_time br_kv_health_deadline(const struct br_kv *kv)
+{
+    return br_time_min(kv->health.limit == BRUIT_KV_LIMIT_NONE ? BRUIT_NEVER : kv->health.notice_at,
+                       kv->health.clock_node == 0 ? BRUIT_NEVER : kv->health.clock_check_at);
+}
+
+void br_kv_health_tick(struct br_kv *kv)
+{
+    if (kv->health.limit != BRUIT_KV_LIMIT_NONE && kv->health.notice_at <= br_kv_now(kv))
+        report_own_limit(kv);
+    if (kv->health.clock_node != 0 && kv->health.clock_check_at <= br_kv_now(kv))
+        check_clock_again(kv);
+}
+
+void br_kv_health_report(const struct br_kv *kv, struct bruit_kv_stat *out)
+{
+    const struct br_kv_health *health = &kv->health;
+    out->limit = health->limit;
+    out->is_incomplete = health->limit != BRUIT_KV_LIMIT_NONE;
+    out->full_member = br_kv_health_full_peer(kv);
+    out->full_limit = out->full_member != 0 ? health->full_limit : BRUIT_KV_LIMIT_NONE;
+    out->sync =
+        out->is_incomplete || out->full_member != 0 || is_behind(kv) ? BRUIT_KV_BEHIND : kv->sync.result;
+    out->clock_seconds = peer_clock_error(kv);
+    out->clock_member = out->clock_seconds != 0 ? health->clock_node : 0;
+}

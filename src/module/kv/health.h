@@ -1,0 +1,53 @@
+/* Knows whether this store is behind or refuses writes, and which peer refuses writes or has a wrong clock. */
+#ifndef BR_MODULE_KV_HEALTH_H
+#define BR_MODULE_KV_HEALTH_H
+
+#include "module/kv/store/item.h"
+
+#include <bruit/kv.h>
+
+struct br_kv;
+
+struct br_kv_health {
+    enum bruit_kv_limit limit; /* why we have refused a write since the last complete comparison */
+    bruit_time notice_at;      /* with a limit: when we tell the others again */
+    bruit_time log_at;         /* no log line about our limit before this */
+
+    bruit_node full_node; /* the last peer that said that it refuses writes */
+    enum bruit_kv_limit full_limit;
+    bruit_time full_at;
+
+    struct br_kv_dot expected; /* a peer has this write, and we lacked it or an earlier one of its actor */
+    bruit_time expected_until;
+    uint64_t expected_keys; /* a peer has so many keys, and we had fewer */
+    bruit_node keys_node;
+    bruit_time keys_until;
+
+    bruit_node clock_node; /* the last peer whose wall clock was far from ours */
+    uint64_t clock_ms;     /* its wall time at `clock_at` */
+    bruit_time clock_at;
+    bruit_time clock_check_at;
+};
+
+enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
+/* We have refused data of a peer. Counts and logs that, and tells the others. */
+void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit);
+/* A comparison with `node` is complete. */
+void br_kv_health_synced(struct br_kv *kv, bruit_node node);
+
+/* What peers announce: a write, their number of keys, their wall time (0: unknown), BR_KV_CLOCK and BR_KV_FULL. */
+void br_kv_health_on_dot(struct br_kv *kv, struct br_kv_dot dot);
+void br_kv_health_on_keys(struct br_kv *kv, bruit_node from, uint64_t count);
+void br_kv_health_on_clock(struct br_kv *kv, bruit_node from, uint64_t wall_ms);
+void br_kv_health_on_clock_message(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r);
+
+bruit_time br_kv_health_deadline(const struct br_kv *kv);
+void br_kv_health_tick(struct br_kv *kv);
+
+/* A peer that refuses writes at present, or 0. */
+bruit_node br_kv_health_full_peer(const struct br_kv *kv);
+/* Fills the fields of `out` about sync, limits and clocks. */
+void br_kv_health_report(const struct br_kv *kv, struct bruit_kv_stat *out);
+
+#endif

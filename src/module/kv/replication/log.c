@@ -1,0 +1,195 @@
+/*
+ * The log: the encoded writes of the last seconds, ours and those that we have pulled. Peers pull batches from it at
+ * their own speed (feed.c). It keeps no state about them, so a slow peer delays nobody. A peer that falls out of the
+ * log sees a gap and repairs it with a comparison.
+ */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+/* A write from the log may be this old, which lengthens its ttl at the receiver by as much. */
+#define RETENTION (4 * BRUIT_SECOND)
+#define LOG_SIZE_MAX 8388608
+
+#define SEGMENTS_MAX 4096
+#define SEGMENT_SIZE 32768
+#define SEGMENT_TIME (500 * BRUIT_MILLISECOND)
+
+/* Half of the default changes_max, so that one batch does not cause a gap for watchers. */
+#define BATCH_WRITES_MAX 2048
+
+/* Writes of one actor, by ascending counter. Each has a header, so that batches are cut without decoding. */
+struct segment {
+    uint8_t *data; /* owned */
+    size_t size;
+    size_t capacity;
+    struct br_kv_dot last;
+    bruit_time opened_at;
+};
+#define HEADER_SIZE 12 /* u64 counter, u32 size */
+
+void br_kv_log_init(struct br_kv *kv)
+{
+    br_ring_init(&kv->log.segments, kv->alloc, sizeof(struct segment), SEGMENTS_MAX);
+}
+
+static void drop_oldest(struct br_kv *kv)
+{
+    struct segment *oldest = br_ring_front(&kv->log.segments);
+    BR_ASSERT(kv->log.size >= oldest->capacity);
+    kv->log.size -= oldest->capacity;
+    br_alloc_free(kv->alloc, oldest->data, oldest->capacity);
+    (void)br_ring_pop(&kv->log.segments);
+}
+
+void br_kv_log_fini(struct br_kv *kv)
+{
+    while (br_ring_count(&kv->log.segments) > 0)
+        drop_oldest(kv);
+    br_ring_fini(&kv->log.segments);
+}
+
+bruit_time br_kv_log_deadline(const struct br_kv *kv)
+{
+    if (br_ring_count(&kv->log.segments) == 0)
+        return BRUIT_NEVER;
+    const struct segment *oldest = br_ring_front(&kv->log.segments);
+    return br_time_add(oldest->opened_at, RETENTION);
+}
+
+void br_kv_log_expire(struct br_kv *kv)
+{
+    while (br_kv_log_deadline(kv) <= br_kv_now(kv))
+        drop_oldest(kv);
+}
+
+/* ------------------------------------------------------------------ appending */
+
+/* The log must not take the memory that the store needs. */
+static bool is_log_full(const struct br_kv *kv)
+{
+    size_t size = kv->log.size;
+    return size > LOG_SIZE_MAX || size > kv->options.bytes_max / 2 || br_ring_is_full(&kv->log.segments) ||
+           !br_alloc_has_room(kv->alloc, 4 * size);
+}
+
+static struct segment *segment_for(struct br_kv *kv, struct br_kv_dot dot, size_t size)
+{
+    struct br_ring *segments = &kv->log.segments;
+    uint32_t count = br_ring_count(segments);
+    struct segment *segment = count == 0 ? NULL : br_ring_at(segments, count - 1);
+    if (segment != NULL && segment->last.actor == dot.actor && segment->last.counter < dot.counter &&
+        segment->size + size <= SEGMENT_SIZE &&
+        br_time_since(segment->opened_at, br_kv_now(kv)) < SEGMENT_TIME)
+        return segment;
+    while (br_ring_count(segments) > 0 && is_log_full(kv))
+        drop_oldest(kv);
+    segment = br_kv_next_peer(kv, 0) == 0 ? NULL : br_ring_push(segments);
+    if (segment != NULL)
+        *segment = (struct segment){.last.actor = dot.actor, .opened_at = br_kv_now(kv)};
+    return segment;
+}
+
+/* A single write gets only the memory that it needs. */
+static bool grow_segment(struct br_kv *kv, struct segment *segment, size_t size)
+{
+    if (segment->size + size <= segment->capacity)
+        return true;
+    size_t capacity = segment->size == 0 ? size : 4 * (segment->size + size);
+    if (segment->size > 0 && capacity > SEGMENT_SIZE)
+        capacity = SEGMENT_SIZE;
+    uint8_t *data = br_alloc_resize(kv->alloc, segment->data, segment->capacity, capacity);
+    if (data == NULL)
+        return false;
+    kv->log.size += capacity - segment->capacity;
+    segment->data = data;
+    segment->capacity = capacity;
+    return true;
+}
+
+bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item)
+{
+    struct br_writer w;
+    size_t size = HEADER_SIZE + item.size;
+    struct segment *segment = segment_for(kv, dot, size);
+    if (segment == NULL || !grow_segment(kv, segment, size))
+        return false;
+    br_writer_init(&w, segment->data + segment->size, segment->capacity - segment->size);
+    br_write_u64(&w, dot.counter);
+    br_write_u32(&w, (uint32_t)item.size);
+    br_write_bytes(&w, item);
+    BR_ASSERT(!w.failed);
+    segment->size += size;
+    segment->last = dot;
+    return true;
+}
+
+/* ------------------------------------------------------------------ answering pulls */
+
+struct batch {
+    struct br_writer w;
+    struct br_kv_dot last; /* the receiver has the writes up to this one, or they are in `w` */
+    size_t size_wanted;    /* the last write may exceed it */
+    uint32_t count;
+};
+
+static bool batch_needs(const struct batch *batch, const struct segment *segment)
+{
+    return segment->last.actor == batch->last.actor && segment->last.counter > batch->last.counter;
+}
+
+static void add_segment(struct batch *batch, const struct segment *segment)
+{
+    struct br_reader r;
+    br_reader_init(&r, br_bytes(segment->data, segment->size));
+    while (br_reader_left(&r) > 0 && br_writer_size(&batch->w) < batch->size_wanted &&
+           batch->count < BATCH_WRITES_MAX) {
+        uint64_t counter = br_read_u64(&r);
+        struct bruit_bytes item = br_read_bytes(&r, br_read_u32(&r));
+        BR_ASSERT(!r.failed);
+        if (counter <= batch->last.counter)
+            continue;
+        br_write_bytes(&batch->w, item);
+        batch->last.counter = counter;
+        batch->count++;
+    }
+}
+
+/* Without budget the batch is empty, and the peer pulls again. Parked questions go first, or they would starve. */
+static size_t allowed_size(struct br_kv *kv, uint64_t wanted)
+{
+    uint64_t most = BR_KV_BULK_MAX;
+    if (kv->budget.rate != 0)
+        most = kv->server.parked_count == 0 && br_kv_budget_has(&kv->budget, br_kv_now(kv)) ? BR_KV_CHUNK : 0;
+    return (size_t)(wanted < most ? wanted : most);
+}
+
+void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    const struct br_ring *segments = &kv->log.segments;
+    struct br_kv_position pull;
+    br_kv_read_position(r, &pull);
+    if (r->failed)
+        return;
+    br_kv_log_expire(
+        kv); /* after a long pause of this process, the log has writes that others have forgotten */
+    struct batch batch = {.last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};
+    struct br_kv_position answer = {.after = pull.after};
+    size_t available = 0, largest = 0;
+    for (uint32_t i = 0; i < br_ring_count(segments); i++) {
+        const struct segment *segment = br_ring_at(segments, i);
+        if (!batch_needs(&batch, segment))
+            continue;
+        available += segment->size;
+        largest = segment->size > largest ? segment->size : largest;
+        answer.extent = segment->last.counter;
+    }
+    size_t most = batch.size_wanted + largest;
+    batch.w = br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + 32 + (available < most ? available : most));
+    br_kv_begin_extension(&batch.w, BR_KV_BATCH, br_kv_own_name(kv));
+    br_kv_write_position(&batch.w, &answer);
+    for (uint32_t i = 0; i < br_ring_count(segments); i++)
+        if (batch_needs(&batch, br_ring_at(segments, i)))
+            add_segment(&batch, br_ring_at(segments, i));
+    if (!batch.w.failed && br_kv_send(kv, from, br_writer_bytes(&batch.w)) == 0 && batch.count > 0)
+        br_kv_budget_take(&kv->budget, br_writer_size(&batch.w));
+}

@@ -1,0 +1,172 @@
+/* Key-value state with more writes than gossip carries: how soon stores are equal, and for how many bytes. */
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static uint64_t wire_bytes(const struct world *w)
+{
+    return w->datagram_bytes + w->stream_bytes;
+}
+
+/* Returns the bytes on the wire for each receiver, in percent of the keys and values. */
+static uint64_t expect_burst(struct world *w, uint32_t count, size_t size, bruit_time within)
+{
+    uint64_t before = wire_bytes(w);
+    bruit_time start = w->now;
+    kv_put_many(w, 0, 0, count, size);
+    assert_true(world_wait(w, kv_all_equal, within));
+    unsigned took = (unsigned)((w->now - start) / MS);
+    world_run(w, 5 * S);
+    uint64_t percent = 100 * (wire_bytes(w) - before) / (w->count - 1) / (count * (11 + size));
+    print_message("%u values of %zu bytes, %u members: %u ms, %u %% on the wire\n", count, size, w->count,
+                  took, (unsigned)percent);
+    return percent;
+}
+
+static void test_small_writes_are_sent_once(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 3, NULL, false);
+    assert_in_range(expect_burst(w, 10000, 100, 300 * MS), 100, 130);
+    world_free(w);
+}
+
+static void test_large_values_are_sent_once(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(2, 3, NULL, true);
+    assert_in_range(expect_burst(w, 500, 8000, 300 * MS), 100, 130);
+    world_free(w);
+}
+
+/* Among 50 members the receivers do most of the sending. */
+static void test_receivers_pass_a_burst_on(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(3, 50, NULL, false);
+    assert_in_range(expect_burst(w, 2000, 100, 1 * S), 100, 150);
+    assert_in_range(kv_bytes_sent(w, 0), 1, wire_bytes(w) / 4);
+    world_free(w);
+}
+
+static void test_all_members_write_bursts_under_loss(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(4, 16, NULL, false);
+    w->loss = 50;
+    for (uint32_t i = 0; i < w->count; i++)
+        kv_put_many(w, i, 200 * i, 200, 100);
+    assert_true(world_wait(w, kv_all_equal, 5 * S));
+    assert_int_equal(kv_stat(w, 0).keys, 200 * w->count);
+    world_free(w);
+}
+
+/* One receiver is stopped for longer than the log lasts. The other one never waits for it. */
+static void test_a_stopped_receiver_delays_nobody(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(5, 3, NULL, false);
+    for (uint32_t i = 0; i < 600; i++) {
+        if (i == 50)
+            world_pause(w, 2);
+        kv_put_many(w, 0, 20 * i, 20, 100);
+        world_run(w, 10 * MS);
+        assert_in_range(kv_stat(w, 0).keys - kv_stat(w, 1).keys, 0, 20 * 30);
+    }
+    world_resume(w, 2);
+    assert_true(world_wait(w, kv_all_equal, 5 * S));
+    world_free(w);
+}
+
+/* 24 MB are more than the queue of a disk holds. The newcomer waits for its disk, and refuses nothing. */
+static void test_a_slow_disk_slows_the_transfer(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(6, 1, NULL, true);
+    for (uint32_t i = 0; i < 4; i++) {
+        kv_put_many(w, 0, 100 * i, 100, 60000);
+        world_run(w, 1 * S);
+    }
+    w->disk_delay = 2 * S;
+    kv_start(w, world_add(w));
+    assert_true(world_wait(w, kv_all_equal, 90 * S));
+    assert_int_equal(kv_drops(w, 1, BRUIT_DROP_KV_FULL), 0);
+    world_free(w);
+}
+
+/* The budget stretches a burst of large values to many seconds. A small write does not wait behind it. */
+static void test_a_budget_holds_and_small_writes_overtake(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2};
+    uint32_t request;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 100000;
+    struct world *w = kv_cluster_with(7, 2, &options, false);
+    kv_put_many(w, 0, 0, 250, 8000);
+    world_run(w, 1 * S);
+    kv_put(w, 0, "small", "v");
+    assert_int_equal(kv_put_how(w, 0, "held", "v", &how, &request), 0);
+    world_run(w, 20 * MS);
+    assert_non_null(kv_done(0, request));
+    world_run(w, 200 * MS);
+    assert_true(kv_has(w, 1, "small", "v"));
+    for (uint64_t second = 2; second < 12; second++) {
+        world_run(w, 1 * S);
+        assert_in_range(kv_bytes_sent(w, 0), 1, (second + 2) * options.sync_budget);
+        assert_int_equal(kv_stat(w, 1).sync, BRUIT_KV_BEHIND);
+    }
+    assert_true(world_wait(w, kv_all_equal, 20 * S));
+    world_free(w);
+}
+
+/* Each key was written twice in a row, so no two dots are adjacent, and the newcomer needs a run for each. */
+static void test_a_newcomer_gets_many_rewritten_keys(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(8, 1, NULL, false);
+    for (uint32_t i = 0; i < 2 * 70000; i++)
+        kv_put_many(w, 0, i / 2, 1, 10);
+    kv_start(w, world_add(w));
+    assert_true(world_wait(w, kv_all_equal, 3 * S));
+    world_free(w);
+}
+
+/* All members compare with a newcomer, but it receives the data only once. */
+static void test_a_newcomer_is_not_flooded(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(9, 10, NULL, false);
+    kv_put_many(w, 0, 0, 3000, 300);
+    world_run(w, 10 * S);
+    kv_start(w, world_add(w));
+    assert_true(world_wait(w, kv_all_equal, 2 * S));
+    world_run(w, 5 * S);
+    assert_in_range(kv_stat(w, 10).bytes_in, 1, kv_stat(w, 10).bytes * 13 / 10);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_small_writes_are_sent_once),
+        cmocka_unit_test(test_large_values_are_sent_once),
+        cmocka_unit_test(test_receivers_pass_a_burst_on),
+        cmocka_unit_test(test_all_members_write_bursts_under_loss),
+        cmocka_unit_test(test_a_stopped_receiver_delays_nobody),
+        cmocka_unit_test(test_a_slow_disk_slows_the_transfer),
+        cmocka_unit_test(test_a_budget_holds_and_small_writes_overtake),
+        cmocka_unit_test(test_a_newcomer_gets_many_rewritten_keys),
+        cmocka_unit_test(test_a_newcomer_is_not_flooded),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
