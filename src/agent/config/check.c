@@ -97,6 +97,32 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
         note(context, "Warning: SWIM has no heartbeats: -heartbeat does nothing without -detector=heartbeat");
 }
 
+/* Parses the value of a flag such as "64MiB". Without a value, `out` stays as it is. */
+static int read_size(const struct br_options *options, const char *flag, const char *text, uint64_t *out,
+                     char why[BR_WHY_MAX])
+{
+    static const struct {
+        const char *name;
+        uint32_t bytes;
+    } units[] = {{"", 1},           {"B", 1},          {"kB", 1000},     {"MB", 1000000}, {"GB", 1000000000},
+                 {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}};
+    char *unit;
+    if (text == NULL)
+        return 0;
+    double number = strtod(text, &unit);
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        double bytes = number * units[i].bytes;
+        if (strcasecmp(unit, units[i].name) == 0 && bytes >= 1e3 && bytes <= 64.0 * (1u << 30)) {
+            *out = (uint64_t)bytes;
+            return 0;
+        }
+    }
+    int error = br_why(why, BRUIT_EINVAL,
+                       "Invalid size for -%s: '%.120s': write 1kB to 64GiB, with kB, MB, GB, KiB, MiB or GiB",
+                       flag, text);
+    return br_options_cite(options, text, error, why);
+}
+
 int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX])
 {
     struct bruit_bytes key, value;
@@ -110,6 +136,10 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
     options->files = (struct br_config_files){.warn = note, .context = context};
     int error = br_options_merge(options, why);
+    if (error == 0)
+        error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
+    if (error == 0)
+        error = read_size(options, "kv-rate", options->kv_rate, &options->kv_rate_bytes, why);
     for (size_t i = 0; i < options->event_handlers.count && error == 0; i++) {
         const char *handler = options->event_handlers.items[i];
         error = br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why);

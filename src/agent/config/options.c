@@ -80,6 +80,12 @@ static const struct br_option table[] = {
     FLAG("keyring-file", BR_FLAG_TEXT, keyring_file, "path", NULL, "keyring_file",
          "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
          "them decrypt. Changes of keys are written to the file."),
+    FLAG("kv-memory", BR_FLAG_TEXT, kv_memory, "64MiB", NULL, "kv_memory",
+         "The limit for the keys and values of replicated state. It allows one key for each 64 bytes, "
+         "and each key needs about 200 bytes besides. Give all agents the same limit."),
+    FLAG("kv-rate", BR_FLAG_TEXT, kv_rate, "size", NULL, "kv_rate",
+         "The bytes a second that this agent sends for bursts and repairs of replicated state, such as "
+         "500kB. Default: as fast as the receivers take them."),
     FLAG("label", BR_FLAG_TEXT, label, "text", NULL, "label",
          "A label that all members of the cluster must share, so that two clusters on one network "
          "never mix. Serf agents cannot join a cluster with a label."),

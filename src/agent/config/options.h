@@ -39,7 +39,7 @@ struct br_options {
     /* Texts point into argv or `files`. After br_options_merge a text is never empty: NULL means not given. */
     const char *node, *bind, *advertise, *iface, *profile, *encrypt, *log_level, *role, *rpc_addr, *rpc_auth,
         *label, *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface,
-        *statsite_addr, *statsd_addr, *detector, *generation_file, *log_file;
+        *statsite_addr, *statsd_addr, *detector, *generation_file, *log_file, *kv_memory, *kv_rate;
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
     struct br_config_files files;
     int64_t protocol, retry_max, query_response_size_limit, query_size_limit, user_event_size_limit;
@@ -53,6 +53,7 @@ struct br_options {
 
     /* Set by br_options_read. */
     struct br_scripts scripts;
+    uint64_t kv_memory_bytes, kv_rate_bytes; /* 0: not given */
 
     /* Set by the checks. */
     char name[BRUIT_NAME_MAX + 1];

@@ -4,7 +4,7 @@
  *     kv-get      {All: bool, Key} -> {Entries: [ENTRY, ...]}
  *                 the winner; with All also its siblings
  *     kv-put      {Ack, Key, Lifetime, Mode, Owner, Seen, TTL, Timeout, Value, Version}
- *                 -> {Error, Held, Version, Wanted}
+ *                 -> {Error, Held, Version, Wanted}, and Warning while another member refuses writes
  *     kv-delete   the same, without Lifetime, Owner, TTL and Value
  *                 both answer when the write is durable here and held by Ack members, or after Timeout with an Error
  *     kv-list     {After, Limit, Prefix, Values: bool} -> {Entries, Last: bool}
@@ -31,14 +31,17 @@
 #define PAGE_ENTRIES 4096
 #define PAGE_BYTES (1u << 20)
 
-/* Wall clocks drift and are set, so the module gets the time again at the first event after this interval. */
+/* Wall clocks drift and are set, and peers compare ours with theirs, so the module gets the time regularly. */
 #define WALL_INTERVAL (60 * BRUIT_SECOND)
+
+/* -kv-memory also limits the number of keys, because small ones cost more than their bytes. */
+#define BYTES_PER_KEY 64
 
 struct kv {
     struct br_calls
         writes; /* `id` is the module's request, `value` the key's version right after the write */
     struct br_calls watches; /* `filter` is the prefix, `value` the cursor */
-    bruit_time wall_time_set_at;
+    uv_timer_t wall_timer;
 };
 
 struct read_args {
@@ -84,12 +87,13 @@ static const struct br_mp_field write_fields[] = {
 /* In the order of enum bruit_kv_mode and of enum bruit_kv_lifetime. */
 static const char *const modes[] = {"", "compare", "seen", NULL};
 static const char *const lifetimes[] = {"", "expires", "owned", NULL};
+/* In the order of enum bruit_kv_limit. */
+static const char *const limits[] = {"", "memory", "keys", "writers", "siblings", "disk"};
 
 /* Gives the module the wall time, with which it stamps writes. */
-static void set_wall_time(struct br_agent *agent, struct kv *kv, bruit_time now)
+static void set_wall_time(struct br_agent *agent, bruit_time now)
 {
     struct timespec wall;
-    kv->wall_time_set_at = now;
     if (clock_gettime(CLOCK_REALTIME, &wall) == 0 && wall.tv_sec > 0)
         bruit_kv_wall_time(agent->engine, (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec, now);
 }
@@ -181,16 +185,21 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ENOENT)
         return is_delete ? "there is no such key"
                          : "the owner is not a member that this agent knows: \"bruit members\" lists them";
+    if (error == BRUIT_ENOMEM)
+        return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
     if (error == BRUIT_ECLOSED)
         return "this agent is leaving the cluster and takes no more writes";
-    if (bruit_kv_check(request->agent->engine, args->key, args->value, request->why, BR_WHY_MAX) != 0)
-        return request->why;
+    char limit[256];
+    if (bruit_kv_check(request->agent->engine, args->key, args->value, limit, sizeof limit) == error)
+        return br_request_error(request, "%s%s", limit,
+                                strstr(limit, "is full") != NULL ? ", or raise -kv-memory on all agents"
+                                                                 : "");
     if (error == BRUIT_EINVAL && args->how.ack > BRUIT_KV_ACK_MAX)
         return br_request_error(request, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
     if (error == BRUIT_EINVAL)
         return "a value lives from 1ms to 10 years, or for ever";
     if (error == BRUIT_EFULL)
-        return "too many writes are under way, or the disk or the network is behind: try again later";
+        return "the key has too many concurrent values, or this store is changing its actor: try again later";
     return bruit_strerror(error);
 }
 
@@ -209,11 +218,13 @@ static const char *execute_kv_write(struct br_request *request)
     if (lifetime < 0)
         return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
     if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX))
-        return explain_refused_write(request, is_delete, BRUIT_EFULL);
+        return br_request_error(request,
+                                "too many writes are under way (%d for a client, %d in all): try again later",
+                                BRUIT_KV_REQUESTS_MAX / 2, BRUIT_KV_REQUESTS_MAX);
     args->how.struct_size = sizeof args->how;
     args->how.mode = (enum bruit_kv_mode)mode;
     args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
-    set_wall_time(request->agent, kv, now);
+    set_wall_time(request->agent, now);
     int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, &id, now)
                           : bruit_kv_put(engine, args->key, args->value, &args->how, &id, now);
     if (error != 0)
@@ -231,28 +242,39 @@ static void cancel_write(struct br_agent *agent, struct br_call *call)
 }
 
 /* Answers a finished write. A shortfall is reported in the body, because the write has happened nevertheless. */
-static void finish_write(struct kv *kv, const struct bruit_kv_done *done)
+static void finish_write(const struct bruit_engine *engine, struct kv *kv, const struct bruit_kv_done *done)
 {
     struct br_call *call = br_calls_find(&kv->writes, NULL, done->request);
     struct br_blob body = BR_BLOB_EMPTY;
-    char why[256] = "";
+    char why[BR_WHY_MAX];
+    why[0] = 0;
     if (call == NULL)
         return;
     if (done->error == BRUIT_ETIMEOUT)
+        (void)snprintf(why, sizeof why, "only %u of %u members confirmed it in time: it is written here, %s",
+                       done->held, done->wanted,
+                       done->full_member == 0 ? "and goes on spreading" : "but a member refuses writes");
+    else if (done->error == BRUIT_EBUSY)
         (void)snprintf(
             why, sizeof why,
-            "only %u of %u members confirmed it in time: it is written here, and goes on spreading",
-            done->held, done->wanted);
+            "this agent's disk has not answered in time: the write spreads only when it does; check the disk");
     else if (done->error != 0)
         (void)snprintf(why, sizeof why,
                        "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
                        "written here until the disk works again",
                        done->error == BRUIT_EFULL ? "which is full" : "which failed");
-    br_pack_map(&body, NULL, 4);
+    br_pack_map(&body, NULL, done->full_member == 0 ? 4 : 5);
     br_pack_string(&body, "Error", why);
     br_pack_uint(&body, "Held", done->held);
     br_pack_uint(&body, "Version", call->value);
     br_pack_uint(&body, "Wanted", done->wanted);
+    if (done->full_member != 0) {
+        (void)snprintf(
+            why, sizeof why,
+            "the store of %.300s refuses writes and may lack this one: \"bruit kv stat\" names its limit",
+            BR_ESCAPED(bruit_member_name(engine, done->full_member)));
+        br_pack_string(&body, "Warning", why);
+    }
     br_call_finish(call, NULL, &body);
 }
 
@@ -297,6 +319,23 @@ static const char *execute_kv_watch(struct br_request *request)
 
 /* ------------------------------------------------------------------ the feature */
 
+/* Writes the entries of `kv-stat` that exist only while something is wrong. */
+static void write_faults(struct br_blob *out, const struct bruit_engine *engine,
+                         const struct bruit_kv_stat *stat)
+{
+    if (stat->limit != BRUIT_KV_LIMIT_NONE)
+        br_pack_string(out, "limit", limits[stat->limit]);
+    if (stat->full_member != 0) {
+        br_pack_string(out, "full_member", BR_ESCAPED(bruit_member_name(engine, stat->full_member)));
+        br_pack_string(out, "full_limit", limits[stat->full_limit]);
+    }
+    if (stat->clock_member != 0) {
+        br_pack_string(out, "clock_member", BR_ESCAPED(bruit_member_name(engine, stat->clock_member)));
+        br_pack_uint(out, "clock_seconds", (uint64_t)imaxabs(stat->clock_seconds));
+        br_pack_string(out, "clock_direction", stat->clock_seconds > 0 ? "ahead" : "behind");
+    }
+}
+
 /* `kv-stat`: answers with the state and counters of the store. Numbers too large for most JSON readers are texts. */
 static const char *execute_kv_stat(struct br_request *request)
 {
@@ -306,6 +345,7 @@ static const char *execute_kv_stat(struct br_request *request)
     struct bruit_kv_stat stat;
     bruit_time now = br_agent_now(request->agent);
     bool has_disk = br_options_has_data(&request->agent->options);
+    set_wall_time(request->agent, now);
     int error = bruit_kv_stat(request->agent->engine, &stat);
     if (error != 0)
         return bruit_strerror(error);
@@ -332,36 +372,49 @@ static const char *execute_kv_stat(struct br_request *request)
     br_pack_uint(out, "clock_ahead", stat.clock_ahead);
     br_pack_uint(out, "bytes_out", stat.bytes_out);
     br_pack_uint(out, "bytes_in", stat.bytes_in);
+    write_faults(out, request->agent->engine, &stat);
     br_rpc_end_map(out, 0);
     return NULL;
 }
 
-/* Answers finished writes, feeds the watches after a change, and keeps the module's wall time fresh. */
+/* Answers finished writes, and feeds the watches after a change. */
 static void on_kv_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
     struct bruit_kv_done done;
-    bruit_time now = br_agent_now(agent);
-    if (now - kv->wall_time_set_at > WALL_INTERVAL)
-        set_wall_time(agent, kv, now);
     if (bruit_kv_done_read(event, &done) == 0)
-        finish_write(kv, &done);
+        finish_write(agent->engine, kv, &done);
     if (event->type == BRUIT_EVENT_KV_CHANGED)
         for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next)
             send_watched_changes(agent, watch);
 }
 
-/* Gives the module entropy for its actor ID, and the wall time. */
+static void on_wall_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    set_wall_time(agent, br_agent_now(agent));
+    br_agent_start_timer(agent, timer, on_wall_timer, WALL_INTERVAL);
+}
+
+/* Gives the module its limits, entropy for its actor ID, and the wall time. */
 static int open_kv(struct br_agent *agent)
 {
     struct bruit_kv_options options;
+    uint64_t memory = agent->options.kv_memory_bytes;
     bruit_kv_options_default(&options);
+    options.sync_budget = agent->options.kv_rate_bytes;
+    if (memory != 0) {
+        options.bytes_max = memory < SIZE_MAX ? (size_t)memory : SIZE_MAX;
+        options.keys_max = (uint32_t)(options.bytes_max / BYTES_PER_KEY);
+    }
     if (bruit_entropy_os(NULL, (uint8_t *)&options.entropy, sizeof options.entropy) != 0)
         options.entropy = uv_hrtime();
     int error = bruit_kv_configure(agent->engine, &options);
     if (error != 0)
         (void)snprintf(agent->why, BR_WHY_MAX, "replicated state: %s", bruit_strerror(error));
-    set_wall_time(agent, br_feature_state(agent, &br_feature_kv), br_agent_now(agent));
+    struct kv *kv = br_feature_state(agent, &br_feature_kv);
+    set_wall_time(agent, br_agent_now(agent));
+    br_agent_start_timer(agent, &kv->wall_timer, on_wall_timer, WALL_INTERVAL);
     return error;
 }
 

@@ -117,6 +117,17 @@ static void record_increments(struct metrics *metrics, const char *key, const ch
 
 #define INCREASE(field) (now.field - metrics->previous.field)
 
+/* Records the faults of replicated state as 0 or 1, if it is in use. */
+static void read_kv_faults(const struct br_agent *agent, struct metrics *metrics)
+{
+    struct bruit_kv_stat kv;
+    if (bruit_kv_stat(agent->engine, &kv) != 0 || (kv.actors == 0 && !kv.is_incomplete))
+        return;
+    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.behind", kv.sync == BRUIT_KV_BEHIND);
+    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.full", kv.is_incomplete);
+    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.disk_failed", kv.is_failed);
+}
+
 /* Records how much the counters of the engine and of the RPC server have grown, and samples the queues. */
 static void read_counters(struct br_agent *agent, struct metrics *metrics)
 {
@@ -141,6 +152,7 @@ static void read_counters(struct br_agent *agent, struct metrics *metrics)
     if (metrics->read_at - metrics->queues_read_at < QUEUE_INTERVAL_S)
         return;
     metrics->queues_read_at = metrics->read_at;
+    read_kv_faults(agent, metrics);
     record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Intent", bruit_status_queued(agent->engine));
     record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Event", bruit_event_queued(agent->engine));
     record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Query", bruit_query_queued(agent->engine));

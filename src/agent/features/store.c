@@ -85,7 +85,7 @@ static int load_record(void *context, struct bruit_bytes space, struct bruit_byt
                        BR_ESCAPED(key), path);
     else if (error == BRUIT_EFULL)
         (void)snprintf(why, BR_WHY_MAX,
-                       "%.300s holds more than an agent keeps: it is another one's, or a newer one's", path);
+                       "%.300s holds more than this agent may keep: raise -kv-memory", path);
     else
         (void)snprintf(why, BR_WHY_MAX, "%.300s: %s", path, bruit_strerror(error));
     return error;

@@ -324,8 +324,8 @@ static void test_one_client_leaves_room_for_the_writes_of_others(void **state)
     (void)expect_done(&other, 1, 1, 1, "");
     assert_true(take_header(&greedy, &seq, error));
     assert_int_equal(seq, BRUIT_KV_REQUESTS_MAX / 2 + 1);
-    assert_string_equal(
-        error, "too many writes are under way, or the disk or the network is behind: try again later");
+    assert_string_equal(error,
+                        "too many writes are under way (512 for a client, 1024 in all): try again later");
     close_client(&greedy);
     close_client(&other);
 }
