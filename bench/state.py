@@ -1,0 +1,215 @@
+#!/usr/bin/env python3
+"""Replicated state on loopback: bursts, a newcomer, sustained writes, and the cost of a write and of a key.
+
+    bench/state.py --client build/release/bench/kv_client now=build/release/bruit before=OLD/bruit
+
+Prints a Markdown table with two columns for each program: in memory, and with -data-dir. NAME=A,B is a mixed cluster in
+which A writes and B receives. Redis (one node, in memory) and etcd (three nodes) get a column if they are installed.
+etcd is written through its JSON gateway in transactions of 100 keys, and confirms only what a majority has on disk.
+"""
+import argparse
+import base64
+import bisect
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from typing import Any
+
+import agents
+import common
+
+BURSTS = [(10_000, 100), (500, 8000)]
+KEYS = 100_000
+PORT, CLIENT_PORT = 17946, 17373
+CPU_ROW = "CPU for a pipelined write, alone"
+MEMORY_ROW = "private memory for a key of 11 bytes with a value of 100"
+
+Column = dict[str, str]
+
+
+def ip(index: int) -> str:
+    return f"127.112.0.{index + 1}"
+
+
+def burst_row(count: int, size: int) -> str:
+    return f"{count:,} writes of {size:,} bytes: written + until the others are equal"
+
+
+def wait(condition: Callable[[], object], limit: float) -> str:
+    """How long it took until the condition held. A server that does not listen yet counts as false."""
+    start = time.monotonic()
+    while time.monotonic() - start < limit:
+        with contextlib.suppress(ConnectionRefusedError):
+            if condition():
+                return f"{time.monotonic() - start:.2f} s"
+        time.sleep(0.01)
+    return f"> {limit:g} s"
+
+
+def start(stack: contextlib.ExitStack, argv: list[str]) -> Any:
+    process = common.spawn(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    stack.callback(common.end, process)
+    return process
+
+
+def costs(pid: int, write: Callable[[], object], count_keys: Callable[[], int]) -> Column:
+    cpu, memory = common.cpu_seconds(pid), common.memory(pid)["private"]
+    write()
+    return {CPU_ROW: f"{(common.cpu_seconds(pid) - cpu) / KEYS * 1e6:.1f} µs",
+            MEMORY_ROW: f"{(common.memory(pid)['private'] - memory) * 1024 / count_keys():.0f} B"}
+
+
+class Cluster:
+    """Agents that end with `stack`. The first one is the writer."""
+
+    def __init__(self, stack: contextlib.ExitStack, programs: list[str], has_disk: bool, client: str) -> None:
+        self.stack, self.programs, self.client = stack, programs, client
+        self.folder = stack.enter_context(tempfile.TemporaryDirectory()) if has_disk else None
+        self.lines: list[Any] = []
+        self.writer = self.add()
+
+    def add(self) -> Any:
+        i = len(self.lines)
+        argv = [self.programs[-1 if i else 0], "agent", f"-node=n{i}", f"-bind={ip(i)}:{PORT}",
+                f"-rpc-addr={ip(i)}:{CLIENT_PORT}"]
+        argv += [f"-join={ip(0)}:{PORT}"] if i else []
+        argv += [f"-data-dir={self.folder}/{i}"] if self.folder else []
+        process = start(self.stack, argv)
+
+        def connect() -> bool:
+            self.lines.append(agents.Rpc((ip(i), CLIENT_PORT)))
+            return True
+        wait(connect, 30)
+        self.stack.callback(self.lines[i].close)
+        return process
+
+    def grow_to_three(self) -> None:
+        self.add()
+        self.add()
+        wait(lambda: set(self.stat("peers")) == {2} and set(self.stat("sync")) == {"equal"}, 30)
+
+    def stat(self, name: str) -> list[Any]:
+        return [line.call("kv-stat")[name] for line in self.lines]
+
+    def is_equal(self) -> bool:
+        return len(set(self.stat("root"))) == 1
+
+    def write_command(self, count: int, size: int, rate: int = 0) -> list[str]:
+        return [self.client, ip(0), *map(str, (CLIENT_PORT, count, KEYS, size, rate))]
+
+    def write(self, count: int, size: int) -> float:
+        begun = time.monotonic()
+        subprocess.run(self.write_command(count, size), check=True)
+        return time.monotonic() - begun
+
+    def sustain(self, rate: int, seconds: float) -> str:
+        """The lag is the time since the writer had made more writes than a receiver has merged now."""
+        client = start(self.stack, self.write_command(int(rate * seconds), 100, rate))
+        times, written, lag = [time.monotonic()], [0], 0.0
+        while client.poll() is None and times[-1] < times[0] + seconds:
+            time.sleep(0.02)
+            stats = [line.call("kv-stat") for line in self.lines]
+            times.append(time.monotonic())
+            written.append(stats[0]["writes"])
+            first_lacking = bisect.bisect_right(written, min(stat["merged"] for stat in stats[1:]))
+            lag = max(lag, times[-1] - times[first_lacking - 1])
+        if client.poll():
+            return "refused"
+        return f"{written[-1] / (times[-1] - times[0]):,.0f}/s, {lag:.2f} s"
+
+
+def measure_bruit(programs: list[str], has_disk: bool, options: argparse.Namespace) -> Column:
+    column = {}
+    for count, size in BURSTS:
+        with contextlib.ExitStack() as stack:
+            cluster = Cluster(stack, programs, has_disk, options.client)
+            cluster.grow_to_three()
+            written = cluster.write(count, size)
+            column[burst_row(count, size)] = f"{written:.2f} + {wait(cluster.is_equal, options.limit)}"
+            ratio = max(cluster.stat("bytes_in")[1:]) / (count * (11 + size))
+            column[f"bytes received for each byte of these {count:,}"] = f"{ratio:.2f}" if cluster.is_equal() else ""
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, programs, has_disk, options.client)
+        column |= costs(cluster.writer.pid, lambda: cluster.write(KEYS, 100), lambda: KEYS)
+        cluster.add()
+        column[f"{KEYS:,} keys to a newcomer from one holder"] = wait(cluster.is_equal, options.limit)
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster.grow_to_three()
+        row = f"writing {KEYS:,} keys in turn for {options.seconds:g} s: rate, greatest lag"
+        column[row] = cluster.sustain(15_000 if has_disk else 50_000, options.seconds)
+    return column
+
+
+def measure_redis() -> Column:
+    def tool(name: str, *words: str) -> str:
+        argv = [name, "-h", ip(0), "-p", str(CLIENT_PORT), *words]
+        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout
+
+    with contextlib.ExitStack() as stack:
+        server = start(stack, ["redis-server", "--bind", ip(0), "--port", str(CLIENT_PORT), "--save", ""])
+        wait(lambda: "PONG" in tool("redis-cli", "ping"), 30)
+        words = f"-c 1 -P 256 -n {KEYS} -r 1000000000 set __rand_int__ {'x' * 100}".split()
+        return costs(server.pid, lambda: tool("redis-benchmark", *words), lambda: int(tool("redis-cli", "dbsize")))
+
+
+def etcd_call(index: int, name: str, request: object) -> Any:
+    with contextlib.closing(http.client.HTTPConnection(ip(index), CLIENT_PORT, timeout=30)) as connection:
+        body = json.dumps(request, default=lambda data: base64.b64encode(data).decode())
+        connection.request("POST", f"/v3/kv/{name}", body)
+        return json.load(connection.getresponse())
+
+
+def etcd_burst(count: int, size: int, limit: float) -> str:
+    def revision(index: int) -> int:
+        return int(etcd_call(index, "range", {"key": b"k", "serializable": True})["header"]["revision"])
+
+    begun, last = time.monotonic(), 0
+    for first in range(0, count, 100):
+        puts = [{"request_put": {"key": b"key-%07d" % i, "value": os.urandom(size)}} for i in range(first, first + 100)]
+        last = int(etcd_call(0, "txn", {"success": puts})["header"]["revision"])
+    return f"{time.monotonic() - begun:.2f} + {wait(lambda: min(revision(1), revision(2)) >= last, limit)}"
+
+
+def measure_etcd(limit: float) -> Column:
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory())
+        members = ",".join(f"n{i}=http://{ip(i)}:{PORT}" for i in range(3))
+        for i in range(3):
+            peer, client = f"http://{ip(i)}:{PORT}", f"http://{ip(i)}:{CLIENT_PORT}"
+            start(stack, ["etcd", f"--name=n{i}", f"--data-dir={folder}/{i}", f"--initial-cluster={members}",
+                          f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                          f"--listen-client-urls={client}", f"--advertise-client-urls={client}"])
+        wait(lambda: all("header" in etcd_call(i, "range", {"key": b"k"}) for i in range(3)), 30)
+        return {burst_row(count, size): etcd_burst(count, size, limit) for count, size in BURSTS}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", nargs="*", metavar="NAME=BRUIT")
+    parser.add_argument("--client", required=True, help="the program of the target bench-kv_client")
+    parser.add_argument("--seconds", type=float, default=10, help="of sustained writes (default 10)")
+    parser.add_argument("--limit", type=float, default=10, help="seconds to wait for equal stores (default 10)")
+    options = parser.parse_args()
+    columns = {}
+    for word in options.programs:
+        name, _, paths = word.rpartition("=")
+        columns[name or paths] = measure_bruit(paths.split(","), False, options)
+        columns[f"{name or paths}, disk"] = measure_bruit(paths.split(","), True, options)
+    if shutil.which("redis-server"):
+        columns["Redis"] = measure_redis()
+    if shutil.which("etcd"):
+        columns["etcd"] = measure_etcd(options.limit)
+    print("| | " + " | ".join(columns) + " |\n" + "|---" * (len(columns) + 1) + "|")
+    for row in dict.fromkeys(row for column in columns.values() for row in column):
+        print(f"| {row} | " + " | ".join(column.get(row, "") for column in columns.values()) + " |")
+
+
+if __name__ == "__main__":
+    main()
