@@ -86,7 +86,7 @@ static int take_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
     int used;
     enum br_flags_result result = br_flags_parse(syntax, cli, cli->word_count, cli->words, &used, why);
     if (result == BR_FLAGS_HELP) {
-        br_command_print_help(cli->command, stderr);
+        br_command_print_help(cli->command, stdout);
         return 0;
     }
     cli->is_json = strcmp(cli->format, "json") == 0;
@@ -116,15 +116,24 @@ static void find_late_flag(struct br_cli *cli, const struct br_flags_syntax *syn
 /* Removes the first word and returns the subcommand that it names. Otherwise prints the error and returns NULL. */
 static const struct br_subcommand *take_subcommand(struct br_cli *cli)
 {
-    const char *name = cli->command->name;
+    const char *name = cli->command->name, *nearest = NULL;
     BR_ASSERT(cli->word_count > 0);
     cli->subcommand = *cli->words++;
     cli->word_count--;
-    for (const struct br_subcommand *known = cli->command->subcommands; known->name != NULL; known++)
+    unsigned best = br_word_reach(cli->subcommand);
+    for (const struct br_subcommand *known = cli->command->subcommands; known->name != NULL; known++) {
         if (strcmp(known->name, cli->subcommand) == 0)
             return known;
-    (void)br_cli_error(cli, "There is no \"bruit %s %s\": \"bruit %s -help\" lists what there is", name,
-                       cli->subcommand, name);
+        if (br_word_is_nearer(cli->subcommand, known->name, &best))
+            nearest = known->name;
+    }
+    /* Only one mistake counts, because "median" is no misspelling of "mean". */
+    if (nearest != NULL && best == 1)
+        (void)br_cli_error(cli, "There is no \"bruit %s %s\": did you mean \"%s\"?", name, cli->subcommand,
+                           nearest);
+    else
+        (void)br_cli_error(cli, "There is no \"bruit %s %s\": \"bruit %s -help\" lists what there is", name,
+                           cli->subcommand, name);
     return NULL;
 }
 

@@ -64,10 +64,42 @@ static const struct br_command *find_command(const struct br_command *group, con
     return found;
 }
 
+/* Returns the command that other programs call `word`, or NULL. */
+static const struct br_command *find_synonym(const struct br_command *group, const char *word)
+{
+    static const struct {
+        const char *words;
+        const struct br_command *command;
+    } synonyms[] = {
+        {"start|run|serve|server|daemon", &br_command_agent},
+        {"quit|exit|stop|shutdown", &br_command_leave},
+        {"ls|list|nodes|peers", &br_command_members},
+        {"status|stats", &br_command_info},
+        {"log|logs|tail", &br_command_monitor},
+        {"check|health", &br_command_doctor},
+        {"ping", &br_command_reachability},
+        {"rm|remove|kick", &br_command_force_leave},
+        {"keyring", &br_command_keys},
+        {"ls|keys", &br_command_kv_list},
+        {"del|delete|rm|remove|unset", &br_command_kv_delete},
+        {"set|put|write|add", &br_command_kv_put},
+        {"get|read|cat|show", &br_command_kv_get},
+        {"info|status", &br_command_kv_stat},
+        {"watch|tail|monitor", &br_command_kv_watch},
+    };
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++)
+        if (br_word_is_one_of(word, synonyms[i].words) &&
+            (group == NULL || br_command_name_in(synonyms[i].command, group) != NULL))
+            return synonyms[i].command;
+    return NULL;
+}
+
 /* Says that the group has no command `word`, and suggests one. */
 static void print_unknown_command(const struct br_command *group, const char *word)
 {
-    const struct br_command *meant = group == NULL ? find_command(group, word, false) : NULL;
+    const struct br_command *meant = find_synonym(group, word);
+    if (meant == NULL)
+        meant = find_command(group, word, false);
     (void)fprintf(stderr, "bruit: there is no command '%s%s%s'", group == NULL ? "" : group->name,
                   group == NULL ? "" : " ", word);
     if (meant != NULL)
@@ -88,19 +120,27 @@ static bool has_flag(int argc, char **argv, const char *spellings)
 /* Handles -version and -help, which count anywhere on the line, or runs the named command. Returns the exit code. */
 static int dispatch_command(int argc, char **argv)
 {
-    const struct br_command *command = NULL, *next;
+    const struct br_command *command = NULL;
     int at = 1;
     while (at < argc && argv[at][0] == '-')
         at++;
-    bool has_early_flags = at > 1;
-    for (; at < argc && (next = find_command(command, argv[at], true)) != NULL; at++)
-        command = next;
+    bool has_early_flags = at > 1, wants_help = false;
+    for (; at < argc && (command == NULL || br_command_is_group(command)); at++) {
+        const struct br_command *next = find_command(command, argv[at], true);
+        if (next != NULL)
+            command = next;
+        else if (strcmp(argv[at], "help") == 0)
+            wants_help = true;
+        else
+            break;
+    }
     /* For a data command, "-v" may be a value. bruit-sim has its own help and version. */
     bool owns_words = command != NULL && (command->traits & BR_COMMAND_DATA || command == &br_command_sim);
     if (has_flag(owns_words ? at : argc, argv, "-v|-version|--version"))
         return br_command_run(&br_command_version, 0, argv + argc);
-    if ((command != NULL || at == argc) && has_flag(owns_words ? at : argc, argv, "-h|-help|--help")) {
-        print_help(command, stderr);
+    wants_help |= has_flag(owns_words ? at : argc, argv, "-h|-help|--help");
+    if (wants_help && (command != NULL || at == argc)) {
+        print_help(command, stdout);
         return 0;
     }
     if (command != NULL && has_early_flags) {

@@ -36,6 +36,11 @@ int main(int argc, char **argv)
         print_help(stderr);
         return 1;
     }
+    if (argc == 3 && strcmp(argv[1], "help") == 0) { /* "help spread" means "spread --help" */
+        static char help[] = "--help";
+        argv[1] = argv[2];
+        argv[2] = help;
+    }
     /* One dash or two, as with flags and as with bruit. */
     const char *word = argv[1][0] == '-' && argv[1][1] == '-' ? argv[1] + 1 : argv[1];
     if (strcmp(word, "-help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "help") == 0) {

@@ -233,7 +233,7 @@ static int compare_views(struct br_cli *cli)
 
 static int refuse_missing_subcommand(struct br_cli *cli)
 {
-    return br_cli_usage_error(cli, "It takes a word that says what to do.");
+    return br_cli_usage_error(cli, "A subcommand must be specified, such as publish or mean.");
 }
 
 static const struct br_subcommand subcommands[] = {

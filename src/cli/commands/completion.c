@@ -2,8 +2,8 @@
  * bruit completion: prints completion scripts for bash, zsh and fish, made from the tables of the commands.
  *
  * The name of a flag's value, and `completes` for the words of a command, say what the shell offers: "text|json" is a
- * choice, "path" is a file, and "member" is a name from `bruit members`. The shell asks the agent that the command
- * line names, and waits two seconds at most. Other values cannot be completed.
+ * choice, "path" is a file, "member" is a name from `bruit members`, and "kv-key" is one from `bruit kv list`. The
+ * shell asks the agent that the command line names, and waits two seconds at most. Other values are not completed.
  */
 #include "cli/command.h"
 
@@ -13,18 +13,20 @@ enum shell { BASH, ZSH, FISH };
 static void write_offer(struct br_blob *out, enum shell shell, const char *name)
 {
     static const struct {
-        const char *choices_start, *choices_end, *member, *path, *other;
+        const char *choices_start, *choices_end, *member, *key, *path, *other;
     } syntax[] = {
-        [BASH] = {"'", "'", "member", "path", "anything"},
-        [ZSH] = {"(", ")", "_bruit_members", "_files", " "},
-        [FISH] = {" -f -a '", "'", " -f -a '(__bruit_members)'", " -F", " -f"},
+        [BASH] = {"'", "'", "member", "key", "path", "anything"},
+        [ZSH] = {"(", ")", "{_bruit_names members}", "{_bruit_names kv list}", "_files", " "},
+        [FISH] = {" -f -a '", "'", " -f -a '(__bruit_names members)'", " -f -a '(__bruit_names kv list)'",
+                  " -F", " -f"},
     };
     BR_ASSERT(shell <= FISH);
     name = name == NULL ? "" : name;
     if (strchr(name, '|') == NULL) {
-        br_blob_text(out, strcmp(name, "member") == 0 ? syntax[shell].member
-                          : strcmp(name, "path") == 0 ? syntax[shell].path
-                                                      : syntax[shell].other);
+        br_blob_text(out, strcmp(name, "member") == 0   ? syntax[shell].member
+                          : strcmp(name, "kv-key") == 0 ? syntax[shell].key
+                          : strcmp(name, "path") == 0   ? syntax[shell].path
+                                                        : syntax[shell].other);
         return;
     }
     br_blob_text(out, syntax[shell].choices_start);
@@ -89,12 +91,12 @@ static const char bash_head[] =
     "    kind=\n"
     "    case $1 in\n";
 
-static const char bash_members[] =
+static const char bash_helpers[] =
     "    esac\n"
     "}\n"
     "\n"
-    "# The names of the members that the agent knows which the line names.\n"
-    "_bruit_members()\n"
+    "# The first column of what the command $@ prints, from the agent that the line names.\n"
+    "_bruit_names()\n"
     "{\n"
     "    local i rows where=()\n"
     "    for ((i = 1; i < ${#words[@]}; i++)); do\n"
@@ -103,8 +105,8 @@ static const char bash_members[] =
     "        -rpc-addr=* | --rpc-addr=* | -rpc-auth=* | --rpc-auth=*) where+=(\"${words[i]}\") ;;\n"
     "        esac\n"
     "    done\n"
-    "    rows=$(timeout 2 \"${words[0]}\" members \"${where[@]}\" 2>/dev/null) || return\n"
-    "    sed 's/  .*//' <<<\"$rows\"\n"
+    "    rows=$(timeout 2 \"${words[0]}\" \"$@\" \"${where[@]}\" 2>/dev/null) || return\n"
+    "    sed '/^\"/d; s/  .*//' <<<\"$rows\"\n"
     "}\n"
     "\n"
     "# Sets COMPREPLY to the lines of stdin that begin with $value. What stands before the last place where bash cuts\n"
@@ -168,12 +170,11 @@ static const char bash_main[] =
     "        return\n"
     "    fi\n"
     "    [[ -n $kind ]] || _bruit_kind \"$command:\"\n"
+    "    [[ $kind != @(member|key|path) ]] || compopt -o filenames 2>/dev/null # bash then quotes what it inserts\n"
     "    case $kind in\n"
-    "    member) _bruit_offer <<<\"$(_bruit_members)\" ;;\n"
-    "    path)\n"
-    "        compopt -o filenames 2>/dev/null\n"
-    "        _bruit_offer <<<\"$(compgen -f -- \"$value\")\"\n"
-    "        ;;\n"
+    "    member) _bruit_offer <<<\"$(_bruit_names members)\" ;;\n"
+    "    key) _bruit_offer <<<\"$(_bruit_names kv list)\" ;;\n"
+    "    path) _bruit_offer <<<\"$(compgen -f -- \"$value\")\" ;;\n"
     "    *' '*) _bruit_offer <<<\"${kind// /$'\\n'}\" ;;\n"
     "    esac\n"
     "}\n"
@@ -198,7 +199,7 @@ static void write_bash_script(struct br_blob *out)
             if (at.flags[i].kind != BR_FLAG_SWITCH)
                 write_bash_case(out, at.command->name, at.flags[i].name, at.flags[i].argument);
     }
-    br_blob_printf(out, "%s_bruit_is_group()\n{\n    [[ $1 == @(", bash_members);
+    br_blob_printf(out, "%s_bruit_is_group()\n{\n    [[ $1 == @(", bash_helpers);
     write_group_names(out, "|");
     br_blob_text(out, ") ]]\n}\n\n_bruit_flags()\n{\n    case $1 in\n    '') printf '%s\\n'");
     for (struct listed_command at = {.next = 0}; next_command(&at);)
@@ -219,7 +220,7 @@ static const char zsh_head[] =
     "#compdef bruit\n"
     "# zsh completion of bruit, made by \"bruit completion zsh\".\n"
     "\n"
-    "_bruit_members() {\n"
+    "_bruit_names() {\n"
     "    local rows i\n"
     "    local -a where names\n"
     "    for ((i = 2; i <= $#words; i++)); do\n"
@@ -228,9 +229,9 @@ static const char zsh_head[] =
     "        (-rpc-addr=*|--rpc-addr=*|-rpc-auth=*|--rpc-auth=*) where+=(\"$words[i]\") ;;\n"
     "        esac\n"
     "    done\n"
-    "    rows=$(timeout 2 $program members $where 2>/dev/null) || return 1\n"
+    "    rows=$(timeout 2 $program $@ $where 2>/dev/null) || return 1\n"
     "    names=(${${(f)rows}%%  *})\n"
-    "    compadd -- $names\n"
+    "    compadd -- ${names:#\\\"*}\n"
     "}\n"
     "\n"
     "_bruit() {\n"
@@ -247,7 +248,7 @@ static const char zsh_main[] =
     "        return\n"
     "    fi\n"
     "    if [[ $words[1] == (${~groups}) && $CURRENT -gt 2 ]]; then\n"
-    "        words=(\"$words[1] $words[2]\" ${words[3,-1]})\n"
+    "        words=(\"$words[1] $words[2]\" \"${(@)words[3,-1]}\")\n"
     "        ((CURRENT--))\n"
     "    fi\n"
     "    [[ $PREFIX == --* ]] && d=--\n"
@@ -329,7 +330,7 @@ static const char fish_head[] =
     "    test \"$command\" = \"$argv\"\n"
     "end\n"
     "\n"
-    "function __bruit_members\n"
+    "function __bruit_names\n"
     "    set -l words (commandline -opc)\n"
     "    set -l where\n"
     "    set -l awaited\n"
@@ -343,9 +344,9 @@ static const char fish_head[] =
     "            set where $where $word\n"
     "        end\n"
     "    end\n"
-    "    set -l rows (timeout 2 $words[1] members $where 2>/dev/null)\n"
+    "    set -l rows (timeout 2 $words[1] $argv $where 2>/dev/null)\n"
     "    or return\n"
-    "    string replace -r '  .*' '' -- $rows\n"
+    "    string replace -r '  .*' '' -- $rows | string match -v '\"*'\n"
     "end\n"
     "\n"
     "complete -c bruit -f\n"

@@ -9,7 +9,9 @@
 
 static const char page_head[] =
     ".\\\" Made by \"bruit man\" from the tables of the commands; do not edit.\n"
+    ".nr HY 0\n" /* no hyphenation: people copy names of events and flags */
     ".TH BRUIT 1 \"\" \"bruit " BRUIT_VERSION "\" \"User Commands\"\n"
+    ".nh\n"
     ".SH NAME\n"
     "bruit \\- cluster membership, failure detection, events, queries and shared state by gossip\n"
     ".SH SYNOPSIS\n"
@@ -45,8 +47,8 @@ static const char page_tail[] =
     "Success.\n"
     ".TP\n"
     ".B 1\n"
-    "Failure. A sentence on standard output says why; with \\fBkv\\fR, \\fBagg\\fR, \\fBowner\\fR and \\fBwhy\\fR,\n"
-    "and after a wrong flag, on standard error.\n"
+    "Failure. A sentence on standard output says why; with \\fBkv\\fR, \\fBagg\\fR, \\fBowner\\fR, \\fBwhy\\fR\n"
+    "and \\fBheartbeat\\fR, and after a wrong flag, on standard error.\n"
     ".TP\n"
     ".B 2\n"
     "\\fBdoctor\\fR found a fault.\n"

@@ -19,8 +19,8 @@ static const struct br_flag flags[] = {
      "Only members whose whole name matches the expression."},
     {"role", BR_FLAG_TEXT, offsetof(struct options, role), "regexp", "",
      "Deprecated: the same as -tag role=regexp."},
-    {"status", BR_FLAG_TEXT, offsetof(struct options, status), "regexp", "",
-     "Only members whose status (alive, leaving, left, failed) matches."},
+    {"status", BR_FLAG_TEXT, offsetof(struct options, status), "alive|leaving|left|failed", "",
+     "Only members with this status, which may be a regular expression."},
     {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "key=regexp", NULL,
      "Only members whose tag matches; may be repeated, and then all must match."},
 };

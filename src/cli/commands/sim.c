@@ -43,9 +43,10 @@ static int exec_simulator(int argc, char **argv)
             (void)execv(path, words);
         (void)execvp(PROGRAM, words);
     }
-    (void)printf("bruit sim: " PROGRAM
-                 " could not be started (%s): install it beside bruit, or on the PATH.\n",
-                 strerror(errno));
+    (void)printf(
+        "bruit sim: " PROGRAM " could not be started (%s): install it beside bruit, or on the PATH.\n"
+        "In the source tree, this builds it: cmake --build --preset release --target bruit-sim-program\n",
+        strerror(errno));
     free(words);
     return 127;
 }
@@ -55,5 +56,6 @@ const struct br_command br_command_sim = {
     .synopsis = "Simulates clusters",
     .usage = "Usage: bruit sim COMMAND [FLAGS]\n\n"
              "  Simulates clusters with the program " PROGRAM ". See \"bruit sim --help\".\n",
+    .completes = "aggregate|detect|replay|run|shrink|spread|state|swarm|tune|watch",
     .run_unparsed = exec_simulator,
 };

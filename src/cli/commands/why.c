@@ -32,7 +32,7 @@ static int show_member_history(struct br_cli *cli)
     const char *name = cli->word_count == 1 ? cli->words[0] : "";
     struct br_reply reply;
     if (cli->word_count == 1 && name[0] == 0)
-        return br_cli_usage_error(cli, "The node's name is empty. Without any word it tells of all.");
+        return br_cli_usage_error(cli, "The node's name is empty. Leave it out to see all members.");
     br_pack_map(&cli->request, NULL, 1);
     br_pack_string(&cli->request, "Name", name);
     if (!br_cli_call(cli, "why", &reply))

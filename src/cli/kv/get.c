@@ -80,6 +80,7 @@ const struct br_command br_command_kv_get = {
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},
+    .completes = "kv-key",
     .failure = "Error reading key",
     .run = get_key,
 };

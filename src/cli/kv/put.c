@@ -185,6 +185,7 @@ const struct br_command br_command_kv_put = {
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(put_flags),
     .arity = KEY_AND_VALUE,
+    .completes = "kv-key",
     .failure = "Error writing key",
     .run = change_key,
 };
@@ -202,6 +203,7 @@ const struct br_command br_command_kv_cas = {
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(cas_flags),
     .arity = KEY_AND_VALUE,
+    .completes = "kv-key",
     .failure = "Error writing key",
     .run = change_key,
 };
@@ -215,6 +217,7 @@ const struct br_command br_command_kv_delete = {
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(delete_flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},
+    .completes = "kv-key",
     .failure = "Error deleting key",
     .run = change_key,
 };

@@ -91,6 +91,7 @@ const struct br_command br_command_kv_watch = {
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},
+    .completes = "kv-key",
     .failure = "Error watching keys",
     .run = watch_keys,
 };

@@ -160,7 +160,7 @@ static void test_invalid_arguments_are_explained(void **state)
 {
     (void)state;
     assert_int_equal(run_captured(&br_command_agg, WORDS(NULL)), 1);
-    assert_non_null(strstr(errors, "It takes a word that says what to do."));
+    assert_non_null(strstr(errors, "A subcommand must be specified"));
     assert_int_equal(RUN_OFFLINE("median", "load"), 1);
     assert_string_equal(errors,
                         "There is no \"bruit agg median\": \"bruit agg -help\" lists what there is\n");

@@ -46,6 +46,7 @@ static int setup(void **state)
 {
     static const char program[] = "#!/bin/sh\n"
                                   "echo \"$@\" >\"$0.asked\"\n"
+                                  "[ $1 != kv ] || exec printf '%s\\n' color '\"a b\"'\n"
                                   "echo 'web-1  127.0.0.1:7946  alive  role=web'\n"
                                   "echo 'web 2  127.0.0.2:7946  left'\n"
                                   "echo 'db:1   127.0.0.3:7946  failed'\n";
@@ -56,6 +57,10 @@ static int setup(void **state)
     assert_non_null(file);
     assert_true(fputs(program, file) >= 0);
     assert_int_equal(fclose(file), 0);
+    assert_int_equal(chmod(path, 0700), 0);
+    /* The scripts give the program two seconds, which a busy machine may need just to start it. */
+    file = fopen(path_of("timeout", path), "w");
+    assert_true(file != NULL && fputs("#!/bin/sh\nshift\nexec \"$@\"\n", file) >= 0 && fclose(file) == 0);
     assert_int_equal(chmod(path, 0700), 0);
     print_into("bash", &br_command_completion, 1, (char *[]){"bash", NULL});
     print_into("_bruit", &br_command_completion, 1, (char *[]){"zsh", NULL});
@@ -104,9 +109,9 @@ static const char *bash_offers(const char *words)
 {
     char line[1024];
     snprintf(line, sizeof line,
-             "bash --norc -c 'source %s/bash; COMP_WORDBREAKS=\"=: \"; COMP_WORDS=(%s); "
+             "PATH=%s:$PATH bash --norc -c 'source %s/bash; COMP_WORDBREAKS=\"=: \"; COMP_WORDS=(%s); "
              "COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _bruit; echo \"${COMPREPLY[*]}\"' 2>&1",
-             folder, words);
+             folder, folder, words);
     return output_of(line);
 }
 
@@ -167,6 +172,9 @@ static void test_bash_completes_values(void **state)
     expect_offers("bruit monitor -log-level = \"\"", "trace debug info warn err\n");
     expect_offers("bruit wait -node x -status fa", "failed\n");
     expect_offers("bruit completion \"\"", "bash zsh fish\n");
+    expect_offers("bruit members -status = l", "leaving left\n");
+    expect_offers("bruit sim sp", "spread\n");
+    expect_offers("bruit kv get \"\"", "color\n");
     expect_offers("bruit agent -node \"\"", "\n");
     char words[200];
     snprintf(words, sizeof words, "bruit agent -config-file %s/bru", folder);
@@ -215,7 +223,7 @@ static void expect_zsh(const char *typed, const char *line)
     static const char script[] =
         "zmodload zsh/zpty\n"
         "zpty z zsh -f -i\n"
-        "zpty -w z \"PATH=$PWD:\\$PATH fpath=($PWD \\$fpath); autoload -U compinit; compinit -u -D\n"
+        "zpty -w z \"PATH=$PWD:\\$PATH fpath=($PWD \\$fpath); autoload -U compinit; compinit -u -C -d dump\n"
         "    note() { print -r -- \\$BUFFER >line; exit }; zle -N note; bindkey '^Xn' note; print rea''dy\"\n"
         "zpty -r -m z seen '*ready*'\n"
         "zpty -w -n z \"$1\"$'\\t\\Cxn'\n"
@@ -248,6 +256,7 @@ static void test_zsh_completes(void **state)
     expect_zsh("bruit force-leave -pr", "bruit force-leave -prune");
     expect_zsh("bruit query -node d", "bruit query -node db:1");
     expect_zsh("bruit completion f", "bruit completion fish");
+    expect_zsh("bruit kv get ", "bruit kv get color");
     expect_zsh("bruit kv wa", "bruit kv watch");
     expect_zsh("bruit kv get -al", "bruit kv get -all");
     expect_zsh("bruit kv put --tt", "bruit kv put --ttl=");
@@ -285,6 +294,7 @@ static void test_fish_completes(void **state)
     expect_fish("bruit wait -members 3 -status f", "failed\n");
     expect_fish("bruit force-leave web-", "web-1\n");
     expect_fish("bruit k", "keygen\nkeys\nkv\n");
+    expect_fish("bruit kv get ", "color\n");
     expect_fish("bruit kv wa", "watch\n");
     expect_fish("bruit kv get -al", "-all\n");
     expect_fish("bruit kv put -owner web-", "web-1\n");
@@ -303,6 +313,8 @@ static void test_groff_has_nothing_to_warn_about(void **state)
         skip();
     snprintf(line, sizeof line, "groff -man -ww -Tutf8 -z %s/bruit.1 2>&1", folder);
     assert_string_equal(output_of(line), "");
+    snprintf(line, sizeof line, "groff -man -Tascii -P-cbou %s/bruit.1 | grep '[a-z]-$'", folder);
+    assert_string_equal(output_of(line), ""); /* no word is hyphenated */
     snprintf(line, sizeof line, "groff -man -ww -Tascii -P-cbou -rLL=500n %s/bruit.1 2>&1 | tr -s ' \\n' ' '",
              folder);
     char *page = strdup(output_of(line));
