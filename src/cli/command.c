@@ -198,6 +198,7 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
         .options = cli + 1,
         .words = argv,
         .word_count = argc,
+        .deadline = BRUIT_NEVER,
         .failure = command->failure,
     };
     (void)snprintf(name, sizeof name, "bruit %s", command->name);
@@ -222,7 +223,7 @@ bool br_cli_connect(struct br_cli *cli)
     BR_ASSERT(cli->command->traits & BR_COMMAND_RPC);
     if (cli->session.state != BR_SESSION_CLOSED)
         return true;
-    int error = br_session_open(&cli->session, cli->rpc_addr, cli->rpc_auth);
+    int error = br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, cli->deadline);
     if (error == 0)
         return true;
     cli->failure = "Error connecting to Serf agent";

@@ -35,6 +35,7 @@ struct br_cli {
     const char *late_flag; /* the first of `words` that looks like a flag, or NULL */
 
     struct br_session session;
+    bruit_time deadline;    /* for connecting and for all replies; at first BRUIT_NEVER */
     struct br_blob request; /* the body of the next request */
     const char *failure;    /* the prefix for errors of the session; at first that of the command */
 
@@ -122,6 +123,9 @@ void br_cli_print_progress(struct br_cli *cli);
 
 /* Prints the result and starts an empty one. Returns false if the reply was invalid or the output failed. */
 bool br_cli_print_result(struct br_cli *cli);
+
+/* Prints a line on stderr, without control characters. The result and the exit code stay as they are. */
+void br_cli_warn(const struct br_cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* These print an error instead of the result, as a line or as {"error": ...}. They return 1, the exit code. */
 int br_cli_error(struct br_cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));

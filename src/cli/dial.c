@@ -13,6 +13,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* A monitor only reads, so without probes it never notices a dead network. With Go's interval it does in a minute. */
+#define KEEPALIVE_SECONDS 15
+#define KEEPALIVE_PROBES 3
+
 static const char *connect_error_text(int error)
 {
     switch (error) {
@@ -51,6 +55,10 @@ static void set_socket_options(int fd)
     struct timeval write_timeout = {.tv_sec = BR_DIAL_TIMEOUT / BRUIT_SECOND};
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &write_timeout, sizeof write_timeout);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_SECONDS}, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_SECONDS}, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){KEEPALIVE_PROBES}, sizeof(int));
 }
 
 /* Connects to one resolved address. If the user named no host, the error names only the port, as in Go. */

@@ -46,6 +46,16 @@ bool br_cli_print_result(struct br_cli *cli)
     return ferror(stdout) == 0;
 }
 
+void br_cli_warn(const struct br_cli *cli, const char *format, ...)
+{
+    struct br_blob message = BR_BLOB_EMPTY, plain = BR_BLOB_EMPTY;
+    BR_BLOB_FORMAT(&message, format);
+    br_quote_plain(&plain, br_blob_bytes(&message));
+    (void)fprintf(stderr, "bruit %s: %s\n", cli->command->name, br_blob_string(&plain));
+    br_blob_release(&message);
+    br_blob_release(&plain);
+}
+
 /* After an invalid reply, that is the error: the caller's conclusion rests on values that were read as zero. */
 int br_cli_error(struct br_cli *cli, const char *format, ...)
 {

@@ -14,7 +14,6 @@ static struct {
     struct br_blob replies;
     struct br_blob got, expected; /* the requests of the command, and those of a recording */
     uint64_t seq;                 /* of the last reply */
-    bool hangs;                   /* after the replies, the connection stays open */
 } server;
 
 static inline void *serve(void *context)
@@ -23,8 +22,7 @@ static inline void *serve(void *context)
     int fd = accept(server.listener, NULL, NULL);
     (void)context;
     (void)send(fd, server.replies.data, server.replies.size, MSG_NOSIGNAL);
-    if (!server.hangs)
-        (void)shutdown(fd, SHUT_WR);
+    (void)shutdown(fd, SHUT_WR);
     for (ssize_t size; (size = recv(fd, bytes, sizeof bytes, 0)) > 0;)
         br_blob_add(&server.got, br_bytes(bytes, (size_t)size));
     close(fd);

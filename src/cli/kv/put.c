@@ -19,6 +19,9 @@ struct options {
 #define NO_TTL ((bruit_time)INT64_MAX)
 #define NO_TTL_TEXT "9223372036854775807ns"
 
+/* After -timeout the agent reports how many members hold the write. We wait this much longer for that report. */
+#define REPLY_GRACE (2 * BRUIT_SECOND)
+
 #define ACK_FLAG                                                                                     \
     {                                                                                                \
         "ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",                             \
@@ -30,10 +33,10 @@ struct options {
         "owner", BR_FLAG_TEXT, offsetof(struct options, owner), "member", NULL,    \
             "Remove the value half a minute after this member has failed or left." \
     }
-#define TIMEOUT_FLAG                                                                                 \
-    {                                                                                                \
-        "timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "5s", "5s",                  \
-            "How long to wait for -ack. After that the write still counts and spreads. Default: 5s." \
+#define TIMEOUT_FLAG                                                                                      \
+    {                                                                                                     \
+        "timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "5s", "5s",                       \
+            "How long to wait for the disk and for -ack. Giving up does not undo the write. Default: 5s." \
     }
 #define TTL_FLAG                                                                   \
     {                                                                              \
@@ -118,7 +121,7 @@ static int check_write_options(struct br_cli *cli, const struct options *options
 /* Writes the key's new version, and how many members hold it. Returns the exit code. */
 static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct br_reply reply)
 {
-    struct bruit_bytes error = br_reply_text(reply, "Error");
+    struct bruit_bytes error = br_reply_text(reply, "Error"), warning = br_reply_text(reply, "Warning");
     uint64_t version = br_reply_uint(reply, "Version");
     uint64_t held = br_reply_uint(reply, "Held"), wanted = br_reply_uint(reply, "Wanted");
     if (error.size > 0 && !cli->is_json)
@@ -138,6 +141,10 @@ static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct
     br_blob_text(&cli->text, "\n");
     br_json_uint(&cli->json, "held", held);
     br_json_uint(&cli->json, "wanted", wanted);
+    if (warning.size > 0 && cli->is_json)
+        br_json_text(&cli->json, "warning", warning);
+    else if (warning.size > 0)
+        br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(warning));
     return error.size > 0 ? 1 : 0;
 }
 
@@ -163,8 +170,18 @@ static int change_key(struct br_cli *cli)
         return 1;
     br_pack_uint(&cli->request, "Version",
                  options->version != NULL ? strtoull(options->version, NULL, 16) : 0);
-    if (!br_cli_call(cli, is_delete ? "kv-delete" : "kv-put", &reply))
+    cli->deadline = br_clock_now() + options->timeout + REPLY_GRACE;
+    if (!br_cli_connect(cli))
         return 1;
+    int error = br_session_request(&cli->session, is_delete ? "kv-delete" : "kv-put", &cli->request, &reply);
+    if (error == BRUIT_ETIMEOUT)
+        return br_cli_error(
+            cli,
+            "%s: the agent did not answer within -timeout: its disk may hang. The write may still "
+            "take effect: read the key before you repeat it",
+            cli->failure);
+    if (error != 0)
+        return br_cli_session_error(cli);
     return write_confirmation(cli, key, reply);
 }
 
