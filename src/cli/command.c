@@ -172,6 +172,34 @@ static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *synta
     return check_and_run(cli, subcommand);
 }
 
+/* Serf's statistics have their numbers as text. */
+static long stats_number(struct br_reply stats, const char *key)
+{
+    char digits[10];
+    struct bruit_bytes text = br_reply_text(br_reply_field(stats, "serf"), key);
+    (void)snprintf(digits, sizeof digits, "%.*s", BR_PRINT_BYTES(text));
+    return strtol(digits, NULL, 10);
+}
+
+/* Warns if a success reached no other member, or if failed members miss a key change. */
+static void warn_of_absent_members(struct br_cli *cli)
+{
+    struct br_reply stats;
+    cli->session.deadline = br_clock_now() + BRUIT_SECOND;
+    if (cli->session.state != BR_SESSION_OPEN ||
+        br_session_request(&cli->session, "stats", NULL, &stats) != 0)
+        return;
+    long failed = stats_number(stats, "failed");
+    if (stats_number(stats, "members") - stats_number(stats, "left") - failed == 1)
+        br_cli_warn(
+            cli, "this agent is alone: no other member took part. If that is wrong, run \"bruit doctor\".");
+    else if (failed > 0 && cli->command == &br_command_keys)
+        br_cli_warn(
+            cli,
+            "failed members (%ld) did not take part. After a key change they need the new keys to return.",
+            failed);
+}
+
 static const char *getenv_or(const char *name, const char *fallback)
 {
     const char *value = getenv(name);
@@ -208,6 +236,9 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     int code = parse_and_run(cli, &syntax);
     if (!br_cli_print_result(cli) && code == 0)
         code = 1;
+    /* Only for a person: scripts get exactly the output and the requests of Serf. */
+    if (code == 0 && command->traits & BR_COMMAND_CLUSTER && isatty(STDERR_FILENO))
+        warn_of_absent_members(cli);
     br_session_close(&cli->session);
     br_blob_release(&cli->request);
     br_blob_release(&cli->json.out);

@@ -51,6 +51,7 @@ enum br_command_trait {
     /* Handles the user's data: a word like -v is a value, and errors go to stderr. Serf prints errors on stdout. */
     BR_COMMAND_DATA = 4,
     BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */
+    BR_COMMAND_CLUSTER = 16,      /* its success suggests that other members took part */
 };
 
 /* The allowed number of words, with the message for each limit. A limit without a message is not checked. */

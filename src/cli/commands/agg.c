@@ -273,7 +273,7 @@ const struct br_command br_command_agg = {
              "  with the largest numbers, or the most frequent texts. \"size\" counts the\n"
              "  members. \"checksum\" asks all bruit agents whether they see the same members;\n"
              "  the exit code is 0 only if they do.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .completes = "checksum|count|distinct|list|max|mean|min|publish|quantile|size|sum|top|variance|withdraw",
     .failure = "Error asking for aggregates",

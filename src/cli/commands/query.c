@@ -129,6 +129,9 @@ static int send_query(struct br_cli *cli)
         collect_answers_json(cli);
     else
         print_answers(cli, &query);
+    if (cli->session.state == BR_SESSION_BROKEN)
+        br_cli_warn(cli, "the connection ended before the query did, so answers may be missing: %s",
+                    cli->session.why);
     return 0;
 }
 
@@ -138,7 +141,7 @@ const struct br_command br_command_query = {
     .usage = "Usage: bruit query [options] name [payload]\n\n"
              "  Sends a query to the members of the cluster and shows their answers. JSON is\n"
              "  printed at the end.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_CHECKS_FORMAT,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_CHECKS_FORMAT,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 2, "A query name must be specified.",
               "Too many command line arguments. Only a name and payload must be specified."},

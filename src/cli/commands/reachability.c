@@ -101,7 +101,8 @@ static const char *write_verdict(struct br_cli *cli, const struct ping_result *r
         error = "Duplicate responses means there is a misconfiguration.";
         br_cli_line(cli, "%s Verify that node names are unique.", error);
     }
-    if (result->ack_count == result->alive_count) {
+    /* Serf compares only the counts, so that an unexpected acknowledgement hides a missing one. */
+    if (result->ack_count == result->alive_count && result->names[MISSING].size == 0) {
         br_cli_line(cli, "Successfully contacted all live nodes");
         return error;
     }
@@ -177,7 +178,7 @@ const struct br_command br_command_reachability = {
     .usage = "Usage: bruit reachability [options]\n\n"
              "  Asks every member to answer, and compares those that do with the list of alive\n"
              "  members.\n",
-    .traits = BR_COMMAND_RPC,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error getting members",
     .run = test_reachability,

@@ -199,7 +199,7 @@ const struct br_command br_command_kv_put = {
              "  The value is the argument itself, @FILE for the content of a file, or - for\n"
              "  standard input; at most 64 KiB. A value that begins with @ must come from a\n"
              "  file or standard input.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(put_flags),
     .arity = KEY_AND_VALUE,
     .completes = "kv-key",
@@ -217,7 +217,7 @@ const struct br_command br_command_kv_cas = {
              "  The value is the argument itself, @FILE for the content of a file, or - for\n"
              "  standard input; at most 64 KiB. A value that begins with @ must come from a\n"
              "  file or standard input.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(cas_flags),
     .arity = KEY_AND_VALUE,
     .completes = "kv-key",
@@ -231,7 +231,7 @@ const struct br_command br_command_kv_delete = {
     .usage = "Usage: bruit kv delete [options] key\n\n"
              "  Deletes all values of the key that the asked agent has. A value that is\n"
              "  written elsewhere at the same time is kept.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(delete_flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},
     .completes = "kv-key",
