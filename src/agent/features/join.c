@@ -48,11 +48,12 @@ struct attempt {
 
 struct join_args {
     struct br_mp_list names;
-    bool replay;
+    bool replay, is_probe;
 };
 
 static const struct br_mp_field join_fields[] = {
     BR_RPC_FIELD(join_args, names, "Existing", LIST, 0),
+    BR_RPC_FIELD(join_args, is_probe, "Probe", FLAG, BR_MP_NO_PLACE),
     BR_RPC_FIELD(join_args, replay, "Replay", FLAG, 1),
 };
 
@@ -142,6 +143,8 @@ static const char *remember_failure(const struct attempt *attempt, const struct 
 {
     struct joins *joins = br_feature_state(attempt->agent, &br_feature_join);
     struct br_blob first = BR_BLOB_EMPTY;
+    if (attempt->join.is_probe)
+        return "reached no other member";
     for (uint32_t i = 0; i < joined->count && first.size == 0; i++)
         if (joined->results[i].error != 0)
             describe_failure(&first, &joined->results[i]);
@@ -377,7 +380,8 @@ static const char *execute_join(struct br_request *request)
     struct join_args *args = request->args;
     struct joins *joins = request->state;
     const char *names[BR_JOIN_NAMES_MAX];
-    struct br_join join = {names, 0, args->replay, on_client_join_done, .id = ++joins->last_call_id};
+    struct br_join join = {
+        names, 0, args->replay, on_client_join_done, .id = ++joins->last_call_id, .is_probe = args->is_probe};
     struct br_writer w;
     if (args->names.count > BR_JOIN_NAMES_MAX)
         return "Too many addresses to join: give at most 1024";

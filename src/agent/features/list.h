@@ -32,6 +32,7 @@ struct br_join {
     void (*done)(struct br_agent *agent, const struct br_join_result *result);
     uint64_t id;     /* the caller's */
     bool is_retried; /* the caller tries again after a failure */
+    bool is_probe;   /* `bruit doctor` only tests TCP, so a failure is not remembered */
 };
 
 /* join.c: starts a join and logs it. `done` follows unless the agent stops; after an early error, within this call. */

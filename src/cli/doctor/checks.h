@@ -5,6 +5,7 @@
  *     history.c   what the agent recorded in the last minutes (agent/log/recorder.h)
  *     paths.c     which members answer, and over which path: datagrams in both directions, gossip, relays, TCP
  *     survey.c    the answers of all members: their keys and their views
+ *     store.c     the agent's key-value store: its disk, its limits, and the clocks of the members
  *     faults.c    all possible faults, with their meaning and what to do
  *     report.c    the output of checks and findings
  */
@@ -16,6 +17,8 @@
 
 /* In the order of the report: the most serious first. */
 enum br_fault {
+    BR_FAULT_OWN_KEY,
+    BR_FAULT_ALONE,
     BR_FAULT_OWN_ADDRESS,
     BR_FAULT_CUT_OFF,
     BR_FAULT_NO_UDP_HERE,
@@ -25,6 +28,9 @@ enum br_fault {
     BR_FAULT_ONE_WAY_OUT,
     BR_FAULT_ONE_WAY_IN,
     BR_FAULT_NAMES,
+    BR_FAULT_DISK,
+    BR_FAULT_STORE_FULL,
+    BR_FAULT_CLOCK,
     BR_FAULT_STARVED,
     BR_FAULT_KEYS,
     BR_FAULT_VIEWS,
@@ -58,7 +64,9 @@ struct br_doctor {
     struct br_doctor_peer *self;  /* the asked agent */
     bool is_bruit;                /* a Serf agent supports fewer checks */
     bool is_encrypted;
-    bool has_silent; /* a member does not answer, so a survey of all would wait for its timeout */
+    bool is_isolated;          /* no other member answers */
+    bool has_unreadable_input; /* the agent recently got messages that none of its keys opens */
+    bool has_silent;           /* a member does not answer, so a survey of all would wait for its timeout */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
         unsigned count;
@@ -71,6 +79,7 @@ bool br_doctor_check_history(struct br_doctor *doctor);
 bool br_doctor_check_paths(struct br_doctor *doctor);
 bool br_doctor_check_keys(struct br_doctor *doctor);
 bool br_doctor_check_views(struct br_doctor *doctor);
+bool br_doctor_check_store(struct br_doctor *doctor);
 
 /* Returns NULL if the agent does not list this member. */
 struct br_doctor_peer *br_doctor_find_peer(const struct br_doctor *doctor, struct bruit_bytes name);

@@ -60,6 +60,12 @@ static bool check_agent(struct br_doctor *doctor)
         stats.decoder->is_invalid = true;
         return false;
     }
+    /* The agent reports a join only while it is alone after a failed attempt. */
+    struct bruit_bytes targets = br_reply_text(br_reply_field(stats, "join"), "targets");
+    struct bruit_bytes error = br_reply_text(br_reply_field(stats, "join"), "last_error");
+    if (error.size > 0)
+        br_doctor_add_finding(doctor, BR_FAULT_ALONE, "joining %.*s fails (%.*s)", BR_PRINT_BYTES(targets),
+                              BR_PRINT_BYTES(error));
     const struct br_member *self = doctor->self->member;
     return br_doctor_report_check(doctor, "agent", BR_CHECK_OK, "%.*s at %s, %s", BR_PRINT_BYTES(self->name),
                                   self->address,
@@ -79,10 +85,29 @@ static bool check_members(struct br_doctor *doctor)
         if (br_member_is(&members->items[i], "leaving"))
             br_doctor_add_peer_finding(doctor, BR_FAULT_LEAVING, &doctor->peers[i]);
     size_t failed = br_members_count(members, "failed"), leaving = br_members_count(members, "leaving");
-    return br_doctor_report_check(doctor, "members", failed + leaving == 0 ? BR_CHECK_OK : BR_CHECK_WRONG,
+    bool is_ok = failed + leaving + doctor->findings[BR_FAULT_ALONE].count == 0;
+    return br_doctor_report_check(doctor, "members", is_ok ? BR_CHECK_OK : BR_CHECK_WRONG,
                                   "%zu alive, %zu leaving, %zu left, %zu failed",
                                   br_members_count(members, "alive"), leaving,
                                   br_members_count(members, "left"), failed);
+}
+
+/*
+ * An agent that missed a key change sees all others as failed or as strangers. The advice for those findings would
+ * send the user to healthy members, so one finding about this agent replaces them.
+ */
+static void diagnose_missed_key_change(struct br_doctor *doctor)
+{
+    static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_SILENT,
+                                             BR_FAULT_FAILED};
+    if (!doctor->is_isolated || !doctor->has_unreadable_input)
+        return;
+    for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {
+        if (doctor->findings[symptoms[i]].count == 0)
+            continue;
+        doctor->findings[symptoms[i]].count = doctor->findings[BR_FAULT_STRANGERS].count = 0;
+        br_doctor_add_peer_finding(doctor, BR_FAULT_OWN_KEY, doctor->self);
+    }
 }
 
 /* A Serf agent may deliver an acknowledgement after the end of its ping. */
@@ -100,8 +125,9 @@ static int run_checks(struct br_doctor *doctor)
     br_json_array(&doctor->cli->json, "checks");
     if (!check_agent(doctor) || !check_members(doctor) || !br_doctor_check_history(doctor) ||
         !br_doctor_check_paths(doctor) || !br_doctor_check_keys(doctor) || !br_doctor_check_views(doctor) ||
-        br_session_check_replies(doctor->session) != 0)
+        !br_doctor_check_store(doctor) || br_session_check_replies(doctor->session) != 0)
         return br_cli_session_error(doctor->cli);
+    diagnose_missed_key_change(doctor);
     br_doctor_report_findings(doctor);
     return br_doctor_count_faults(doctor) == 0 ? 0 : EXIT_FINDINGS;
 }
@@ -123,7 +149,8 @@ const struct br_command br_command_doctor = {
     .usage = "Usage: bruit doctor [options]\n\n"
              "  Finds faults in the cluster: members that do not answer, or in one direction\n"
              "  only, blocked UDP, addresses that nobody can reach, name conflicts, different\n"
-             "  keys, starved processes. It says what each finding means and how to fix it.\n\n"
+             "  keys, starved processes, failed joins, full disks, wrong clocks. It says what\n"
+             "  each finding means and how to fix it.\n\n"
              "  It sees the cluster through one agent, so also ask the agent of a member that\n"
              "  has a problem. With a Serf agent it finds less. Exit code 0: no findings; 2:\n"
              "  findings; 1: the agent could not be asked.\n",

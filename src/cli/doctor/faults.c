@@ -3,10 +3,33 @@
 
 #define LET_UDP_THROUGH \
     "Allow UDP as well as TCP, in both directions: firewall, security group, port mapping of the container."
+#define GIVE_KEYS                                                                                            \
+    "Copy the keyring file of a healthy member over its own (without one: set -encrypt to the key in use), " \
+    "and start it again."
 #define ONE_WAY \
     "Datagrams pass in one direction only. Other members must confirm this one at every probe, and news gets lost."
 
 const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
+    [BR_FAULT_OWN_KEY] =
+        {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
+         "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",
+         "Stop this agent. " GIVE_KEYS},
+    [BR_FAULT_ALONE] =
+        {"alone", "this agent is alone",
+         "It has tried to join a cluster and reached no other member. Events and writes stay on this agent.",
+         "Check that an agent with the same key and label listens at that address, then run `bruit join ADDRESS`."},
+    [BR_FAULT_DISK] =
+        {"disk", "its disk refuses writes",
+         "The key-value store works in memory only. Writes report an error, and a restart may lose them.",
+         "Free space in the -data-dir or repair the disk; the log has the error. The agent then recovers by itself."},
+    [BR_FAULT_STORE_FULL] =
+        {"store-full", "its key-value store is at a limit and refuses writes of other members",
+         "Members give different answers for the refused keys.",
+         "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again."},
+    [BR_FAULT_CLOCK] =
+        {"clock", "the clocks differ",
+         "Of two concurrent writes the older one may win, and values may expire at the wrong time after a restart.",
+         "Run `date` on both hosts, and turn on time synchronisation (NTP) where it is wrong."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",
@@ -44,15 +67,16 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_KEYS] =
         {"keys", "not every member has this key",
          "A key change was not finished. A member without the key in use cannot read what the others send.",
-         "`bruit keys -list` shows how many members have each key. Install the missing one, or remove the old one."},
+         "`bruit keys -list` shows the whole key. Run `bruit keys -install=KEY` if it is new, or -remove=KEY if old."},
     [BR_FAULT_VIEWS] =
         {"views", "sees another number of members alive than most",
          "News does not reach all members: parts of the cluster are cut off, or a member often fails and returns.",
          "Ask that agent too: `bruit doctor -rpc-addr=ADDRESS`."},
     [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",
-         "The sender has another key or label, so it cannot join. It may belong to another cluster.",
-         "If it belongs here, give it the same -encrypt and -label. If not, remove this cluster from its -join."},
+         "The sender and this agent have different keys or labels. The sender may belong to another cluster.",
+         "If it does, remove this cluster from its -join. If not, stop the excluded agent "
+         "and check its -label. " GIVE_KEYS},
     [BR_FAULT_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",
                           "It announced that it leaves and then went on, or its last message was lost.",
                           "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},

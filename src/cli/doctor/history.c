@@ -6,6 +6,8 @@
  */
 #include "cli/doctor/checks.h"
 
+#include <bruit/stats.h>
+
 #define CONFLICT_MS 60000
 #define STRANGER_MS 130000
 #define FAILURE_MS 180000
@@ -26,6 +28,10 @@ static void evaluate_line(struct br_doctor *doctor, struct br_reply line, uint64
     bool is_conflict = br_reply_is(line, "Kind", "conflict") || br_reply_is(line, "Kind", "name_conflict");
     bool is_refusal =
         br_reply_is(line, "Kind", "packet_dropped") || br_reply_is(line, "Kind", "stream_dropped");
+    const char *no_key = bruit_drop_text(BRUIT_DROP_UNDECRYPTABLE);
+    if (is_refusal && age < STRANGER_MS && text.size > 0 &&
+        memmem(text.data, text.size, no_key, strlen(no_key)) != NULL)
+        doctor->has_unreadable_input = true;
     if (br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS)
         peer->has_failed = true;
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)

@@ -123,8 +123,9 @@ static bool agent_can_join(const struct br_cli *cli, const char *address)
     struct br_blob body = BR_BLOB_EMPTY;
     int error = br_session_open_until(&session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + TCP_TIMEOUT);
     if (error == 0) {
-        br_pack_map(&body, NULL, 2);
+        br_pack_map(&body, NULL, 3);
         br_pack_strings(&body, "Existing", &address, 1);
+        br_pack_bool(&body, "Probe", true); /* or the next run would find a failed join; Serf ignores it */
         br_pack_bool(&body, "Replay", false);
         error = br_session_request(&session, "join", &body, NULL);
     }
@@ -219,6 +220,9 @@ bool br_doctor_check_paths(struct br_doctor *doctor)
     size_t others = count_silent(doctor, 0);
     silent = count_silent(doctor, path);
     doctor->has_silent = silent > 0;
+    doctor->is_isolated = silent == others;
+    if (others == 0)
+        return br_doctor_report_check(doctor, "answers", BR_CHECK_SKIPPED, "no other member is alive");
     return br_doctor_report_check(doctor, "answers", silent == 0 ? BR_CHECK_OK : BR_CHECK_WRONG,
                                   "%zu of %zu other members answer%s", others - silent, others,
                                   path == DIRECT ? " a datagram from here" : "");

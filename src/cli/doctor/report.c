@@ -82,6 +82,9 @@ void br_doctor_report_findings(struct br_doctor *doctor)
         br_cli_line(cli, "\nNo faults found, as far as this agent can tell.");
     else
         br_cli_line(cli, "\n%u finding%s:", count, count == 1 ? "" : "s, the most serious first");
+    if (count == 0 && doctor->is_isolated)
+        br_cli_line(cli,
+                    "But it is alone, so the network was not tested. `bruit join ADDRESS` joins a cluster.");
     br_json_close(&cli->json);
     br_json_bool(&cli->json, "healthy", count == 0);
     br_json_array(&cli->json, "findings");

@@ -10,6 +10,8 @@
 bool br_doctor_check_keys(struct br_doctor *doctor)
 {
     struct br_reply reply;
+    if (doctor->is_isolated)
+        return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED, "no other member answers");
     if (!doctor->is_encrypted || doctor->has_silent)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED,
                                       doctor->has_silent ? "not all members answer"
@@ -57,6 +59,8 @@ static size_t count_differing_views(struct br_doctor *doctor, struct br_reply su
 
 bool br_doctor_check_views(struct br_doctor *doctor)
 {
+    if (doctor->is_isolated)
+        return br_doctor_report_check(doctor, "views", BR_CHECK_SKIPPED, "no other member answers");
     if (!doctor->is_bruit || doctor->has_silent)
         return br_doctor_report_check(doctor, "views", BR_CHECK_SKIPPED,
                                       doctor->has_silent ? "not all members answer"
@@ -67,6 +71,8 @@ bool br_doctor_check_views(struct br_doctor *doctor)
             br_clock_sleep(BRUIT_SECOND);
         if (br_session_request(doctor->session, "agg-checksum", NULL, &survey) != 0)
             return false;
+        if (br_reply_uint(survey, "Answered") == 1)
+            return br_doctor_report_check(doctor, "views", BR_CHECK_SKIPPED, "no other bruit agent answers");
         if (count_differing_views(doctor, survey, round == VIEW_SURVEYS) == 0)
             return br_doctor_report_check(
                 doctor, "views", BR_CHECK_OK,

@@ -106,6 +106,13 @@ static void views(uint32_t most, uint32_t other)
     pair("View", "60f0b8af8e70c115");
 }
 
+/* `count` fields follow. */
+static void store(size_t count)
+{
+    reply("");
+    br_pack_map(&server.replies, NULL, count);
+}
+
 static int run_doctor(void)
 {
     return run_with_agent(&br_command_doctor, WORDS(NULL));
@@ -125,6 +132,7 @@ static void test_old_faults_are_no_findings(void **state)
     line("a", "refuting", "Refuting a suspect message (from: b)", 100); /* for another reason, then */
     pings();
     views(2, 2);
+    store(0);
     assert_int_equal(run_doctor(), 0);
     assert_contains(output, "ok       agent    a at 10.0.0.1:7946, a bruit agent\n");
     assert_contains(output, "\n\nNo faults found, as far as this agent can tell.\n");
@@ -144,6 +152,7 @@ static void test_recent_faults_are_findings(void **state)
     line("b", "conflict", "Conflicting address for b", 20);
     pings();
     views(2, 2);
+    store(0);
     assert_int_equal(run_doctor(), 2);
     assert_contains(
         output,
@@ -187,6 +196,7 @@ static void test_unfinished_leave_is_a_finding(void **state)
     memory(0);
     pings();
     views(2, 2);
+    store(0);
     assert_int_equal(run_doctor(), 2);
     assert_contains(
         output, "\n1 finding:\n\nb (10.0.0.2:7946): it has been leaving for some time, but is not gone\n");
@@ -201,6 +211,42 @@ static void test_invalid_reply_is_an_error(void **state)
     assert_string_equal(output, "Error asking the agent: the agent sent an invalid list of members\n");
 }
 
+static void test_disk_limits_and_clocks_are_findings(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.2.0", "false");
+    memory(0);
+    pings();
+    views(2, 2);
+    store(7);
+    pair("store", "failed");
+    pair("limit", "memory");
+    pair("full_member", "b");
+    pair("full_limit", "keys");
+    pair("clock_member", "b");
+    pair("clock_direction", "ahead");
+    number("clock_seconds", UINT64_C(730) * 86400);
+    assert_int_equal(run_doctor(), 2);
+    assert_contains(output, "a (10.0.0.1:7946): its disk refuses writes");
+    assert_contains(output, "a (memory), b (keys): its key-value store is at a limit");
+    assert_contains(output, "b (730 days ahead of this agent): the clocks differ");
+}
+
+/* The first agent of a cluster is healthy, but checks that need a second member must not say "ok". */
+static void test_checks_without_another_member_are_skipped(void **state)
+{
+    (void)state;
+    members("left");
+    stats("bruit 0.2.0", "true");
+    memory(0);
+    pings();
+    store(0);
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "skipped  answers  no other member is alive\nskipped  keys ");
+    assert_contains(output, "But it is alone");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +255,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_serf_agent_gets_fewer_checks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unfinished_leave_is_a_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_disk_limits_and_clocks_are_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_checks_without_another_member_are_skipped, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,92 @@
+"""`bruit doctor`: each test causes a fault, follows the advice, and expects the finding to go away."""
+import json
+import re
+import resource
+import shlex
+import shutil
+import tempfile
+from pathlib import Path
+
+from support import Failure, interop, random_key, step, until
+
+
+def bruit(lab, agent, command, *words):
+    return lab.command("ours", *command.split(), "-rpc-addr=" + agent.rpc_text, *words)
+
+
+def await_findings(lab, agent, *ids):
+    """Waits until doctor has exactly these findings, and returns them. A busy machine may add `starved`."""
+    found = []
+
+    def are_found():
+        findings = json.loads(bruit(lab, agent, "doctor", "-format=json")[1])["findings"]
+        found[:] = [finding for finding in findings if finding["id"] != "starved"]
+        return tuple(finding["id"] for finding in found) == ids
+    until(are_found, 30, lambda: f"{ids} at {agent}, but {found}")
+    step(f"{agent}: {found}")
+    return found
+
+
+def follow(lab, agent, finding, placeholder, value):
+    """Runs the command of the advice that ends in the placeholder."""
+    command = re.search(f"`bruit ([^`]*){placeholder}`", finding["do"])[1] + value
+    result = bruit(lab, agent, *shlex.split(command))
+    if result[0] != 0:
+        raise Failure(f"bruit {command}: {result}")
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_failing_join(lab):
+    address = lab.block.address(1)
+    lonely = lab.agent("ours", flags=["-retry-join=" + address])
+    finding, = await_findings(lab, lonely, "alone")
+    if address not in finding["who"] or "refused" not in finding["who"]:
+        raise Failure(f"address or reason is missing: {finding}")
+    lab.agent("ours", address=address)
+    follow(lab, lonely, finding, "ADDRESS", address)
+    await_findings(lab, lonely)
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_full_disk(lab):
+    with tempfile.TemporaryDirectory() as folder:
+        agent = lab.agent("ours", flags=["-data-dir=" + folder])
+        resource.prlimit(agent.process.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
+        bruit(lab, agent, "kv put", "key", "x" * 9000)
+        await_findings(lab, agent, "disk")
+        resource.prlimit(agent.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        await_findings(lab, agent)
+        agent.kill()
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_missed_key_change(lab):
+    old, new = random_key(32), random_key(32)
+    with tempfile.TemporaryDirectory() as folder:
+        rings = [Path(folder, name) for name in ("healthy", "stale")]
+        for ring, key in zip(rings, (new, old), strict=True):
+            ring.write_text(json.dumps([key]))
+        healthy = lab.agent("ours", flags=[f"-keyring-file={rings[0]}"])
+        lab.agent("ours", flags=["-encrypt=" + new], join=healthy)
+        stale = lab.agent("ours", flags=[f"-keyring-file={rings[1]}", "-retry-join=" + healthy.gossip_address])
+        await_findings(lab, stale, "own-key")
+        await_findings(lab, healthy, "strangers")
+        stale.kill()
+        shutil.copy(rings[0], rings[1])
+        stale.start()
+        lab.agree(what="back with the new key")
+        await_findings(lab, stale)
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_unfinished_key_change_and_failed_member(lab):
+    old, new = random_key(32), random_key(32)
+    flags = ["-encrypt=" + old, "-profile=local"]
+    first = lab.agent("ours", flags=flags)
+    bruit(lab, first, "keys", "-install=" + new)
+    second = lab.agent("ours", flags=flags, join=first)
+    follow(lab, first, *await_findings(lab, first, "keys"), "KEY", new)
+    await_findings(lab, first)
+    second.kill()
+    follow(lab, first, *await_findings(lab, first, "failed"), "NAME", second.name)
+    await_findings(lab, first)
