@@ -5,8 +5,9 @@
 set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/sim/html/embedded.c)
 string(CONCAT embedded_text "/* Made of the files in src/sim/html by cmake/sim-program.cmake. */\n"
     "#include \"sim/html/embedded.h\"\n")
-foreach(name page.css page.js uplot.css uplot.js uplot.license)
-    set(path ${CMAKE_CURRENT_SOURCE_DIR}/src/sim/html/${name})
+file(GLOB page_parts CONFIGURE_DEPENDS src/sim/html/*.css src/sim/html/*.js)
+foreach(path IN LISTS page_parts)
+    get_filename_component(name ${path} NAME)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${path})
     file(READ ${path} bytes HEX)
     string(REGEX REPLACE "(..)" "0x\\1," bytes "${bytes}")

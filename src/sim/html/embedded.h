@@ -6,8 +6,5 @@
 
 struct bruit_bytes br_html_page_css(void);
 struct bruit_bytes br_html_page_js(void);
-struct bruit_bytes br_html_uplot_css(void);
-struct bruit_bytes br_html_uplot_js(void);
-struct bruit_bytes br_html_uplot_license(void);
 
 #endif

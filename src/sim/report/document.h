@@ -3,7 +3,7 @@
  *
  * A report has a title, the configuration, tables, charts and notes. An experiment fills it without knowing the
  * format: text for a terminal (aligned tables, curves of block characters), JSON, CSV, or one HTML page that needs no
- * network (with uPlot inside).
+ * network.
  *
  *     struct br_report *report = br_report_new("spread", "How a rumour reaches everybody");
  *     br_report_set_number(report, "seed", 7);

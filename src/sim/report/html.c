@@ -1,8 +1,8 @@
 /*
- * Prints a report as one HTML page that needs no network: it contains style, data and the plotting library.
+ * Prints a report as one HTML page that needs no network: it contains style, data and script.
  *
- * html/page.js draws the charts with uPlot (MIT; the page contains html/uplot.license) from data in JSON. Tables are
- * plain HTML, so they can be read, copied and searched without scripts.
+ * html/page.js draws the charts from the report in JSON. Tables are plain HTML, so they can be read, copied and
+ * searched without scripts.
  */
 #include "sim/report/parts.h"
 
@@ -80,7 +80,9 @@ static void print_body(const struct br_report *report, FILE *out)
         print_sheet(report->sheets[i], out);
     for (size_t i = 0; i < report->note_count; i++)
         element(out, "p", report->notes[i]);
-    (void)fputs("<footer>Made by bruit-sim. Plots: uPlot.</footer>\n", out);
+    (void)fputs(
+        "<footer>Made by bruit-sim. Drag in a chart to zoom; click its legend to hide a line.</footer>\n",
+        out);
 }
 
 int br_report_print_html(const struct br_report *report, FILE *out)
@@ -90,16 +92,11 @@ int br_report_print_html(const struct br_report *report, FILE *out)
                 out);
     element(out, "title", report->title);
     (void)fputs("<style>\n", out);
-    embed(out, br_html_uplot_css());
     embed(out, br_html_page_css());
     (void)fputs("</style>\n</head>\n<body>\n", out);
     print_body(report, out);
     (void)fputs("<script type=\"application/json\" id=\"data\">\n", out);
     int error = br_report_print_json(report, out); /* it escapes '<', so no text can end the script */
-    (void)fputs("</script>\n<script>\n/* uPlot:\n", out);
-    embed(out, br_html_uplot_license());
-    (void)fputs("\n*/\n", out);
-    embed(out, br_html_uplot_js());
     (void)fputs("</script>\n<script>\n", out);
     embed(out, br_html_page_js());
     (void)fputs("</script>\n</body>\n</html>\n", out);

@@ -138,15 +138,14 @@ static void test_the_page_needs_no_network(void **state)
     assert_null(strstr(text, "@import"));
     assert_non_null(strstr(text, "<title>A &lt;b> &amp; a \"quote\"</title>"));
     assert_non_null(strstr(text, "One &lt;/script> note."));
-    assert_non_null(strstr(text, "Permission is hereby granted")); /* uPlot's licence goes with it */
-    assert_non_null(strstr(text, "var uPlot="));
+    assert_non_null(strstr(text, "function drawPlot"));
     size_t scripts = 0, ends = 0;
     for (const char *at = text; (at = strstr(at, "<script")) != NULL; at++)
         scripts++;
     for (const char *at = text; (at = strstr(at, "</script>")) != NULL; at++)
         ends++;
-    assert_int_equal(scripts, 3);
-    assert_int_equal(ends, 3);
+    assert_int_equal(scripts, 2);
+    assert_int_equal(ends, 2);
     free(text);
     br_report_free(report);
 }
