@@ -272,7 +272,8 @@ const struct br_command br_command_agg = {
              "  A quantile q is from 0 to 1; 0.5 is the median. The top list has the members\n"
              "  with the largest numbers, or the most frequent texts. \"size\" counts the\n"
              "  members. \"checksum\" asks all bruit agents whether they see the same members;\n"
-             "  the exit code is 0 only if they do.\n",
+             "  the exit code is 0 only if they do. \"distinct\" counts the different values.\n"
+             "  Options may stand before or behind the subcommand.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .completes = "checksum|count|distinct|list|max|mean|min|publish|quantile|size|sum|top|variance|withdraw",
