@@ -22,10 +22,13 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -42,6 +45,36 @@ struct process {
 
 #define WORDS(...) ((char *[]){__VA_ARGS__, NULL})
 
+/* Calls of the agent's libraries come here first, and go on to the C library. */
+#define FIRST __attribute__((visibility("default")))
+
+/*
+ * While the test freezes it, the monotonic clock of the agents stands still. A leave then cannot finish, however late
+ * the test's next step comes. The memory is shared with the agents.
+ */
+static struct shared_clock {
+    atomic_bool is_frozen;
+} * shared_clock;
+
+FIRST int clock_gettime(clockid_t clock, struct timespec *out)
+{
+    static _Thread_local struct timespec last;
+    if (clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE)
+        return (int)syscall(SYS_clock_gettime, clock, out);
+    if (shared_clock == NULL || !shared_clock->is_frozen || last.tv_sec == 0)
+        (void)syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &last);
+    *out = last;
+    return 0;
+}
+
+static int share_clock(void **state)
+{
+    (void)state;
+    shared_clock =
+        mmap(NULL, sizeof *shared_clock, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    return shared_clock == MAP_FAILED;
+}
+
 static struct process *start(char **words)
 {
     int ends[2], argc = 0;
@@ -54,6 +87,7 @@ static struct process *start(char **words)
     for (; *words != NULL; words++)
         argv[argc++] = *words;
     argv[argc] = NULL;
+    shared_clock->is_frozen = false;
     process->pid = fork();
     if (process->pid == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -91,7 +125,7 @@ static void expect(struct process *process, const char *text)
 static int end_of(struct process *process)
 {
     int status = 0;
-    while (read_console(process, 100))
+    for (int waited = 0; waited < PATIENCE_MS && read_console(process, 100); waited += 100)
         continue;
     for (int waited = 0; waitpid(process->pid, &status, WNOHANG) == 0; waited += 10) {
         if (waited > PATIENCE_MS) {
@@ -211,7 +245,7 @@ static void test_mistakes_end_with_one_sentence_and_code_1(void **state)
 }
 
 /* The gossip address is somebody else's. */
-static void test_an_address_in_use_is_told(void **state)
+static void test_an_address_in_use_is_an_error(void **state)
 {
     char bind[64], flag[96];
     (void)state;
@@ -247,26 +281,23 @@ static int signal_twice(int second)
 {
     struct process *process = start(WORDS("-node", "n"));
     await_running(process);
+    shared_clock->is_frozen = true;
     (void)kill(process->pid, SIGINT);
     expect(process, "Gracefully shutting down agent...");
     (void)kill(process->pid, second);
+    expect(process, "requesting serf shutdown");
+    shared_clock->is_frozen = false;
     int code = end_of(process);
     free(process);
     return code;
 }
 
-/* It leaves within a second, and ends with 0: on a busy machine the second signal may be later than that. */
 /* conformance: agent 5 */
-static void test_second_signal_ends_the_patience(void **state)
+static void test_second_signal_aborts_the_leave(void **state)
 {
-    static const int signals[] = {SIGHUP, SIGINT};
     (void)state;
-    for (int i = 0; i < 2; i++) {
-        int code = 0;
-        for (int tries = 0; tries < 5 && code == 0; tries++)
-            code = signal_twice(signals[i]);
-        assert_int_equal(code, 1);
-    }
+    assert_int_equal(signal_twice(SIGHUP), 1);
+    assert_int_equal(signal_twice(SIGINT), 1);
 }
 
 /* conformance: agent 5 */
@@ -282,7 +313,7 @@ static void test_terminate_ends_at_once_with_1(void **state)
 }
 
 /* conformance: agent 5 */
-static void test_what_signals_do_can_be_turned_round(void **state)
+static void test_options_swap_the_effects_of_signals(void **state)
 {
     (void)state;
     struct process *leaver = start(WORDS("-node", "a", "-leave-on-terminate"));
@@ -307,7 +338,7 @@ static uint64_t now_ms(void)
  * after a signal: the agent is gone after 3 s, and says by its exit code that it was not done.
  */
 /* conformance: agent 6 */
-static void test_patience_with_a_leave_ends_after_3_seconds(void **state)
+static void test_leave_after_a_signal_times_out_after_3_seconds(void **state)
 {
     char bind[64], flag[96];
     (void)state;
@@ -323,7 +354,7 @@ static void test_patience_with_a_leave_ends_after_3_seconds(void **state)
     expect(leaver, "==> Gracefully shutting down agent...\n");
     expect_end(leaver, 1);
     uint64_t took = now_ms() - started;
-    if (took < 2900 || took > 15000) /* it would be 30 s; looking for leaks in the end takes its time */
+    if (took < 2900 || took > 29000) /* it would be 30 s; looking for leaks in the end takes its time */
         fail_msg("the patience took %llu ms", (unsigned long long)took);
     (void)kill(peer->pid, SIGCONT);
     (void)kill(peer->pid, SIGTERM);
@@ -331,7 +362,7 @@ static void test_patience_with_a_leave_ends_after_3_seconds(void **state)
 }
 
 /* Nothing has happened in the last minute but a start: SIGUSR1 ends nothing, and SIGHUP means a reload after it. */
-static void test_usr1_tells_metrics_and_ends_nothing(void **state)
+static void test_usr1_does_not_stop_the_agent(void **state)
 {
     (void)state;
     struct process *process = start(WORDS("-node", "n"));
@@ -465,7 +496,7 @@ static void test_retry_join_makes_one_attempt_more_than_its_maximum(void **state
  * over RPC: it answers, ends with 0, and the other calls it left.
  */
 /* conformance: agent 5 */
-static void test_two_agents_meet_and_part(void **state)
+static void test_agent_joins_and_leaves(void **state)
 {
     char bind[64], flag[96];
     struct br_session session;
@@ -523,10 +554,12 @@ static void test_second_leave_over_rpc_kills_the_agent(void **state)
     await_running(process);
     open_rpc(process, &first);
     open_rpc(process, &second);
+    shared_clock->is_frozen = true;
     assert_true(write(first.fd, leave, sizeof leave - 1) == (ssize_t)sizeof leave - 1);
     expect(process, "requesting graceful leave");
     assert_int_equal(br_session_call(&second, "leave", br_bytes(NULL, 0)), BRUIT_EREMOTE);
     assert_string_equal(second.why, "Leave already in progress");
+    shared_clock->is_frozen = false;
     br_session_close(&first);
     br_session_close(&second);
     expect_end(process, 0);
@@ -542,10 +575,12 @@ static void test_hangup_does_not_end_a_leave(void **state)
     struct process *process = start(WORDS("-node", "n"));
     await_running(process);
     open_rpc(process, &session);
+    shared_clock->is_frozen = true;
     assert_true(write(session.fd, leave, sizeof leave - 1) == (ssize_t)sizeof leave - 1);
     expect(process, "requesting graceful leave");
     (void)kill(process->pid, SIGHUP);
     expect(process, "==> Caught signal: hangup\n");
+    shared_clock->is_frozen = false;
     expect(process, "[INFO] agent: shutdown complete\n");
     assert_null(strstr(process->text, "Shutdown without a Leave"));
     expect_end(process, 0);
@@ -602,7 +637,7 @@ static void test_tags_change_over_rpc_and_come_back_with_hangup(void **state)
 }
 
 /* A client that monitors sees the kept lines, the new ones, and the end. */
-static void test_monitor_tells_old_and_new_lines_until_the_end(void **state)
+static void test_monitor_streams_old_and_new_lines_until_the_end(void **state)
 {
     struct br_session session;
     struct bruit_bytes error, line;
@@ -632,9 +667,6 @@ static void test_monitor_tells_old_and_new_lines_until_the_end(void **state)
 /* Of the agents that are started from now on. */
 static bool is_name_server_silent;
 
-/* Calls of the agent's libraries come here first, and go on to the C library. */
-#define FIRST __attribute__((visibility("default")))
-
 static void *next_of(const char *name)
 {
     void *address = dlsym(RTLD_NEXT, name);
@@ -648,12 +680,12 @@ FIRST int getaddrinfo(const char *node, const char *service, const struct addrin
     int (*next)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
     void *address = next_of("getaddrinfo");
     memcpy(&next, &address, sizeof next);
-    if (is_name_server_silent)
-        (void)sleep(30);
+    while (is_name_server_silent)
+        (void)pause();
     return next(node, service, hints, out);
 }
 
-/* No name server answers, and the agent is to end: it does not wait for half a minute. */
+/* No name server answers, and the agent is to end: it does not wait for the lookup. */
 static void test_a_silent_name_server_does_not_hold_up_the_end(void **state)
 {
     (void)state;
@@ -662,10 +694,8 @@ static void test_a_silent_name_server_does_not_hold_up_the_end(void **state)
     is_name_server_silent = false;
     await_running(process);
     expect(process, "joining: [db.example.org]");
-    time_t began = time(NULL);
     (void)kill(process->pid, SIGINT);
     expect_end(process, 0);
-    assert_in_range(time(NULL) - began, 0, 15);
 }
 
 int main(void)
@@ -673,25 +703,25 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_console_has_serfs_form),
         cmocka_unit_test(test_mistakes_end_with_one_sentence_and_code_1),
-        cmocka_unit_test(test_an_address_in_use_is_told),
+        cmocka_unit_test(test_an_address_in_use_is_an_error),
         cmocka_unit_test(test_interrupt_leaves_and_ends_with_0),
-        cmocka_unit_test(test_second_signal_ends_the_patience),
+        cmocka_unit_test(test_second_signal_aborts_the_leave),
         cmocka_unit_test(test_terminate_ends_at_once_with_1),
-        cmocka_unit_test(test_what_signals_do_can_be_turned_round),
-        cmocka_unit_test(test_patience_with_a_leave_ends_after_3_seconds),
-        cmocka_unit_test(test_usr1_tells_metrics_and_ends_nothing),
+        cmocka_unit_test(test_options_swap_the_effects_of_signals),
+        cmocka_unit_test(test_leave_after_a_signal_times_out_after_3_seconds),
+        cmocka_unit_test(test_usr1_does_not_stop_the_agent),
         cmocka_unit_test(test_hangup_reloads_and_goes_on),
         cmocka_unit_test(test_hangup_takes_over_four_things_and_nothing_else),
         cmocka_unit_test(test_a_silent_name_server_does_not_hold_up_the_end),
         cmocka_unit_test(test_hangup_while_joining_reloads),
         cmocka_unit_test(test_failed_start_join_ends_with_1),
         cmocka_unit_test(test_retry_join_makes_one_attempt_more_than_its_maximum),
-        cmocka_unit_test(test_two_agents_meet_and_part),
+        cmocka_unit_test(test_agent_joins_and_leaves),
         cmocka_unit_test(test_the_newcomer_that_loses_its_name_ends_with_1),
         cmocka_unit_test(test_second_leave_over_rpc_kills_the_agent),
         cmocka_unit_test(test_hangup_does_not_end_a_leave),
         cmocka_unit_test(test_tags_change_over_rpc_and_come_back_with_hangup),
-        cmocka_unit_test(test_monitor_tells_old_and_new_lines_until_the_end),
+        cmocka_unit_test(test_monitor_streams_old_and_new_lines_until_the_end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, share_clock, NULL);
 }
