@@ -29,8 +29,9 @@ static const unsigned transitions[BR_CLIENT_CLOSED + 1] = {
     [BR_CLIENT_DRAINING] = TO(CLOSED),
 };
 
-/* Bytes of one read. A command has a few hundred, and a pipelining client sends many at once. */
-#define READ_SIZE 16384
+/* Bytes of one read. A command has a few hundred. After a read that ended within a request, more is likely to come. */
+#define READ_SIZE 2048
+#define LARGE_READ_SIZE 16384
 
 /* The socket's send buffer, which the kernel doubles. By default it grows to megabytes that no limit here counts. */
 #define KERNEL_BUFFER (128 << 10)
@@ -253,8 +254,9 @@ static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     struct br_client *client = handle->data;
     (void)suggested;
-    uint8_t *place = br_blob_reserve(&client->input, READ_SIZE);
-    *out = uv_buf_init((char *)place, place == NULL ? 0 : READ_SIZE);
+    unsigned size = client->input.size > 0 || client->decoder.expects_body ? LARGE_READ_SIZE : READ_SIZE;
+    uint8_t *place = br_blob_reserve(&client->input, size);
+    *out = uv_buf_init((char *)place, place == NULL ? 0 : size);
 }
 
 /* Takes new input. A draining client may finish the request that it is sending, but may not send for ever. */
