@@ -28,6 +28,24 @@ def test_the_default_address_includes_ipv6(lab, network):
           60, "both agents answer a query")
 
 
+# IPv6 is switched off. Agents on 0.0.0.0 still work, and know each other by plain IPv4 addresses.
+@interop(needs_serf=False)
+def test_the_default_address_works_without_ipv6(lab, network):
+    try:
+        with inside(network.sides[0]), open("/proc/sys/net/ipv6/conf/all/disable_ipv6", "w") as setting:
+            setting.write("1")
+    except OSError as error:
+        raise Skip(f"cannot switch IPv6 off: {error}") from error
+    agent = None
+    for port in (7946, 7947):
+        agent = lab.agent("ours", namespace=network.sides[0], address="127.0.0.9", port=port, bind=f"0.0.0.0:{port}",
+                          rpc_address=("127.0.0.9", port + 10), join=agent,
+                          flags=[f"-rpc-addr=:{port + 10}", f"-advertise=127.0.0.9:{port}"])
+    lab.agree()
+    until(lambda: lab.command("ours", "reachability", "-rpc-addr=127.0.0.9:7956", namespace=agent.namespace)[0] == 0,
+          60, "both agents answer a query")
+
+
 # While the agent is stalled, 400 clients and 400 members connect. The kernel must complete all connections.
 @interop(needs_serf=False)
 def test_connections_wait_for_a_stalled_agent(lab, network):
