@@ -34,11 +34,12 @@ static long call_late(long number, int fd, const void *bytes, size_t size)
 
 ssize_t read(int fd, void *bytes, size_t size) { return call_late(SYS_read, fd, bytes, size); }
 ssize_t write(int fd, const void *bytes, size_t size) { return call_late(SYS_write, fd, bytes, size); }
+int fdatasync(int fd) { return call_late(SYS_fdatasync, fd, NULL, 0); }
 int fsync(int fd) { return call_late(SYS_fsync, fd, NULL, 0); }
 """
 
 
-def agent_with_files(lab, key):
+def agent_with_files(lab, key, has_data=False):
     """Starts an agent whose files and console are all on the disk that can hang. Returns its folder and the agent."""
     folder = Folder(lab)
     library = folder.file("disk.so")
@@ -48,6 +49,8 @@ def agent_with_files(lab, key):
         exec "{lab.binaries["ours"]}" "$@" >{folder.file("console")} 2>{folder.file("stderr")}""")
     os.chmod(program, 0o700)
     lab.binaries = dict(lab.binaries, hung=program)
+    if has_data:
+        return folder, lab.agent("hung", flags=["-data-dir=" + folder.file("data")])
     return folder, lab.agent("hung", tags={}, flags=[
         "-snapshot=" + folder.file("snapshot"), "-tags-file=" + folder.file("tags"),
         "-keyring-file=" + folder.file("keyring", json.dumps([key])), "-config-file=" + folder.file("config", "{}")])
@@ -99,6 +102,43 @@ def test_a_hung_disk_confirms_nothing_and_lets_the_agent_end(lab):
         assert expected in str(error), error
     agent.process.terminate()
     assert agent.process.wait(60) == 1
+
+
+# One agent stops during a write to its data directory, the other when only closing the database is left.
+@interop(needs_serf=False, long=True)
+def test_a_hung_data_directory_lets_the_agent_end(lab):
+    agents = []
+    for is_writing in (True, False):
+        folder, agent = agent_with_files(lab, random_key(16), has_data=True)
+        put = ["kv", "put", "-rpc-addr={}:{}".format(*agent.rpc_address)]
+        assert lab.command("ours", *put, "a", "1")[0] == 0
+        folder.file("hang", "")
+        if is_writing:
+            writer = subprocess.Popen([lab.binaries["ours"], *put, "b", "2"],
+                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            data = pathlib.Path(folder.file("data"))
+            until(lambda data=data: any(data.glob("*.waits")), 60, "the write waits for the disk")
+        agent.process.terminate()
+        agents.append(agent)
+    assert [agent.process.wait(60) for agent in agents] == [1, 1]
+    assert writer.wait(60) != 0
+
+
+# The agent has left and stopped, but its files are late. Signals must not cost it the leave or the last log lines.
+@interop(needs_serf=False)
+def test_signals_do_not_cut_off_the_last_writes(lab):
+    folder, agent = agent_with_files(lab, random_key(16))
+    hang = folder.file("hang", "")
+    agent.process.send_signal(signal.SIGINT)
+    status = pathlib.Path(f"/proc/{agent.process.pid}/status")
+    until(lambda: int(status.read_text().split("SigIgn:")[1].split()[0], 16) & 1 << signal.SIGHUP - 1,
+          60, "the agent has stopped and ignores signals")
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        agent.process.send_signal(number)
+    os.remove(hang)
+    assert agent.process.wait(60) >= 0
+    assert "leave\n" in folder.text("snapshot")
+    assert "shutdown complete" in folder.text("console")
 
 
 @interop(needs_serf=False)

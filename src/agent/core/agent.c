@@ -9,7 +9,12 @@
  */
 #include "agent/core/agent.h"
 
+#include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+/* How long a stopped agent waits for -data-dir. A slow disk needs seconds for BRUIT_STORE_QUEUE_MAX. */
+#define STORE_PATIENCE_MS 30000
 
 #define TO(state) (1u << BR_AGENT_##state)
 
@@ -30,8 +35,12 @@ void br_agent_set_state(struct br_agent *agent, enum br_agent_state state)
 static void close_feature_handle(uv_handle_t *handle, void *context)
 {
     const struct br_agent *agent = context;
-    if (handle->data == agent && !uv_is_closing(handle) && (handle->type != UV_SIGNAL || agent->uv == NULL))
-        uv_close(handle, NULL);
+    if (handle->data != agent || uv_is_closing(handle) || (handle->type == UV_SIGNAL && agent->uv != NULL))
+        return;
+    int number = handle->type == UV_SIGNAL ? ((uv_signal_t *)handle)->signum : 0;
+    uv_close(handle, NULL);
+    if (number != 0)
+        (void)signal(number, SIG_IGN); /* jobs and the log may still be writing */
 }
 
 /* The driver has freed the engine: closes the last handles, so that the loop can end. */
@@ -41,7 +50,21 @@ static void on_driver_closed(void *context)
     BR_ASSERT(agent->state == BR_AGENT_STOPPED);
     agent->uv = NULL;
     agent->engine = NULL;
+    BR_CALL_FEATURES(agent, driver_closed, agent);
     uv_walk(&agent->loop, close_feature_handle, agent);
+}
+
+_Noreturn void br_agent_abandon_disk(struct br_agent *agent)
+{
+    BR_ASSERT(agent->state == BR_AGENT_STOPPED);
+    br_log_note(&agent->log, "Exiting although a disk hangs: the latest changes may not be saved");
+    br_log_fini(&agent->log);
+    _exit(1);
+}
+
+static void on_store_timeout(uv_timer_t *timer)
+{
+    br_agent_abandon_disk(timer->data);
 }
 
 void br_agent_stop(struct br_agent *agent, int exit_code)
@@ -62,6 +85,10 @@ void br_agent_stop(struct br_agent *agent, int exit_code)
     agent->rpc = NULL;
     uv_walk(&agent->loop, close_feature_handle, agent);
     if (agent->uv != NULL) {
+        uv_update_time(&agent->loop); /* a failed start may have taken long */
+        (void)uv_timer_init(&agent->loop, &agent->store_timer);
+        agent->store_timer.data = agent; /* so on_driver_closed closes it */
+        (void)uv_timer_start(&agent->store_timer, on_store_timeout, STORE_PATIENCE_MS, 0);
         bruit_uv_close(agent->uv, on_driver_closed, agent);
         BR_LOG(agent, INFO, "shutdown complete");
     }

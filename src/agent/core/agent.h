@@ -45,6 +45,8 @@ struct br_feature {
     void (*reload)(struct br_agent *agent, struct br_options *fresh); /* SIGHUP */
     void (*leave)(struct br_agent *agent);                            /* a graceful leave has begun */
 
+    void (*driver_closed)(struct br_agent *agent); /* the last batch is stored; a job may still start */
+
     /* These two are also called after a failed start, when the state may be all zero and agent->engine NULL. */
     void (*stop)(struct br_agent *agent); /* the engine and the clients still exist */
     void (*fini)(struct br_agent *agent); /* the loop has ended */
@@ -70,6 +72,7 @@ struct br_agent {
     struct br_syslog syslog;
     uv_loop_t loop;
     struct br_disk disk;
+    uv_timer_t store_timer; /* limits the wait for the last batches */
     uint64_t stopped_at_ms; /* by the loop's clock */
     struct bruit_uv *uv;    /* these three are NULL before they are created and after they are closed */
     struct bruit_engine *engine;
@@ -97,6 +100,9 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
 
 /* Closes everything and ends the loop. Only the first call counts. */
 void br_agent_stop(struct br_agent *agent, int exit_code);
+
+/* Ends the process of a stopped agent with an error, because a thread that waits for a disk cannot be cancelled. */
+_Noreturn void br_agent_abandon_disk(struct br_agent *agent);
 
 /* Frees the features, the options and the log, after the loop has ended. */
 void br_agent_fini(struct br_agent *agent);

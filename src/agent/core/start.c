@@ -6,7 +6,6 @@
 #include "codec/addr.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 /* Returns whether a step of the start succeeded. If not, prints the reason after `prefix`, which may be NULL. */
 static bool check_step(struct br_agent *agent, int error, const char *prefix)
@@ -148,16 +147,13 @@ static void print_banner(struct br_agent *agent)
         br_log_detail(log, "               mDNS cluster: %s", options->discover);
 }
 
-/* Ends the process if a stopped agent has waited long enough for a disk. The job's thread cannot be cancelled. */
+/* Ends the process if a stopped agent has waited long enough for a disk. */
 static void on_disk_overdue(struct br_disk *disk)
 {
     struct br_agent *agent = BR_LIST_OF(disk, struct br_agent, disk);
-    if (agent->state != BR_AGENT_STOPPED || agent->uv != NULL ||
-        uv_now(disk->loop) - agent->stopped_at_ms < BR_JOB_PATIENCE_MS)
-        return;
-    br_log_note(&agent->log, "Exiting although a disk hangs: the latest changes may not be saved");
-    br_log_fini(&agent->log);
-    _exit(1);
+    if (agent->state == BR_AGENT_STOPPED && agent->uv == NULL &&
+        uv_now(disk->loop) - agent->stopped_at_ms >= BR_JOB_PATIENCE_MS)
+        br_agent_abandon_disk(agent);
 }
 
 void br_agent_start(struct br_agent *agent, const struct br_feature *const *features)

@@ -15,6 +15,7 @@ struct store {
     struct br_sqlite *sqlite; /* NULL without -data-dir */
     bool is_failing; /* the last batch failed; the disk's thread owns this until the driver has closed */
     size_t loaded, unknown; /* records */
+    struct br_job closing;
 };
 
 /* A log line on its way from the disk's thread to the loop. */
@@ -105,19 +106,44 @@ static int load_store(struct br_agent *agent)
     return error;
 }
 
-/* Closes the database, after the driver has written its last batch. */
+static void close_database(void *context)
+{
+    struct store *store = context;
+    br_sqlite_close(store->sqlite);
+}
+
+static void on_database_closed(void *context)
+{
+    struct store *store = context;
+    store->sqlite = NULL;
+}
+
+/* Closes the database with a job, because closing writes to the disk too. */
 static void close_store(struct br_agent *agent)
 {
     struct store *store = br_feature_state(agent, &br_feature_store);
     if (store->is_failing)
         BR_LOG(agent, ERROR, "the latest state is not in %s: it was not writable to the end",
                br_sqlite_path(store->sqlite));
-    br_sqlite_close(store->sqlite);
+    store->closing = (struct br_job){.disk = &agent->disk,
+                                     .name = agent->options.data_dir,
+                                     .work = close_database,
+                                     .done = on_database_closed,
+                                     .context = store};
+    if (store->sqlite != NULL)
+        br_job_start(&store->closing);
+}
+
+/* The database is still open if the start failed before there was a driver. */
+static void fini_store(struct br_agent *agent)
+{
+    close_database(br_feature_state(agent, &br_feature_store));
 }
 
 const struct br_feature br_feature_store = {
     .state_size = sizeof(struct store),
     .prepare = prepare_store,
     .open = load_store,
-    .fini = close_store,
+    .driver_closed = close_store,
+    .fini = fini_store,
 };
