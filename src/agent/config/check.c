@@ -185,7 +185,7 @@ int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
     if (error == 0)
         error = br_tag_set_encode(&set, (unsigned)options->protocol, options->meta, &options->meta_size);
     const char *first = options->tags.count > 0 ? options->tags.items[0] : options->role;
-return error == 0 ? 0 : REFUSE(first, error, BR_TAGS_TOO_LONG);
+    return error == 0 ? 0 : REFUSE(first, error, BR_TAGS_TOO_LONG);
 }
 
 /* ------------------------------------------------------------------ addresses */

@@ -194,7 +194,7 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
     lookup->status = status;
     lookup->found = found;
     BR_ASSERT(join->pending > 0);
-join->pending--;
+    join->pending--;
     if (join->pending > 0)
         return;
     if (join->uv == NULL) {

@@ -89,8 +89,8 @@ static void on_closed(uv_handle_t *handle)
     struct br_uv_stream *stream = handle->data;
     struct bruit_uv *uv = stream->uv;
     BR_ASSERT(stream->number == 0);
-BR_ASSERT(stream->writes == 0);
-uv->stats.streams_open--;
+    BR_ASSERT(stream->writes == 0);
+    uv->stats.streams_open--;
     free(stream);
     br_uv_handle_closed(uv);
 }
@@ -271,7 +271,7 @@ static void on_written(uv_write_t *request, int status)
     struct bruit_uv *uv = stream->uv;
     free(write);
     BR_ASSERT(stream->writes > 0);
-stream->writes--;
+    stream->writes--;
     if (stream->is_lingering && (status != 0 || stream->writes == 0))
         drop(stream);
     if (stream->number == 0)
