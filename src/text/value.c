@@ -237,8 +237,8 @@ void br_base64_encode(struct bruit_bytes bytes, char *out)
                         (left > 2 ? (uint32_t)bytes.data[i + 2] : 0);
         *out++ = base64_letters[bits >> 18];
         *out++ = base64_letters[bits >> 12 & 63];
-        *out++ = left > 1 ? base64_letters[bits >> 6 & 63] : '=';
-        *out++ = left > 2 ? base64_letters[bits & 63] : '=';
+        *out++ = (char)(left > 1 ? base64_letters[bits >> 6 & 63] : '=');
+        *out++ = (char)(left > 2 ? base64_letters[bits & 63] : '=');
     }
     *out = 0;
 }

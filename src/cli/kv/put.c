@@ -185,6 +185,10 @@ static int change_key(struct br_cli *cli)
     return write_confirmation(cli, key, reply);
 }
 
+#define VALUE_HELP                                                                    \
+    "  The value is the argument itself, @FILE for the content of a file, or - for\n" \
+    "  standard input; at most 64 KiB. A value that begins with @ must come from a\n" \
+    "  file or standard input.\n"
 #define KEY_AND_VALUE                                                     \
     {                                                                     \
         2, 2, "A key and a value must be specified.",                     \
@@ -195,10 +199,7 @@ const struct br_command br_command_kv_put = {
     .name = "kv put",
     .synopsis = "Writes a value",
     .usage = "Usage: bruit kv put [options] key value|@FILE|-\n\n"
-             "  Writes a value. It replaces all values of the key that the asked agent has.\n\n"
-             "  The value is the argument itself, @FILE for the content of a file, or - for\n"
-             "  standard input; at most 64 KiB. A value that begins with @ must come from a\n"
-             "  file or standard input.\n",
+             "  Writes a value. It replaces all values of the key that the asked agent has.\n\n" VALUE_HELP,
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(put_flags),
     .arity = KEY_AND_VALUE,
@@ -213,10 +214,7 @@ const struct br_command br_command_kv_cas = {
     .usage = "Usage: bruit kv cas -version=digits [options] key value|@FILE|-\n\n"
              "  Writes a value if the key still has the version that you have read (compare\n"
              "  and set). Only the asked agent compares: if two agents accept a write at the\n"
-             "  same time, both values are kept.\n\n"
-             "  The value is the argument itself, @FILE for the content of a file, or - for\n"
-             "  standard input; at most 64 KiB. A value that begins with @ must come from a\n"
-             "  file or standard input.\n",
+             "  same time, both values are kept.\n\n" VALUE_HELP,
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(cas_flags),
     .arity = KEY_AND_VALUE,
