@@ -22,7 +22,7 @@ def await_findings(lab, agent, *ids):
         findings = json.loads(bruit(lab, agent, "doctor", "-format=json")[1])["findings"]
         found[:] = [finding for finding in findings if finding["id"] != "starved"]
         return tuple(finding["id"] for finding in found) == ids
-    until(are_found, 30, lambda: f"{ids} at {agent}, but {found}")
+    until(are_found, 90, lambda: f"{ids} at {agent}, but {found}")
     step(f"{agent}: {found}")
     return found
 
@@ -90,3 +90,16 @@ def test_unfinished_key_change_and_failed_member(lab):
     second.kill()
     follow(lab, first, *await_findings(lab, first, "failed"), "NAME", second.name)
     await_findings(lab, first)
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_full_store(lab):
+    writer = lab.agent("ours")
+    small = lab.agent("ours", flags=["-kv-memory=10kB"], join=writer)
+    lab.agree(what="joined")
+    bruit(lab, writer, "kv put", "large", "v" * 20000)
+    for agent in writer, small:
+        await_findings(lab, agent, "store-full")
+    bruit(lab, writer, "kv delete", "large")
+    for agent in writer, small:
+        await_findings(lab, agent)

@@ -25,7 +25,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_STORE_FULL] =
         {"store-full", "its key-value store is at a limit and refuses writes of other members",
          "Members give different answers for the refused keys.",
-         "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again."},
+         "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
+         "For disk, find out why the disk of that agent is slow."},
     [BR_FAULT_CLOCK] =
         {"clock", "the clocks differ",
          "Of two concurrent writes the older one may win, and values may expire at the wrong time after a restart.",
