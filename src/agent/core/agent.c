@@ -39,8 +39,9 @@ static void close_feature_handle(uv_handle_t *handle, void *context)
         return;
     int number = handle->type == UV_SIGNAL ? ((uv_signal_t *)handle)->signum : 0;
     uv_close(handle, NULL);
-    if (number != 0)
-        (void)signal(number, SIG_IGN); /* jobs and the log may still be writing */
+    /* Jobs and the log may still be writing. But libuv needs SIGCHLD for the handlers that still run. */
+    if (number != 0 && number != SIGCHLD)
+        (void)signal(number, SIG_IGN);
 }
 
 /* The driver has freed the engine: closes the last handles, so that the loop can end. */

@@ -1,6 +1,8 @@
 /* Clients that send user events faster than gossip carries them. */
 #include "agent/rpc/lab.h"
 
+#include <sys/wait.h>
+
 static bool has_backlog;
 
 bool __wrap_br_engine_has_backlog(const struct bruit_engine *engine);
@@ -39,10 +41,26 @@ static void test_fast_sender_waits_and_learns_of_overload(void **state)
     close_client(&client);
 }
 
+/* A handler ends after the stop. If SIGCHLD were ignored by then, the kernel would discard its exit status. */
+static void test_exit_status_of_a_child_survives_the_stop(void **state)
+{
+    int status = 0;
+    (void)state;
+    start("");
+    br_agent_stop(&f.agent, 0);
+    turn();
+    pid_t child = fork();
+    if (child == 0)
+        _exit(3);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(WEXITSTATUS(status), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_fast_sender_waits_and_learns_of_overload, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_exit_status_of_a_child_survives_the_stop, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
