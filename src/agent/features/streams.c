@@ -8,7 +8,7 @@
 
 #define FILTER_SIZE_MAX ((size_t)16 << 10)
 
-/* A client can respond to this many of the latest queries that its streams have delivered. */
+/* A client can respond to this many of the open queries that its streams have delivered. */
 #define DELIVERED_QUERIES_MAX 1024
 
 struct streams {
@@ -16,11 +16,13 @@ struct streams {
     struct br_calls monitors; /* `value` is the log level */
 };
 
-/* The state for one client. Its queries have the IDs 1, 2, 3, ..., which index a ring. */
+/* The state for one client. Its queries have the IDs 1, 2, 3, ... The place of an expired query is free. */
 struct delivered_queries {
     uint64_t last_id;
-    uint64_t handles[DELIVERED_QUERIES_MAX];
-    bruit_time deadlines[DELIVERED_QUERIES_MAX];
+    struct delivered_query {
+        uint64_t id, handle;
+        bruit_time deadline;
+    } places[DELIVERED_QUERIES_MAX];
 };
 
 struct stream_args {
@@ -91,16 +93,18 @@ static const char *execute_stream(struct br_request *request)
 }
 
 /* Remembers a query for the client of a stream. Returns the ID for its `respond`, or 0 without memory. */
-static uint64_t remember_query(struct br_call *stream, const struct bruit_query *query)
+static uint64_t remember_query(struct br_call *stream, const struct bruit_query *query, bruit_time now)
 {
     struct delivered_queries *queries =
         br_client_feature_state(stream->client, stream->group, sizeof *queries);
     if (queries == NULL)
         return 0;
-    uint64_t id = ++queries->last_id;
-    queries->handles[id % DELIVERED_QUERIES_MAX] = query->handle;
-    queries->deadlines[id % DELIVERED_QUERIES_MAX] = query->deadline;
-    return id;
+    struct delivered_query *place = queries->places; /* a free one, or else that of the oldest query */
+    for (size_t i = 1; i < DELIVERED_QUERIES_MAX && place->deadline > now; i++)
+        if (queries->places[i].deadline <= now || queries->places[i].id < place->id)
+            place = &queries->places[i];
+    *place = (struct delivered_query){++queries->last_id, query->handle, query->deadline};
+    return place->id;
 }
 
 /* `respond`: responds to a query that one of the client's streams has delivered. */
@@ -109,12 +113,12 @@ static const char *execute_respond(struct br_request *request)
     const struct stream_args *args = request->args;
     struct delivered_queries *queries =
         br_client_feature_state(request->client, request->group, sizeof *queries);
-    size_t index = args->id % DELIVERED_QUERIES_MAX;
-    if (queries == NULL || args->id > queries->last_id ||
-        queries->last_id - args->id >= DELIVERED_QUERIES_MAX ||
-        queries->deadlines[index] <= br_agent_now(request->agent))
-        return "No pending queries matching ID";
-    return br_respond_to_query(request->agent, queries->handles[index], args->payload, request->why);
+    for (size_t i = 0; queries != NULL && i < DELIVERED_QUERIES_MAX; i++) {
+        const struct delivered_query *query = &queries->places[i];
+        if (query->id == args->id && query->deadline > br_agent_now(request->agent))
+            return br_respond_to_query(request->agent, query->handle, args->payload, request->why);
+    }
+    return "No pending queries matching ID";
 }
 
 /* Writes the body of an event's record. `query_id` counts only for a query. */
@@ -146,11 +150,13 @@ static void send_event_to_streams(struct br_agent *agent, const struct br_event 
     for (struct br_call *stream = state->streams.first; stream != NULL; stream = stream->next) {
         if (!filter_selects(br_blob_bytes(&stream->filter), event))
             continue;
-        if (event->query != NULL)
+        uint64_t query_id = 0;
+        if (event->query != NULL) {
             br_record_release(&record);
+            query_id = remember_query(stream, event->query, br_agent_now(agent));
+        }
         if (record.body.size == 0)
-            write_event_record(&record.body, event,
-                               event->query == NULL ? 0 : remember_query(stream, event->query));
+            write_event_record(&record.body, event, query_id);
         br_call_send_shared(stream, &record);
     }
     br_record_release(&record);

@@ -611,6 +611,28 @@ static void test_connections_have_keepalive(void **state)
     close_client(&client);
 }
 
+/* A client works on a long query while many short ones come and expire. Only 1,024 open ones displace it. */
+static void test_expired_queries_do_not_displace_an_open_one(void **state)
+{
+    (void)state;
+    start("");
+    struct client client = open_client(0);
+    handshake(&client);
+    command(&client, "stream", 5, "Type", "query");
+    expect_header(&client, 5, "");
+    deliver_query("long", 77, BRUIT_NEVER);
+    for (int are_open = 0; are_open <= 1; are_open++) {
+        for (int i = 0; i < 1024; i++, f.now += are_open ? 0 : 100)
+            deliver_query("short", 78, f.now + 100);
+        receive(&client);
+        br_blob_release(&client.got);
+        respond(&client, 6, 1);
+        expect_header(&client, 6, are_open ? "No pending queries matching ID" : "");
+        assert_int_equal(f.handle, 77);
+    }
+    close_client(&client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -635,6 +657,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_stop_ends_streams_and_monitor, setup, teardown),
         cmocka_unit_test_setup_teardown(test_refused_requests_are_logged, setup, teardown),
         cmocka_unit_test_setup_teardown(test_connections_have_keepalive, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_expired_queries_do_not_displace_an_open_one, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
