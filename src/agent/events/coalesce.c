@@ -148,7 +148,10 @@ static void settle_changes(const struct br_coalescer *c, struct br_coalesce_entr
     entry->delivered_hash = hash;
 }
 
-/* Delivers one event with all members that have `change` pending. `members` is room for them. */
+/*
+ * Delivers one event with all members that have `change` pending. If `members`, the room for them, is NULL,
+ * each member gets an event of its own.
+ */
 static void deliver_change(struct br_coalescer *c, uint8_t change, const char *type,
                            struct bruit_status_member *members)
 {
@@ -158,7 +161,10 @@ static void deliver_change(struct br_coalescer *c, uint8_t change, const char *t
         if (entry->pending == NULL || (entry->changes & change) == 0)
             continue;
         BR_ASSERT(count < c->pending_count);
-        members[count++] = *entry->pending;
+        if (members == NULL)
+            c->deliver(c->context, BR_MEMBER_EVENT(type, entry->pending, 1));
+        else
+            members[count++] = *entry->pending;
     }
     if (count > 0)
         c->deliver(c->context, BR_MEMBER_EVENT(type, members, count));
@@ -166,11 +172,10 @@ static void deliver_change(struct br_coalescer *c, uint8_t change, const char *t
 
 void br_coalescer_flush(struct br_coalescer *c)
 {
-    struct bruit_status_member *members =
-        c->pending_count == 0 ? NULL : malloc(c->pending_count * sizeof *members);
     c->window.deadline = BRUIT_NEVER;
-    if (members == NULL)
-        return; /* without memory, the events stay pending until the next flush */
+    if (c->pending_count == 0)
+        return;
+    struct bruit_status_member *members = malloc(c->pending_count * sizeof *members);
     for (uint32_t i = 0; i < c->count; i++)
         if (c->entries[i]->pending != NULL)
             settle_changes(c, c->entries[i]);

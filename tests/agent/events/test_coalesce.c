@@ -221,6 +221,28 @@ static void test_quick_restart_does_not_hide_new_tags_or_a_new_address(void **st
     assert_string_equal(flush(), "join: a=2; ");
 }
 
+static volatile bool is_out_of_memory; /* compilers assume that malloc() reads no variable of ours */
+
+void *__real_malloc(size_t size);
+void *__wrap_malloc(size_t size);
+
+void *__wrap_malloc(size_t size)
+{
+    return is_out_of_memory ? NULL : __real_malloc(size);
+}
+
+/* Memory runs out before the flush. The events must not wait for another flush, which may never come. */
+static void test_without_memory_members_are_delivered_one_by_one(void **state)
+{
+    (void)state;
+    add(BRUIT_MEMBER_FAILED, "a", "", 0);
+    add(BRUIT_MEMBER_FAILED, "b", "", 0);
+    is_out_of_memory = true;
+    const char *events = flush();
+    is_out_of_memory = false;
+    assert_string_equal(events, "failed: a; failed: b; ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +257,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_update_does_not_hide_a_join, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reap_does_not_hide_a_leave, setup, teardown),
         cmocka_unit_test_setup_teardown(test_quick_restart_does_not_hide_new_tags_or_a_new_address, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_without_memory_members_are_delivered_one_by_one, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
