@@ -9,6 +9,9 @@
 /* A name of 255 bytes, each escaped. */
 #define ABOUT_MAX 1024
 
+/* The ring grows by this many places, because a quiet agent needs few. It wraps only at its full size. */
+#define GROWTH 64
+
 /* Which records are kept, and which field says whom they are about; NULL: ourselves. */
 static const struct {
     uint16_t id;
@@ -69,11 +72,13 @@ const struct br_recorder_line *br_recorder_kept(const struct br_recorder *record
 /* Without memory it is lost: there is worse trouble then. */
 static void keep(struct br_recorder *recorder, struct br_recorder_line *line)
 {
-    if (recorder->lines == NULL)
-        recorder->lines = calloc(BR_RECORDER_LINES, sizeof *recorder->lines);
-    if (recorder->lines == NULL) {
-        free(line);
-        return;
+    if (recorder->count < BR_RECORDER_LINES && recorder->count % GROWTH == 0) {
+        void *lines = realloc(recorder->lines, (recorder->count + GROWTH) * sizeof *recorder->lines);
+        if (lines == NULL) {
+            free(line);
+            return;
+        }
+        recorder->lines = lines;
     }
     if (recorder->count == BR_RECORDER_LINES) {
         free(recorder->lines[recorder->first]);

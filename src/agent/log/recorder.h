@@ -26,7 +26,7 @@ struct br_recorder_line {
 };
 
 struct br_recorder {
-    struct br_recorder_line **lines; /* BR_RECORDER_LINES places, or NULL while there is none */
+    struct br_recorder_line **lines; /* a ring that grows to BR_RECORDER_LINES places */
     size_t first;                    /* the place of the oldest */
     size_t count;
     uint64_t forgotten;                    /* older ones that made room */
