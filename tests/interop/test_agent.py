@@ -193,3 +193,16 @@ def test_burst_of_events_arrives_whole(lab):
 def test_requested_help_goes_to_stdout(lab):
     code, out, errors = lab.command("ours", "agent", "-help")
     assert (code, errors) == (0, "") and "-retry-join" in out
+
+
+@interop(**OURS)
+def test_too_many_tags_name_the_limit(lab):
+    address = lab.agent("ours").rpc_text
+    code, out, errors = lab.command("ours", "tags", f"-rpc-addr={address}", *(f"-set=t{i}=" for i in range(257)))
+    assert code == 1 and "more than 256 tags" in out + errors
+
+
+# Readers copy event names and flags from the manual page.
+@interop(**OURS)
+def test_manual_page_switches_hyphenation_off(lab):
+    assert ".nh" in lab.command("ours", "man")[1].splitlines()
