@@ -161,6 +161,12 @@ int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal
     return uv_signal_start(handle, callback, number) == 0 ? 0 : BRUIT_EIO;
 }
 
+const char *br_agent_strerror(int error)
+{
+    return error == BRUIT_ENOMEM ? "this agent is out of memory: allow it more (ulimit -v, its container)"
+                                 : bruit_strerror(error);
+}
+
 void br_agent_print_note(void *agent, const char *note)
 {
     br_log_note(&((struct br_agent *)agent)->log, "%s", note);

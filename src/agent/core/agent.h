@@ -134,6 +134,9 @@ void br_agent_ensure_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_c
 /* Watches a signal with a handle that the core closes likewise. Returns 0 or BRUIT_EIO. */
 int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal_cb callback, int number);
 
+/* Like bruit_strerror(), but with advice that an operator can follow: the agent has no memory_max. */
+const char *br_agent_strerror(int error);
+
 /* Prints a warning about the configuration; a br_options_note_fn. */
 void br_agent_print_note(void *agent, const char *note);
 

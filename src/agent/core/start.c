@@ -13,7 +13,7 @@ static bool check_step(struct br_agent *agent, int error, const char *prefix)
     if (error != 0)
         br_log_note(&agent->log, "%s%s",
                     prefix != NULL ? prefix : "Failed to start the Bruit agent: Error creating Serf: ",
-                    agent->why[0] != 0 ? agent->why : bruit_strerror(error));
+                    agent->why[0] != 0 && error != BRUIT_ENOMEM ? agent->why : br_agent_strerror(error));
     agent->why[0] = 0;
     return error == 0;
 }

@@ -81,7 +81,7 @@ static const char *aggregate_error(int error)
     case BRUIT_EFULL: return "16 names are published here already: withdraw one";
     case BRUIT_ENOENT:
         return "As far as this agent knows, nobody publishes a number of this name; or its estimate is not ready yet";
-    default: return bruit_strerror(error);
+    default: return br_agent_strerror(error);
     }
 }
 

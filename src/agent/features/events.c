@@ -118,7 +118,7 @@ static const char *execute_event(struct br_request *request)
     if (error == 0)
         return NULL;
     if (bruit_user_event_check(agent->engine, args->name, args->payload, request->why, BR_WHY_MAX) == 0)
-        br_request_error(request, "%s", bruit_strerror(error));
+        br_request_error(request, "%s", br_agent_strerror(error));
     BR_LOG(agent, WARN, "failed to send user event: %s", request->why);
     return request->why;
 }

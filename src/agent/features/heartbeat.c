@@ -98,7 +98,7 @@ static const char *heartbeat_error(int error)
     case BRUIT_EFULL: return "A member has 64 keys and 8 KiB of them at most: delete some";
     case BRUIT_ENOENT: return "This agent has no such key";
     case BRUIT_ECLOSED: return "This agent is leaving";
-    default: return bruit_strerror(error);
+    default: return br_agent_strerror(error);
     }
 }
 

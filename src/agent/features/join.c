@@ -221,7 +221,7 @@ void br_join_start(struct br_agent *agent, const struct br_join *join)
     }
     br_blob_release(&list);
     if (error != 0) {
-        const char *message = error == BRUIT_ECLOSED ? TOO_LATE : bruit_strerror(error);
+        const char *message = error == BRUIT_ECLOSED ? TOO_LATE : br_agent_strerror(error);
         free(attempt);
         join->done(agent, &(struct br_join_result){
                               .id = join->id, .error = message, .has_failures = true, .reason = message});
@@ -392,7 +392,7 @@ static const char *execute_join(struct br_request *request)
     /* Each encoded name has a head of at least one byte, which leaves room for its final zero. */
     uint8_t *strings = malloc(args->names.items.size);
     if (strings == NULL)
-        return bruit_strerror(BRUIT_ENOMEM);
+        return br_agent_strerror(BRUIT_ENOMEM);
     br_writer_init(&w, strings, args->names.items.size);
     for (struct bruit_bytes name; br_rpc_next_text(&args->names, &name); br_write_u8(&w, 0)) {
         names[join.count++] = (const char *)w.at;

@@ -160,12 +160,12 @@ static const char *send_key_command(struct br_request *request, enum bruit_keys_
     if (keyring->calls.count == 0)
         error = bruit_keys_ask(request->agent->engine, command, key, &id, br_agent_now(request->agent));
     if (error != 0)
-        return error == BRUIT_EBUSY ? "another change of keys is under way" : bruit_strerror(error);
+        return error == BRUIT_EBUSY ? "another change of keys is under way" : br_agent_strerror(error);
     if (command != BRUIT_KEYS_LIST)
         warn_of_missing_members(request->agent);
     clear_tally(tally);
     if (command == BRUIT_KEYS_LIST && (tally->keys = calloc(LISTED_MAX, sizeof *tally->keys)) == NULL)
-        return bruit_strerror(BRUIT_ENOMEM);
+        return br_agent_strerror(BRUIT_ENOMEM);
     br_call_open(request, &keyring->calls, BR_CALL_BLOCKING, id);
     return NULL;
 }

@@ -36,7 +36,7 @@ static const char *execute_leave(struct br_request *request)
     int error = request->agent->state == BR_AGENT_LEAVING ? BRUIT_EBUSY : br_leave_start(request->agent);
     struct br_call *call = br_call_open(request, &leave->leave_calls, BR_CALL_BLOCKING, 0);
     if (error != 0) {
-        br_call_finish(call, error == BRUIT_EBUSY ? "Leave already in progress" : bruit_strerror(error),
+        br_call_finish(call, error == BRUIT_EBUSY ? "Leave already in progress" : br_agent_strerror(error),
                        NULL);
         br_agent_stop(request->agent, 0);
     }
@@ -54,7 +54,7 @@ static const char *execute_force_leave(struct br_request *request)
            BR_ESCAPED(args->node));
     int error = bruit_force_leave(agent->engine, args->node, args->prune, &id, br_agent_now(agent));
     if (error != 0)
-        return bruit_strerror(error);
+        return br_agent_strerror(error);
     br_call_open(request, &leave->force_leave_calls, BR_CALL_BLOCKING, id);
     return NULL;
 }

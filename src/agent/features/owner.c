@@ -60,7 +60,7 @@ static const char *execute_owner(struct br_request *request)
     for (struct bruit_bytes key; br_rpc_next_text(&args->keys, &key);) {
         int found = bruit_owner_find(engine, key, owners, args->count);
         if (found < 0)
-            return bruit_strerror(found);
+            return br_agent_strerror(found);
         br_pack_array(request->out, NULL, (size_t)found);
         for (int i = 0; i < found; i++)
             (void)write_owner(request->out, engine, owners[i], false); /* the module has just named it */
@@ -82,7 +82,7 @@ static const char *execute_owner_shares(struct br_request *request)
             (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
             error = write_owner(request->out, engine, node, true);
     br_rpc_write_hex(request->out, "View", bruit_view_checksum(engine));
-    return error == 0 ? NULL : bruit_strerror(error);
+    return error == 0 ? NULL : br_agent_strerror(error);
 }
 
 /* Has the module read each member's zone and weight from its tags. */

@@ -97,6 +97,8 @@ static const char *execute_query(struct br_request *request)
     int error = start_query(agent, args, &id);
     if (error != 0) {
         bruit_query_start_text(agent->engine, error, request->why, BR_WHY_MAX);
+        if (error == BRUIT_ENOMEM)
+            br_request_error(request, "%s", br_agent_strerror(error));
         BR_LOG(agent, WARN, "failed to start query: %s", request->why);
         return request->why;
     }

@@ -134,7 +134,7 @@ static void on_signal(uv_signal_t *handle, int number)
         br_agent_start_timer(agent, &signals->leave_timer, on_leave_timeout, LEAVE_TIMEOUT);
         int error = br_leave_start(agent);
         if (error != 0)
-            br_log_note(&agent->log, "Error: %s", bruit_strerror(error));
+            br_log_note(&agent->log, "Error: %s", br_agent_strerror(error));
     } else {
         br_agent_stop(agent, 1);
     }

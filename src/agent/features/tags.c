@@ -58,7 +58,7 @@ static void on_tags_saved(void *context, const char *failure)
                                 : bruit_set_meta(agent->engine, br_bytes(tags->meta, tags->meta_size),
                                                  br_agent_now(agent));
     if (error != 0)
-        finish_tag_changes(agent, AWAITS_DISK, failure != NULL ? failure : bruit_strerror(error));
+        finish_tag_changes(agent, AWAITS_DISK, failure != NULL ? failure : br_agent_strerror(error));
     for (struct br_call *call = tags->calls.first; call != NULL; call = call->next)
         call->id = AWAITS_BROADCAST;
     br_agent_kick(agent);
@@ -94,7 +94,7 @@ static const char *execute_tags(struct br_request *request)
         error = bruit_set_meta(agent->engine, br_bytes(meta, size), br_agent_now(agent));
     }
     if (error != 0)
-        return bruit_strerror(error);
+        return br_agent_strerror(error);
     if (tags->calls.count == 0)
         br_agent_start_timer(agent, &tags->timeout, on_broadcast_timeout, agent->options.broadcast_timeout);
     br_call_open(request, &tags->calls, BR_CALL_BLOCKING, path != NULL ? AWAITS_DISK : AWAITS_BROADCAST);
@@ -114,7 +114,7 @@ static void reload_tags(struct br_agent *agent, struct br_options *fresh)
     if (error == 0)
         error = bruit_set_meta(agent->engine, br_bytes(fresh->meta, fresh->meta_size), br_agent_now(agent));
     if (error != 0)
-        br_log_note(&agent->log, "Failed to update tags: %s", why[0] != 0 ? why : bruit_strerror(error));
+        br_log_note(&agent->log, "Failed to update tags: %s", why[0] != 0 ? why : br_agent_strerror(error));
     br_agent_kick(agent);
 }
 

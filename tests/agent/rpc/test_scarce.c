@@ -164,6 +164,27 @@ static void test_one_client_leaves_room_for_the_queries_of_others(void **state)
     close_client(&other);
 }
 
+int __wrap_bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now);
+
+int __wrap_bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now)
+{
+    (void)engine;
+    (void)now;
+    return BRUIT_ENOMEM;
+}
+
+/* The engine runs out of memory. The library would advise raising memory_max, which the agent does not have. */
+static void test_lack_of_memory_gets_advice_for_operators(void **state)
+{
+    (void)state;
+    start("");
+    struct client client = open_client(0);
+    handshake(&client);
+    command(&client, "agg-checksum", 1, NULL, NULL);
+    expect_header(&client, 1, "this agent is out of memory: allow it more (ulimit -v, its container)");
+    close_client(&client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +195,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_requests_that_never_end_leave_memory_for_others, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_without_descriptors_clients_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_lack_of_memory_gets_advice_for_operators, setup, teardown),
     };
     return cmocka_run_group_tests_name("rpc_scarce", tests, NULL, NULL);
 }
