@@ -30,21 +30,23 @@ bool br_kv_sibling_is_shared(const struct br_kv_store *s, uint32_t sibling)
 
 /* ---- keys ---------------------------------------------------------------------------------------------- */
 
-uint32_t br_kv_key_add(struct br_kv_store *s, uint8_t *name, uint16_t size)
+uint32_t br_kv_key_add(struct br_kv_store *s, struct bruit_bytes name, uint8_t *copy)
 {
-    BR_ASSERT(size > 0);
-    BR_ASSERT(size <= BR_KV_KEY_MAX);
+    BR_ASSERT(name.size <= BR_KV_KEY_MAX);
+    BR_ASSERT((copy != NULL) == (name.size > BR_KV_INLINE_NAME));
     uint32_t at = br_kv_slots_take(&s->keys);
     struct br_kv_key *key = br_kv_key_at(&s->keys, at);
-    struct bruit_bytes bytes = br_bytes(name, size);
-    key->hash = br_kv_hash(bytes);
-    key->name = name;
-    key->name_size = size;
+    key->hash = br_kv_hash(name);
+    if (copy != NULL)
+        memcpy(key->name, &copy, sizeof copy);
+    else
+        memcpy(key->name, name.data, name.size);
+    key->name_size = name.size & 0x7fff;
     key->first = BR_KV_NONE;
-    br_table_insert(&s->by_name, br_kv_table_hash(s, bytes), at);
+    br_table_insert(&s->by_name, br_kv_table_hash(s, name), at);
     br_kv_tree_link(&s->tree, &s->keys, at);
     br_kv_order_insert(&s->order, &s->keys, at);
-    s->bytes += size;
+    s->bytes += name.size;
     s->empty_keys++;
     return at;
 }
@@ -54,13 +56,13 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
     struct br_kv_key *key = br_kv_key_at(&s->keys, at);
     if (key->sibling_count > 0 || key->change_count > 0)
         return false;
-    struct bruit_bytes name = br_bytes(key->name, key->name_size);
+    struct bruit_bytes name = br_kv_key_name(key);
     br_kv_order_remove(&s->order, &s->keys, at);
     br_kv_tree_unlink(&s->tree, &s->keys, at);
     (void)br_table_remove(&s->by_name, br_kv_table_hash(s, name), at); /* it is in */
     s->bytes -= key->name_size;
     s->empty_keys--;
-    br_alloc_free(s->alloc, key->name, key->name_size);
+    br_alloc_free(s->alloc, br_kv_key_long_name(key), key->name_size);
     key->name_size = 0;
     br_kv_slots_give(&s->keys, at);
     return true;
@@ -74,7 +76,7 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     struct br_kv_key *key = br_kv_key_at(&s->keys, sibling->key);
     uint64_t hash = br_kv_sibling_hash(key->hash, br_kv_store_dot(s, at), sibling->hlc);
     bool had = key->live_count > 0;
-    key->live_count = (uint16_t)(key->live_count + by);
+    key->live_count = (uint8_t)(key->live_count + by);
     bool has = key->live_count > 0;
     key->sum ^= hash;
     br_kv_tree_change(&s->tree, key->hash, hash, has - had);

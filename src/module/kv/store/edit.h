@@ -10,8 +10,8 @@
 /* The hash under which names are in the table. */
 uint64_t br_kv_table_hash(const struct br_kv_store *s, struct bruit_bytes name);
 
-/* A new key without siblings; `name` (of `size` bytes) becomes the store's. */
-uint32_t br_kv_key_add(struct br_kv_store *s, uint8_t *name, uint16_t size);
+/* Adds a key without siblings. A name above BR_KV_INLINE_NAME needs a `copy`, which becomes the store's. */
+uint32_t br_kv_key_add(struct br_kv_store *s, struct bruit_bytes name, uint8_t *copy);
 
 /* Forgets a key that has no siblings and of which no change is remembered. True: it is gone. */
 bool br_kv_key_release(struct br_kv_store *s, uint32_t key);

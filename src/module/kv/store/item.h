@@ -46,19 +46,37 @@ struct br_kv_sibling {
     struct br_kv_pending *pending;
 };
 
+/* A name of up to so many bytes lies in its key, which saves an allocation and a cache miss in each comparison. */
+#define BR_KV_INLINE_NAME 12
+
 /* A key. Read only; walk its siblings, the winner first, with br_kv_store_first() and br_kv_store_next(). */
 struct br_kv_key {
-    uint64_t hash; /* br_kv_hash() */
-    uint64_t sum;  /* the exclusive or of the hashes of its live siblings */
-    uint8_t *name;
-    uint32_t left, right;          /* by name (order.h) */
-    uint32_t leaf_prev, leaf_next; /* of one leaf of the hash tree */
-    uint32_t first;                /* sibling */
-    uint32_t change_count;         /* in the ring */
-    uint16_t name_size;            /* 0: a free slot */
-    uint16_t sibling_count;
-    uint16_t live_count; /* siblings that are no tombstones */
-    bool is_recorded;    /* the disk may have a record of it (module/kv/disk.h) */
+    uint64_t hash;                   /* br_kv_hash() */
+    uint64_t sum;                    /* the exclusive or of the hashes of its live siblings */
+    uint8_t name[BR_KV_INLINE_NAME]; /* or the pointer to a longer one: use br_kv_key_name() */
+    uint32_t left, right;            /* by name (order.h) */
+    uint32_t leaf_prev, leaf_next;   /* of one leaf of the hash tree */
+    uint32_t first;                  /* sibling */
+    uint32_t change_count;           /* in the ring */
+    uint16_t name_size : 15;         /* 0: a free slot */
+    uint16_t is_recorded : 1;        /* the disk may have a record of it (module/kv/disk.h) */
+    uint8_t sibling_count;
+    uint8_t live_count; /* siblings that are no tombstones */
 };
+
+/* The allocated name of a key, or NULL if it is inline. */
+static inline uint8_t *br_kv_key_long_name(const struct br_kv_key *key)
+{
+    uint8_t *name = NULL;
+    if (key->name_size > BR_KV_INLINE_NAME)
+        memcpy(&name, key->name, sizeof name);
+    return name;
+}
+
+static inline struct bruit_bytes br_kv_key_name(const struct br_kv_key *key)
+{
+    return br_bytes(key->name_size > BR_KV_INLINE_NAME ? br_kv_key_long_name(key) : key->name,
+                    key->name_size);
+}
 
 #endif

@@ -65,7 +65,8 @@ void br_kv_store_fini(struct br_kv_store *s)
     }
     for (uint32_t i = 0; i < s->keys.used; i++)
         if (br_kv_key_at(&s->keys, i)->name_size > 0)
-            br_alloc_free(s->alloc, br_kv_key_at(&s->keys, i)->name, br_kv_key_at(&s->keys, i)->name_size);
+            br_alloc_free(s->alloc, br_kv_key_long_name(br_kv_key_at(&s->keys, i)),
+                          br_kv_key_at(&s->keys, i)->name_size);
     br_kv_context_fini(&s->context);
     br_kv_tree_fini(&s->tree);
     br_table_fini(&s->by_name);
@@ -117,8 +118,7 @@ const struct br_kv_key *br_kv_store_key(const struct br_kv_store *s, uint32_t ke
 
 struct bruit_bytes br_kv_store_name(const struct br_kv_store *s, uint32_t key)
 {
-    const struct br_kv_key *at = br_kv_key_at(&s->keys, key);
-    return br_bytes(at->name, at->name_size);
+    return br_kv_key_name(br_kv_key_at(&s->keys, key));
 }
 
 bool br_kv_store_has(const struct br_kv_store *s, uint32_t key)

@@ -134,6 +134,8 @@ static enum br_kv_refusal make_name(struct br_kv_merge *m)
     if (br_kv_slots_reserve(&s->keys, 1) != 0 || br_table_reserve(&s->by_name, 1) != 0 ||
         br_kv_tree_reserve(&s->tree, &s->keys, br_kv_slots_count(&s->keys) + 1) != 0)
         return BR_KV_NO_MEMORY;
+    if (m->name.size <= BR_KV_INLINE_NAME)
+        return BR_KV_ACCEPTED;
     m->new_name = br_alloc_resize(s->alloc, NULL, 0, m->name.size);
     if (m->new_name == NULL)
         return BR_KV_NO_MEMORY;
@@ -273,8 +275,8 @@ static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
     BR_ASSERT(m->add_count <= m->count);
     struct br_kv_store *s = m->s;
     count_fates(m);
-    if (m->new_name != NULL)
-        m->key = br_kv_key_add(s, m->new_name, (uint16_t)m->name.size);
+    if (m->key == BR_KV_NONE && m->add_count > 0)
+        m->key = br_kv_key_add(s, m->name, m->new_name);
     if (m->key == BR_KV_NONE) {
         for (uint32_t i = 0; i < m->count; i++)
             commit_write(m, i, merged);

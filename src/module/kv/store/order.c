@@ -20,18 +20,13 @@ static uint64_t priority(const struct br_kv_order *order, const struct br_kv_key
     return x ^ x >> 31;
 }
 
-static struct bruit_bytes name_of(const struct br_kv_key *key)
-{
-    return br_bytes(key->name, key->name_size);
-}
-
 /* Parts the tree at `at` into names below and above `name`, which is in neither. */
 static void split(const struct br_kv_slots *keys, uint32_t at, struct bruit_bytes name, uint32_t *below,
                   uint32_t *above)
 {
     while (at != BR_KV_NONE) {
         struct br_kv_key *key = br_kv_key_at(keys, at);
-        if (br_bytes_compare(name_of(key), name) < 0) {
+        if (br_bytes_compare(br_kv_key_name(key), name) < 0) {
             *below = at;
             below = &key->right;
             at = key->right;
@@ -54,11 +49,11 @@ void br_kv_order_insert(struct br_kv_order *order, const struct br_kv_slots *key
         struct br_kv_key *here = br_kv_key_at(keys, *link);
         if (priority(order, here) < own)
             break;
-        link = br_bytes_compare(name_of(added), name_of(here)) < 0 ? &here->left : &here->right;
+        link = br_bytes_compare(br_kv_key_name(added), br_kv_key_name(here)) < 0 ? &here->left : &here->right;
     }
     uint32_t rest = *link;
     *link = key;
-    split(keys, rest, name_of(added), &added->left, &added->right);
+    split(keys, rest, br_kv_key_name(added), &added->left, &added->right);
 }
 
 void br_kv_order_remove(struct br_kv_order *order, const struct br_kv_slots *keys, uint32_t key)
@@ -68,7 +63,8 @@ void br_kv_order_remove(struct br_kv_order *order, const struct br_kv_slots *key
     while (*link != key) {
         BR_ASSERT(*link != BR_KV_NONE);
         struct br_kv_key *here = br_kv_key_at(keys, *link);
-        link = br_bytes_compare(name_of(removed), name_of(here)) < 0 ? &here->left : &here->right;
+        link =
+            br_bytes_compare(br_kv_key_name(removed), br_kv_key_name(here)) < 0 ? &here->left : &here->right;
     }
     uint32_t below = removed->left;
     uint32_t above = removed->right;
@@ -94,7 +90,7 @@ uint32_t br_kv_order_after(const struct br_kv_order *order, const struct br_kv_s
     uint32_t best = BR_KV_NONE;
     for (uint32_t at = order->root; at != BR_KV_NONE;) {
         const struct br_kv_key *key = br_kv_key_at(keys, at);
-        int compared = br_bytes_compare(name_of(key), name);
+        int compared = br_bytes_compare(br_kv_key_name(key), name);
         if (compared > 0 || (compared == 0 && or_equal)) {
             best = at;
             at = key->left;
