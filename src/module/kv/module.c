@@ -168,10 +168,18 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
 
 /* ------------------------------------------------------------------ the module */
 
+static size_t verify_store(const void *self)
+{
+    const struct br_kv *kv = self;
+    BR_ASSERT(br_kv_store_is_consistent(&kv->store));
+    return (size_t)kv->store.keys.used + kv->store.context.actor_count;
+}
+
 static int init(void *self, struct bruit_host *host)
 {
     struct br_kv *kv = self;
     kv->host = host;
+    br_host_set_verify(host, verify_store);
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
     kv->requests.due_at = kv->feeds.due_at = BRUIT_NEVER;

@@ -44,8 +44,6 @@
  * stay, and the next comparison continues.
  */
 #define LONGEST (300 * BRUIT_SECOND)
-/* Debug builds check smaller stores after each repair, and larger ones only at the end. */
-#define CHECKED_KEYS_MAX 256
 /* Time for messages under way to fill a gap, before a comparison does. */
 #define GAP_DELAY BRUIT_SECOND
 /* A store that has never seen a write compares so much less often. Peers with data still find it. */
@@ -494,7 +492,6 @@ static void join_contexts(struct br_kv *kv)
         br_kv_health_refused(kv, status == BRUIT_EFULL ? BRUIT_KV_LIMIT_WRITERS : BRUIT_KV_LIMIT_MEMORY);
         return;
     }
-    BR_ASSERT_SLOW(kv->store.live_keys > CHECKED_KEYS_MAX || br_kv_store_is_consistent(&kv->store));
     br_kv_actor_renew_if_impersonated(kv);
     if ((sync->peer_flags & BR_KV_FORGOT) || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
         br_kv_horizon_mark_forgotten(kv);

@@ -1,4 +1,4 @@
-/* Recomputes what the store maintains incrementally, and compares. Only debug builds and tests call this. */
+/* Recomputes what the store maintains incrementally, and compares. Debug builds and simulations call this. */
 #include "module/kv/store/map.h"
 
 struct totals {

@@ -106,7 +106,7 @@ void br_kv_store_init(struct br_kv_store *s, struct br_alloc *alloc, const struc
                       uint64_t actor, const uint64_t secret[2]);
 void br_kv_store_fini(struct br_kv_store *s);
 
-/* Checks all counts, links and hashes against each other, for BR_ASSERT_SLOW. O(keys log keys). */
+/* Checks all counts, links and hashes against each other. O(keys log keys). */
 bool br_kv_store_is_consistent(const struct br_kv_store *s);
 
 /* Goes on as another actor; what the old one wrote stays. `counter`: its last write (from the disk; 0: a new one). */
