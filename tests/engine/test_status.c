@@ -1183,6 +1183,22 @@ static void test_a_left_member_that_old_news_revives_stays_left(void **state)
     world_free(w);
 }
 
+/* Serf would handle a goodbye before an intent that arrives in the same moment. */
+static void test_the_goodbye_keeps_its_distance_from_the_intent(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(80, 4);
+    world_run(w, 5 * S);
+    world_leave(w, 3, 5 * S);
+    while (bruit_status_queued(w->nodes[3].engine) > 0)
+        world_run(w, MS);
+    world_run(w, 98 * MS);
+    assert_int_equal(world_state(w, 3, 3), BRUIT_ALIVE);
+    world_run(w, 2 * MS);
+    assert_int_equal(world_state(w, 3, 3), BRUIT_LEFT);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1230,6 +1246,7 @@ int main(void)
         cmocka_unit_test(test_a_join_that_ends_during_a_leave_does_not_revoke_it),
         cmocka_unit_test(test_a_join_without_memory_is_told_later),
         cmocka_unit_test(test_a_left_member_that_old_news_revives_stays_left),
+        cmocka_unit_test(test_the_goodbye_keeps_its_distance_from_the_intent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@
  *               which there was no memory when they joined, and events for which there was no room
  *   reconnect   every reconnect_interval: with some probability, one state exchange with a failed member
  *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
- *   goodbye     ends the wait for our own leave intent to be told, after broadcast_timeout
+ *   goodbye     ends the wait for our own leave intent to be told: shortly after it was, or after broadcast_timeout
  *   removals    the same for the intent of each force-leave
  *
  * Unlike Serf, we wait for a prune with a timer, where Serf sleeps while it holds the lock on its members; and the
@@ -421,12 +421,19 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     return 0;
 }
 
+/*
+ * The goodbye follows the last transmission of our leave intent after this time. Serf handles waiting messages newest
+ * first, and reports a failure if the goodbye is among them.
+ */
+#define INTENT_LEAD (100 * BRUIT_MILLISECOND)
+
 static void on_broadcast_done(void *self, bruit_handle handle, int status)
 {
     struct br_status *s = self;
     (void)status; /* given up is as far as it will go */
     if (handle == s->goodbye)
-        end_goodbye(s);
+        s->goodbye_deadline =
+            br_time_min(s->goodbye_deadline, br_time_add(bruit_host_now(s->host), INTENT_LEAD));
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         if (s->removals[i].request != 0 && s->removals[i].handle == handle)
             end_removal(s, &s->removals[i], 0);
