@@ -1016,12 +1016,16 @@ static void test_syncs_hold_back_the_time_of_a_fresh_leave(void **state)
     struct peer *p = peer_new(w, 0, "peer", 1);
     peer_alive(p, 1);
     say_leave(p, 7, "peer", false);
-    assert_int_equal(synced_time(p, "peer"), 6);
+    assert_int_equal(synced_time(p, "peer"), 0);
+    struct peer_answer
+        answer; /* a left list must not raise the time: peers would take that for a later join */
+    sync_document(p, &(struct document){.time = 9, .left = {"peer"}, .names = {"peer"}, .times = {8}},
+                  &answer);
     peer_live(p, 11 * S);
     assert_int_equal(synced_time(p, "peer"), 7);
     say_alive(p, "other", 2, 1);
     world_leave(w, 0, 5 * S);
-    assert_int_equal(synced_time(p, "n0"), time_of(w, 0, "n0") - 1);
+    assert_int_equal(synced_time(p, "n0"), 0);
     peer_free(p);
     world_free(w);
 }
@@ -1199,6 +1203,23 @@ static void test_the_goodbye_keeps_its_distance_from_the_intent(void **state)
     world_free(w);
 }
 
+/* A later time in a sync may be a join, or the leave itself after left lists have raised it. */
+static void test_a_sync_alone_does_not_turn_a_leave_into_a_failure(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(81, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    struct peer_answer answer;
+    say_alive(p, "a", 2, 1);
+    say_leave(p, 7, "a", false);
+    sync_document(p, &(struct document){.time = 9, .names = {"a"}, .times = {8}}, &answer);
+    assert_int_equal(status_of(w, 0, "a"), BRUIT_STATUS_ALIVE);
+    say_dead(p, "a", 1, "peer");
+    assert_int_equal(status_of(w, 0, "a"), BRUIT_STATUS_LEFT);
+    peer_free(p);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1247,6 +1268,7 @@ int main(void)
         cmocka_unit_test(test_a_join_without_memory_is_told_later),
         cmocka_unit_test(test_a_left_member_that_old_news_revives_stays_left),
         cmocka_unit_test(test_the_goodbye_keeps_its_distance_from_the_intent),
+        cmocka_unit_test(test_a_sync_alone_does_not_turn_a_leave_into_a_failure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,7 +65,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         return is_news;
     }
     struct br_roll_entry *e = &s->roll.entries[entry];
-    if (time > e->status_time || route == BY_MESSAGE)
+    if (route == BY_MESSAGE)
         e->may_be_ghost = false;
     if (time == e->status_time && route == BY_MESSAGE)
         e->is_time_synced = false;
@@ -78,8 +78,10 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     }
     e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    if (e->status == BRUIT_STATUS_LEAVING)
+    if (e->status == BRUIT_STATUS_LEAVING) {
+        e->may_be_ghost = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
+    }
     return true;
 }
 
@@ -160,6 +162,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         br_status_announce(s); /* the leave of our former life has a later time than this one */
         return false;
     }
+    if (route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING)
+        return false; /* our syncs would pass the raised time on as a join that revokes the leave */
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
@@ -229,15 +233,15 @@ static int write_left_members(const struct br_status *s, struct bruit_document *
 }
 
 /*
- * Serf takes each time in a sync for a join, and then drops the leave intent with this time. So we report the time
- * before it, for as long as a leave can take. A member that is still leaving after that needs the true time to refute.
+ * Serf takes each time in a sync for a join, and then drops the leave intent with this time. So we report no
+ * time for as long as a leave can take. A member that is still leaving after that needs the true time to refute.
  */
 static uint64_t exported_time(const struct br_status *s, const struct br_roll_entry *e)
 {
-    if (e->status != BRUIT_STATUS_LEAVING || e->status_time == 0)
+    if (e->status != BRUIT_STATUS_LEAVING)
         return e->status_time;
     bruit_time age = br_time_since(e->leave_time, bruit_host_now(s->host));
-    return age <= br_time_mul(s->options.broadcast_timeout, 2) ? e->status_time - 1 : e->status_time;
+    return age <= br_time_mul(s->options.broadcast_timeout, 2) ? 0 : e->status_time;
 }
 
 static int write_status_times(const struct br_status *s, struct bruit_document *document)
