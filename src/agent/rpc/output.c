@@ -4,9 +4,9 @@
  * The answers to the commands of one read go out in one write. Only bytes that the kernel does not take are queued,
  * and a record that many streams must queue is kept once.
  *
- * Answers are never dropped: the client's next commands
- * wait instead. Records of streams are dropped when too many are queued, and the log reports when that begins and
- * ends. A client that has lost records and then reads nothing for 30 s is disconnected.
+ * Answers are never dropped: the client's next commands wait instead. Records of streams are dropped when too many are
+ * queued, and the log reports when that begins and ends. A client that has lost records and then reads nothing for
+ * 30 s is disconnected.
  */
 #include "agent/rpc/client.h"
 
