@@ -183,7 +183,9 @@ def test_four_byte_form_of_a_sixteen_byte_address_is_a_conflict(lab, network, fi
     lab.agree(what="the first is in")
     since = now()
     old.kill()
-    agent_on(lab, network, 1, 1, second, name="everywhere", join=bystanders[0], wait=False)
+    # Nobody passes on a conflicting claim, so each bystander must hear it from the newcomer.
+    agent_on(lab, network, 1, 1, second, name="everywhere", wait=False,
+             flags=["-join=" + bystander.gossip_address for bystander in bystanders])
     for bystander in bystanders:
         until(lambda: lab.reports("conflict", since, {"everywhere"}, by=bystander.name), 20,
               "%s calls it a conflict" % bystander)

@@ -301,7 +301,7 @@ static uint64_t wakeups_of_ticks(struct rig *rig)
     while (ticks < TICKS)
         uv_run(&rig->loop, UV_RUN_ONCE);
     bruit_uv_stats_get(rig->uv, &after);
-    assert_int_equal(after.ticks - before.ticks, TICKS);
+    assert_int_equal(after.ticks - before.ticks, ticks); /* after a stall, one turn may tick twice */
     return after.wakeups - before.wakeups;
 }
 
@@ -318,7 +318,7 @@ static void test_one_wakeup_for_one_deadline(void **state)
     fake->hook = tick_again;
     period = 33 * BRUIT_MILLISECOND + 333333;  /* no whole milliseconds */
     uint64_t wakeups = wakeups_of_ticks(&rig); /* the fake asserts that no tick is early */
-    assert_in_range(wakeups, 1, TICKS + late_ticks * 2);
+    assert_in_range(wakeups, 1, ticks + late_ticks * 2);
     rig_with_peer_end(&rig);
 }
 
