@@ -97,6 +97,8 @@ elseif(NOT BRUIT_FUZZ)
     target_link_options(bruit-flags INTERFACE -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--as-needed)
     if(CMAKE_BUILD_TYPE STREQUAL "Release")
         target_compile_options(bruit-flags INTERFACE -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+        # Assertions name their file; the folder of the checkout must not change the program.
+        target_compile_options(bruit-flags INTERFACE "-fmacro-prefix-map=${CMAKE_CURRENT_SOURCE_DIR}/src/=")
     endif()
 endif()
 if(BRUIT_FUZZ)
@@ -287,6 +289,18 @@ if(BRUIT_AGENT)
     foreach(target br-agent br-cli bruit)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
     endforeach()
+    # These folders run once or wait for the system, so their size counts more than their speed.
+    file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/core/*.c src/agent/disk/*.c src/agent/events/*.c
+        src/agent/log/*.c src/agent/mdns/*.c src/agent/metrics/*.c)
+    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
+    # Packed relocations save 48 kB. Linker and loader must both know them, so a program with them is tried.
+    if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT CMAKE_CROSSCOMPILING)
+        include(CheckCSourceRuns)
+        set(CMAKE_REQUIRED_LINK_OPTIONS -pie -Wl,--fatal-warnings,-z,pack-relative-relocs)
+        check_c_source_runs("int n, *p = &n; int main(void) { return p != &n; }" BRUIT_PACKS_RELOCATIONS)
+        unset(CMAKE_REQUIRED_LINK_OPTIONS)
+        target_link_options(bruit PRIVATE $<$<BOOL:${BRUIT_PACKS_RELOCATIONS}>:LINKER:-z,pack-relative-relocs>)
+    endif()
 endif()
 
 if(BRUIT_INSTALL)
