@@ -276,7 +276,7 @@ def main():
     parser.add_argument("--serf-runs", type=int, default=1000, help="converge: of Serf's, whose starts can take 100 s")
     parser.add_argument("--how", default="cold,warm")
     parser.add_argument("--what", default="idle,kill,pause,flap")
-    parser.add_argument("--rounds", type=int, default=2, help="rest: clusters of each kind, by turns")
+    parser.add_argument("--rounds", type=int, default=1, help="rest: clusters of each kind, by turns")
     parser.add_argument("--settle", type=float, default=12, help="rest: seconds between start and idle")
     parser.add_argument("--seconds", type=float, default=30, help="idle: measured for so long")
     parser.add_argument("--tap-seconds", type=float, default=8)

@@ -163,7 +163,7 @@ def main():
             options.n, name, 1e3 * row["all_s"].get("median", 0), 1e3 * row["all_s"].get("max", 0), row["events"],
             row["never"], "%.0f" % row["packets"]["udp"] if row["packets"] else "uncounted"))
     common.save(options.out, "events-%d" % options.n, {"n": options.n, "kinds": out},
-                "bench/events.py --n %d" % options.n)
+                "bench/events.py --n %d --events %d" % (options.n, options.events))
 
 
 if __name__ == "__main__":
