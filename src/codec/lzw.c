@@ -74,7 +74,7 @@ static inline void copy_string(uint8_t *to, const uint8_t *from, size_t size, si
 {
     if (BR_LIKELY(room >= size + 8)) {
         for (size_t i = 0; i < size; i += 8)
-            memcpy(to + i, from + i, 8);
+            memmove(to + i, from + i, 8); /* the spill of a near string overlaps */
         to[size - 1] = from[size - 1];
         return;
     }
