@@ -124,7 +124,7 @@ bruit_time __wrap_bruit_uv_now(struct bruit_uv *uv)
     return f.now;
 }
 
-/* With answers_at_once, a cluster of three answers whatever was asked. A leave is undone, so that the test goes on. */
+/* With answers_at_once, a cluster of three answers every request. A leave is undone, so that the test goes on. */
 void __wrap_bruit_uv_kick(struct bruit_uv *uv)
 {
     if (!f.answers_at_once)

@@ -138,7 +138,7 @@ static void test_old_faults_are_no_findings(void **state)
     assert_contains(output, "\n\nNo faults found, as far as this agent can tell.\n");
 }
 
-/* The most serious comes first, each once, whatever their number and order. */
+/* Doctor prints each finding once, the most serious first. */
 static void test_recent_faults_are_findings(void **state)
 {
     (void)state;

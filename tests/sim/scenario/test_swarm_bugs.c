@@ -28,7 +28,7 @@
 enum bug {
     NO_BUG,
     NEVER_DECLARES,      /* suspicions end, and nobody is declared dead */
-    IGNORES_REFUTATION,  /* who was suspected dies, whatever it says; and some acks are mislaid */
+    IGNORES_REFUTATION,  /* a suspect dies despite its refutation, and some acks are lost */
     NEVER_FORGIVES,      /* the dead stay dead, and are not forgotten */
     BELIEVES_OLD_NEWS,   /* an alive with an older incarnation is believed */
     RAISES_THE_DEAD,     /* and one with the incarnation that died */

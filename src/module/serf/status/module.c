@@ -300,7 +300,7 @@ static void expire_waits(struct br_status *s)
 static void on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_status *s = self;
-    /* A member that refutes a suspicion is alive, even if somebody has pruned it. */
+    /* A member that refutes a suspicion is alive, even after a prune. */
     bool was_pruned = changes & BRUIT_CHANGE_CLEARED && br_roll_of_node(&s->roll, node) == BR_ROLL_NONE;
     if (changes & BRUIT_CHANGE_JOINED || was_pruned)
         br_status_add_member(s, node);
