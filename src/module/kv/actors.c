@@ -1,7 +1,7 @@
 /*
  * The horizon: how long a store may be away and still be merged, and what can be forgotten because of it.
  *
- * An actor is *retired* when there are many actors, it has no values in the store, and it wrote nothing for a
+ * An actor is *retired* when there are many actors, and it has had neither new writes nor values in the store for a
  * horizon. After another horizon it is forgotten (module/kv/store/context.h). A store that has forgotten an actor
  * would take an old value of it for a new one. So a store that has forgotten any, or has learnt from one that did,
  * says so. A store that was not equal with any other for a horizon is *stale*. It does not answer stores that have
@@ -271,6 +271,9 @@ static void collect_actors(struct br_kv *kv, bruit_time now)
     struct br_kv_context *c = &kv->store.context;
     bruit_time horizon = kv->options.horizon, before = now > horizon ? now - horizon : 0;
     uint32_t old = 0;
+    for (uint32_t i = 0; i < c->slot_count; i++)
+        if (c->actors[i].sibling_count > 0)
+            c->actors[i].changed = now;
     if (c->actor_count <= c->actors_max / RETIRE_FRACTION && c->actor_count <= kv->options.actors_kept)
         return; /* remembering is always safe */
     for (uint32_t i = 0; i < c->slot_count; i++) {

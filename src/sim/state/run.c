@@ -30,7 +30,7 @@
 #define WALL_EVERY (60 * BRUIT_SECOND)
 /* With a short horizon actors are scarce: so many, and one for each second of faults, since lost disks use them up. */
 #define ACTORS_A_NODE 4
-/* An actor is forgotten two horizons after its last write. */
+/* An actor is forgotten two horizons after its last value. */
 #define HORIZONS 3
 /* 2026, as a wall clock shows it at true time 0. */
 #define WALL_START (UINT64_C(1767225600) * BRUIT_SECOND)

@@ -100,7 +100,7 @@ static void test_beyond_the_horizon_a_store_is_reset(void **state)
 }
 
 /*
- * An actor is retired a horizon after its last write, and forgotten a horizon later, since a store that was away for
+ * An actor is retired a horizon after its last value, and forgotten a horizon later, since a store that was away for
  * less may still hold what it wrote. A restart of everybody else in between must not forget it at once: the delete of
  * a moment ago would be undone.
  */

@@ -308,18 +308,25 @@ static void forget_wanted(struct br_kv *kv, uint64_t hash)
         }
 }
 
-/* During a reset: drops the siblings of forgotten actors from a key that the peer also holds. */
+/*
+ * Drops the siblings of forgotten actors from a key that the peer also holds; its answer cannot name them as gone. It
+ * may have forgotten a retired actor since it sent its context.
+ */
 static int drop_forgotten(struct br_kv *kv, const struct br_kv_state *received)
 {
-    BR_ASSERT(kv->sync.is_reset);
+    const struct br_kv_context *theirs = &kv->sync.theirs;
     struct br_kv_before ours;
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    struct br_kv_state state = {.key = received->key, .gone = gone, .joining = &kv->sync.theirs};
+    struct br_kv_state state = {.key = received->key, .gone = gone, .joining = theirs};
     br_kv_key_dots(kv, received->key, &ours);
-    for (uint32_t i = 0; i < ours.count; i++)
-        if (!br_kv_context_covers(&kv->sync.theirs, ours.dots[i]) && is_forgotten(kv, ours.dots[i]) &&
-            !was_received(received, ours.dots[i]))
-            gone[state.gone_count++] = ours.dots[i];
+    for (uint32_t i = 0; i < ours.count; i++) {
+        struct br_kv_dot dot = ours.dots[i];
+        if (was_received(received, dot))
+            continue;
+        if (br_kv_context_covers(theirs, dot) ? br_kv_context_is_retired(theirs, dot.actor)
+                                              : is_forgotten(kv, dot))
+            gone[state.gone_count++] = dot;
+    }
     return state.gone_count == 0 ? 0 : br_kv_apply_key(kv, &state, false);
 }
 
@@ -334,8 +341,7 @@ static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool i
         uint32_t key = br_kv_store_find(&kv->store, state->key);
         gone_count = br_kv_store_gone(&kv->store, key, dots, state->write_count, gone);
     }
-    if (br_kv_apply_key(kv, state, forward) != 0 ||
-        (is_answer && kv->sync.is_reset && drop_forgotten(kv, state) != 0))
+    if (br_kv_apply_key(kv, state, forward) != 0 || (is_answer && drop_forgotten(kv, state) != 0))
         return false;
     if (is_answer)
         push_key(kv, br_kv_store_find(&kv->store, state->key), state->key, state, gone, gone_count);

@@ -30,7 +30,7 @@ struct br_kv_actor {
     uint32_t sibling_count; /* the store's: siblings of that actor, tombstones included */
     bool is_retired;
     bool is_used;       /* else the slot is free */
-    bruit_time changed; /* when a dot of it was first seen here, or when it was retired */
+    bruit_time changed; /* when it last had a new dot or was found with siblings, or when it was retired */
     uint64_t compared;  /* the base at the last comparison with somebody, */
     uint64_t shared;    /* and at the one before */
     uint64_t saved;     /* the base in the last context that went to the disk */
