@@ -53,7 +53,16 @@ static inline uint64_t load_tail(const uint8_t *p, size_t size)
     return (uint64_t)p[0] | (uint64_t)p[size / 2] << 8 * (size / 2) | (uint64_t)p[size - 1] << 8 * (size - 1);
 }
 
-static inline uint64_t siphash(const uint8_t key[16], struct bruit_bytes input, int c, int d)
+static inline void sip_rounds(struct state *s, int count)
+{
+#pragma GCC unroll 4
+    for (int i = 0; i < count; i++)
+        sip_round(s);
+}
+
+/* One copy for each pair of counts needs a third fewer instructions than a shared one. */
+__attribute__((always_inline)) static inline uint64_t siphash(const uint8_t key[16], struct bruit_bytes input,
+                                                              int c, int d)
 {
     uint64_t k0 = load_le64(key);
     uint64_t k1 = load_le64(key + 8);
@@ -67,20 +76,17 @@ static inline uint64_t siphash(const uint8_t key[16], struct bruit_bytes input, 
     for (size_t i = 0; i < whole; i += 8) {
         uint64_t m = load_le64(input.data + i);
         s.v3 ^= m;
-        for (int r = 0; r < c; r++)
-            sip_round(&s);
+        sip_rounds(&s, c);
         s.v0 ^= m;
     }
     uint64_t last = (uint64_t)input.size << 56;
     if (input.size != whole)
         last |= load_tail(input.data + whole, input.size - whole);
     s.v3 ^= last;
-    for (int r = 0; r < c; r++)
-        sip_round(&s);
+    sip_rounds(&s, c);
     s.v0 ^= last;
     s.v2 ^= 0xff;
-    for (int r = 0; r < d; r++)
-        sip_round(&s);
+    sip_rounds(&s, d);
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 

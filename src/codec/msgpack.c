@@ -391,14 +391,19 @@ static void read_struct_map(struct br_reader *r, const struct br_mp_field *field
     }
 }
 
-void br_mp_read_struct(struct br_reader *r, const struct br_mp_field *fields, size_t count, void *out)
+void br_mp_read_fields(struct br_reader *r, const struct br_mp_field *fields, size_t count, void *out)
 {
-    for (size_t i = 0; i < count; i++)
-        memset((uint8_t *)out + fields[i].offset, 0, kind_size((enum br_mp_kind)fields[i].kind));
     if (br_mp_peek(r) == BR_MP_ARRAY)
         read_struct_array(r, fields, count, out);
     else
         read_struct_map(r, fields, count, out);
+}
+
+void br_mp_read_struct(struct br_reader *r, const struct br_mp_field *fields, size_t count, void *out)
+{
+    for (size_t i = 0; i < count; i++)
+        memset((uint8_t *)out + fields[i].offset, 0, kind_size((enum br_mp_kind)fields[i].kind));
+    br_mp_read_fields(r, fields, count, out);
 }
 
 int br_mp_decode(struct bruit_bytes body, const struct br_mp_field *fields, size_t count, void *out)

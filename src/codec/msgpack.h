@@ -147,6 +147,8 @@ struct br_mp_field {
  * point into the reader's bytes.
  */
 void br_mp_read_struct(struct br_reader *r, const struct br_mp_field *fields, size_t count, void *out);
+/* The same, but absent fields keep their values. */
+void br_mp_read_fields(struct br_reader *r, const struct br_mp_field *fields, size_t count, void *out);
 
 /* The same for a message that begins with the struct; what follows it is ignored. 0, or BRUIT_EFORMAT. */
 int br_mp_decode(struct bruit_bytes body, const struct br_mp_field *fields, size_t count, void *out);

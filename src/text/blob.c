@@ -102,18 +102,3 @@ const char *br_blob_string(struct br_blob *blob)
     *end = 0;
     return (const char *)blob->data;
 }
-
-struct br_writer br_blob_writer(struct br_blob *blob, size_t bound)
-{
-    struct br_writer writer;
-    br_writer_init(&writer, br_blob_reserve(blob, bound), bound);
-    return writer;
-}
-
-void br_blob_written(struct br_blob *blob, const struct br_writer *writer)
-{
-    if (writer->failed)
-        blob->failed = true;
-    if (!blob->failed)
-        blob->size += br_writer_size(writer);
-}

@@ -62,8 +62,21 @@ const char *br_blob_string(struct br_blob *blob);
  * A msgpack writer over room for `bound` more bytes, and back: what was written becomes part of the blob.
  * A bound that was too small sets `failed`.
  */
-struct br_writer br_blob_writer(struct br_blob *blob, size_t bound);
-void br_blob_written(struct br_blob *blob, const struct br_writer *writer);
+static inline struct br_writer br_blob_writer(struct br_blob *blob, size_t bound)
+{
+    struct br_writer writer;
+    bool has_room = !blob->failed && bound < blob->capacity - blob->size;
+    br_writer_init(&writer, has_room ? blob->data + blob->size : br_blob_reserve(blob, bound), bound);
+    return writer;
+}
+
+static inline void br_blob_written(struct br_blob *blob, const struct br_writer *writer)
+{
+    if (writer->failed)
+        blob->failed = true;
+    if (!blob->failed)
+        blob->size += br_writer_size(writer);
+}
 
 static inline struct bruit_bytes br_blob_bytes(const struct br_blob *blob)
 {

@@ -7,15 +7,34 @@
 /* The longest header or number: a type byte and 64 bits. */
 #define HEADER_SIZE_MAX 9
 
-/* Writes the key, and returns a writer with room for one value that has `size` bytes of content. */
-static struct br_writer begin_value(struct br_blob *out, const char *key, size_t size)
+#define FIXSTR 0xa0
+#define FIXSTR_SIZE_MAX 31
+
+/* Nearly all keys are a few letters. One pass over them is much faster than strlen() and memcpy(). */
+static void pack_key(struct br_blob *out, const char *key)
 {
-    struct bruit_bytes name = br_bytes_string(key == NULL ? "" : key);
-    struct br_writer w =
-        br_blob_writer(out, (key == NULL ? 0 : HEADER_SIZE_MAX + name.size) + HEADER_SIZE_MAX + size);
+    size_t size = 0;
+    if (!out->failed && out->capacity - out->size > FIXSTR_SIZE_MAX) {
+        uint8_t *place = out->data + out->size;
+        for (; size < FIXSTR_SIZE_MAX && key[size] != 0; size++)
+            place[1 + size] = (uint8_t)key[size];
+        if (key[size] == 0) {
+            place[0] = (uint8_t)(FIXSTR | size);
+            out->size += 1 + size;
+            return;
+        }
+    }
+    struct br_writer w = br_blob_writer(out, HEADER_SIZE_MAX + strlen(key));
+    br_mp_write_str8(&w, br_bytes_string(key));
+    br_blob_written(out, &w);
+}
+
+/* Writes the key, and returns a writer with room for one value that has `size` bytes of content. */
+static inline struct br_writer begin_value(struct br_blob *out, const char *key, size_t size)
+{
     if (key != NULL)
-        br_mp_write_str8(&w, name);
-    return w;
+        pack_key(out, key);
+    return br_blob_writer(out, HEADER_SIZE_MAX + size);
 }
 
 void br_pack_map(struct br_blob *out, const char *key, size_t count)

@@ -29,9 +29,9 @@ static const unsigned transitions[BR_CLIENT_CLOSED + 1] = {
     [BR_CLIENT_DRAINING] = TO(CLOSED),
 };
 
-/* Bytes of one read. A command has a few hundred. After a read that ended within a request, more is likely to come. */
+/* Bytes of one read. A command has a few hundred. A client that sent more at once is likely to do so again. */
 #define READ_SIZE 2048
-#define LARGE_READ_SIZE 16384
+#define LARGE_READ_SIZE 32768
 
 /* The socket's send buffer, which the kernel doubles. By default it grows to megabytes that no limit here counts. */
 #define KERNEL_BUFFER (128 << 10)
@@ -271,7 +271,7 @@ static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     struct br_client *client = handle->data;
     (void)suggested;
-    unsigned size = client->input.size > 0 || client->decoder.expects_body ? LARGE_READ_SIZE : READ_SIZE;
+    unsigned size = client->last_read >= READ_SIZE ? LARGE_READ_SIZE : READ_SIZE;
     uint8_t *place = br_blob_reserve(&client->input, size);
     *out = uv_buf_init((char *)place, place == NULL ? 0 : size);
 }
@@ -281,8 +281,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
 {
     struct br_client *client = stream->data;
     (void)buffer;
-    if (size > 0)
-        *(client->state == BR_CLIENT_DRAINING ? &client->discarded : &client->input.size) += (size_t)size;
+    client->last_read = size > 0 ? (size_t)size : 0;
+    *(client->state == BR_CLIENT_DRAINING ? &client->discarded : &client->input.size) += client->last_read;
     if (size < 0 || client->discarded > 2 * (size_t)BR_RPC_OBJECT_MAX)
         br_client_close(client);
     else

@@ -51,6 +51,7 @@ struct br_client {
     struct br_blob input;
     struct br_blob batch;    /* answers to pipelined commands, collected for one write */
     size_t held, input_held; /* this client's part of stats.held, and the input's part of that */
+    size_t last_read;        /* bytes */
     size_t discarded;        /* bytes of input while draining */
     struct br_list calls;
     struct br_call *blocking_call;

@@ -33,17 +33,18 @@ static void select_command(struct br_rpc_decoder *decoder, struct bruit_bytes na
 /* Decodes {Command, Seq}. Go also accepts a struct as an array of its fields. */
 static bool decode_header(struct br_rpc_decoder *decoder, struct bruit_bytes object)
 {
-    static const char *const keys[] = {"Command", "Seq", NULL};
     struct br_reader r;
     br_reader_init(&r, object);
     bool is_array = br_mp_peek(&r) == BR_MP_ARRAY;
     uint32_t count = is_array ? br_mp_read_array(&r) : br_mp_read_map(&r);
     for (uint32_t i = 0; i < count && !r.failed; i++) {
-        switch (is_array ? (int)i : br_rpc_find_word(keys, br_mp_read_bytes(&r))) {
-        case 0: select_command(decoder, br_mp_read_bytes(&r)); break;
-        case 1: decoder->seq = br_mp_read_uint(&r, UINT64_MAX); break;
-        default: br_mp_skip(&r); break;
-        }
+        struct bruit_bytes key = is_array ? br_bytes_text("") : br_mp_read_bytes(&r);
+        if (is_array ? i == 0 : br_bytes_equal(key, br_bytes_text("Command")))
+            select_command(decoder, br_mp_read_bytes(&r));
+        else if (is_array ? i == 1 : br_bytes_equal(key, br_bytes_text("Seq")))
+            decoder->seq = br_mp_read_uint(&r, UINT64_MAX);
+        else
+            br_mp_skip(&r);
     }
     return !r.failed;
 }
@@ -91,14 +92,14 @@ static bool convert_body(struct br_blob *out, const struct br_rpc_command *comma
     return !r.failed && !out->failed;
 }
 
-/* Decodes a body into request->args. Lists and maps are checked here, so that commands can walk them unchecked. */
+/* Decodes a body into the zeroed request->args. It checks lists and maps, so commands can walk them unchecked. */
 static bool decode_body(const struct br_rpc_command *command, struct bruit_bytes object,
                         struct br_request *request)
 {
     struct br_reader r;
     struct br_mp_list list;
     br_reader_init(&r, object);
-    br_mp_read_struct(&r, command->fields, command->field_count, request->args);
+    br_mp_read_fields(&r, command->fields, command->field_count, request->args);
     if (r.failed && convert_body(&request->converted, command, object)) {
         br_reader_init(&r, br_blob_bytes(&request->converted));
         br_mp_read_struct(&r, command->fields, command->field_count, request->args);

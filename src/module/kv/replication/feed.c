@@ -191,6 +191,8 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
     bool is_burst = br_kv_fits_datagram(kv, bytes) ? count_write(&kv->feeds.small, SMALL_COST, br_kv_now(kv))
                                                    : count_write(&kv->feeds.large, LARGE_COST, br_kv_now(kv));
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that batches have no gaps */
+    if (!is_logged && br_kv_next_peer(kv, 0) == 0)
+        return;
     struct br_kv_feed *feed = is_burst && is_logged ? open_feed(kv, dot.actor) : NULL;
     if (feed == NULL) {
         br_kv_gossip_write(kv, dot, item);

@@ -107,6 +107,8 @@ static bool is_wanted(const void *context, uint32_t index)
 uint32_t br_kv_store_find(const struct br_kv_store *s, struct bruit_bytes key)
 {
     struct wanted wanted = {.store = s, .name = key};
+    if (s->last_merged < s->keys.used && key.size > 0 && is_wanted(&wanted, s->last_merged))
+        return s->last_merged;
     return br_table_find(&s->by_name, br_kv_table_hash(s, key), is_wanted, &wanted);
 }
 

@@ -97,6 +97,7 @@ struct br_kv_store {
     uint32_t live_keys;          /* keys with something to show */
     uint32_t live_siblings;
     uint32_t empty_keys; /* without siblings, of which changes are remembered */
+    uint32_t last_merged; /* a slot of `keys`, perhaps freed since: lookups try it first */
     uint32_t tombstone_count;
     uint32_t owned_count; /* siblings that die with a member */
     bool is_impersonated; /* somebody has seen writes of our actor that we have not made: take a new actor */

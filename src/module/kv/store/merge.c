@@ -286,6 +286,7 @@ static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
             commit_write(m, i, merged);
         return;
     }
+    s->last_merged = m->key;
     br_kv_key_at(&s->keys, m->key)->change_count++;
     remove_leaving(m);
     merged->removed = m->removed;
