@@ -103,5 +103,5 @@ static void *library_resize(void *context, void *old, size_t old_size, size_t ne
         free(old);
         return NULL;
     }
-    return old == NULL ? malloc(new_size) : realloc(old, new_size);
+    return realloc(old, new_size);
 }

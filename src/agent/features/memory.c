@@ -63,6 +63,34 @@ static void fit_store_to_container(struct br_agent *agent)
                limit >> 20, bytes >> 20, keys);
 }
 
+/*
+ * glibc keeps seven freed blocks of each size up to 1 KiB, and never trims them. Messages come in all sizes, so this
+ * cache would grow for hours. Rounding leaves 8 of its 48 sizes above 256 bytes.
+ */
+static size_t size_class(size_t size)
+{
+    size_t step = size <= 512 ? 64 : 128;
+    return size <= 256 || size > 1024 ? size : (size + step - 1) & ~(step - 1);
+}
+
+static void *resize_block(void *context, void *old, size_t old_size, size_t new_size)
+{
+    (void)context;
+    (void)old_size;
+    if (new_size == 0) {
+        free(old);
+        return NULL;
+    }
+    return old == NULL ? malloc(size_class(new_size)) : realloc(old, size_class(new_size));
+}
+
+static int prepare_memory(struct br_agent *agent, struct br_engine_setup *setup)
+{
+    (void)agent;
+    setup->env.resize = resize_block;
+    return 0;
+}
+
 #ifdef __GLIBC__
 /* free() returns only the end of the heap. One small block there would keep all the pages of a burst. */
 static void on_trim_timer(uv_timer_t *timer)
@@ -82,4 +110,4 @@ static int open_memory(struct br_agent *agent)
     return 0;
 }
 
-const struct br_feature br_feature_memory = {.state_size = sizeof(struct memory), .open = open_memory};
+const struct br_feature br_feature_memory = {.state_size = sizeof(struct memory), .prepare = prepare_memory, .open = open_memory};
