@@ -19,7 +19,9 @@
  */
 #define br_canon_literal(r, literal) br_canon_match((r), (literal), sizeof(literal) - 1)
 
-static inline bool br_canon_match(struct br_reader *r, const char *expected, size_t size)
+/* Only an inlined copy knows the size, and needs no call of memcmp(). */
+__attribute__((always_inline)) static inline bool br_canon_match(struct br_reader *r, const char *expected,
+                                                                 size_t size)
 {
     if (BR_UNLIKELY(br_reader_left(r) < size || memcmp(r->at, expected, size) != 0))
         return false;

@@ -276,8 +276,7 @@ static bruit_time end_of(const struct br_scenario *scenario)
 {
     bruit_time end = scenario->length;
     for (uint32_t i = 0; i < scenario->statement_count && scenario->length == 0; i++) {
-        const struct br_statement *s = &scenario->statements[i];
-        bruit_time over = s->at + s->over + s->after + s->length + s->within + s->stays + AFTERWARDS;
+        bruit_time over = br_statement_end(&scenario->statements[i]) + AFTERWARDS;
         end = over > end ? over : end;
     }
     return end;

@@ -216,6 +216,16 @@ void br_run_judge(struct br_run *run, bool is_end)
     }
 }
 
+bool br_run_is_decided(const struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_run_statement *st = &run->statements[i];
+        if (is_expectation(st) ? !st->is_over : br_run_now(run) <= br_statement_end(st->statement))
+            return false;
+    }
+    return true;
+}
+
 bool br_run_has_pending(const struct br_run *run)
 {
     bruit_time soon = br_run_now(run) + BRUIT_SECOND;

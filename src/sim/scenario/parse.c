@@ -78,6 +78,12 @@ static void set_length(struct br_words *w)
         br_words_fail(w, "a run lasts longer than nothing");
 }
 
+static void set_until(struct br_words *w)
+{
+    br_words_expect(w, "decided");
+    w->scenario->ends_when_decided = true;
+}
+
 static void set_settle(struct br_words *w)
 {
     w->scenario->settle = br_words_duration(w, "settle");
@@ -275,6 +281,8 @@ static const struct setting settings[] = {
     {"nodes", "nodes N", "how many; they are called n0, n1, ...", set_nodes},
     {"seed", "seed N", "of everything that is drawn", set_seed},
     {"for", "for D", "how long; else until 10 s after the last statement has had its say", set_length},
+    {"until", "until decided",
+     "end early, once all actions are over and each expectation is met or has failed", set_until},
     {"settle", "settle D", "go on until all agree after the last fault, and this much longer", set_settle},
     {"begin", "begin known|alone|stopped",
      "all know all (the default); each runs and knows nobody; nobody runs until it is started", set_begin},

@@ -2,6 +2,7 @@
 #include "sim/scenario/run.h"
 
 #include "base/num.h"
+#include "base/time.h"
 #include "sim/tool/machine.h"
 #include "sim/scenario/record.h"
 
@@ -518,8 +519,7 @@ static bruit_time end_of(const struct br_scenario *scenario)
 {
     bruit_time end = 0;
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
-        const struct br_statement *s = &scenario->statements[i];
-        bruit_time over = s->at + s->over + s->after + s->length + s->within + s->stays;
+        bruit_time over = br_statement_end(&scenario->statements[i]);
         end = over > end ? over : end;
     }
     return end;
@@ -574,6 +574,14 @@ static bool settle(struct br_run *run)
     return true;
 }
 
+static bool run_until_decided(struct br_run *run, bruit_time end)
+{
+    while (br_run_now(run) < end && !br_run_is_decided(run))
+        if (!run_until(run, br_time_min(end, br_run_now(run) + LOOK_EVERY)))
+            return false;
+    return true;
+}
+
 bool br_run_all(struct br_run *run)
 {
     const struct br_scenario *scenario = run->scenario;
@@ -583,7 +591,8 @@ bool br_run_all(struct br_run *run)
     else if (scenario->settle == 0)
         end += AFTERWARDS;
     run->end = end + scenario->settle;
-    bool is_whole = run_until(run, end) && (scenario->settle == 0 || settle(run));
+    bool is_whole = scenario->ends_when_decided ? run_until_decided(run, end) : run_until(run, end);
+    is_whole = is_whole && (scenario->settle == 0 || settle(run));
     if (is_whole)
         br_run_judge(run, true);
     (void)bruit_sim_interrupted(run->sim);

@@ -165,6 +165,7 @@ struct br_scenario {
     bool in_rounds;
     enum br_begin begin;
     bruit_time length;     /* `for`; 0: until 10 s after the last statement has had its say */
+    bool ends_when_decided;
     bruit_time settle;     /* `settle`: go on until all agree, and this much longer; 0: do not */
     bruit_time retry_join; /* a start that reached nobody asks again after this */
     uint32_t checks_off;   /* bits of enum br_check_id */
@@ -231,5 +232,11 @@ extern const size_t br_scenario_module_count;
 /* Hands a record of a disk to the module whose space it is in: 0, or its error. Nobody's: 0. */
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,
                      struct bruit_bytes value);
+
+/* When an action is over, or an expectation at the latest. */
+static inline bruit_time br_statement_end(const struct br_statement *s)
+{
+    return s->at + s->over + s->after + s->length + s->within + s->stays;
+}
 
 #endif

@@ -372,9 +372,38 @@ static void test_a_statement_without_effect_gets_a_warning(void **state)
     }
 }
 
+static void test_until_decided_waits_only_for_actions_and_expectations(void **state)
+{
+    static const struct {
+        const char *text;
+        unsigned from, to; /* the end of the run, in seconds */
+        unsigned findings;
+    } cases[] = {
+        {"at 1s kill n1\nat 1s expect n1 dead within 5m", 4, 30, 0},
+        {"at 1s expect one view within 5m stays 7s", 8, 8, 0},
+        {"at 1s expect one view\nat 20s pause n1 for 1s", 21, 21, 0},
+        {"at 1s expect n1 dead within 5s", 6, 6, 1},
+        {"at 1s expect n1 dead within 5s\nfor 3s", 3, 3, 1},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char text[200];
+        struct br_run *run;
+        (void)snprintf(text, sizeof text, "nodes 5\nuntil decided\n%s\n", cases[i].text);
+        struct br_scenario *scenario = parse(text);
+        assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
+        assert_true(br_run_all(run));
+        assert_in_range(br_run_now(run) / BRUIT_SECOND, cases[i].from, cases[i].to);
+        assert_int_equal(run->finding_total, cases[i].findings);
+        br_run_free(run);
+        br_scenario_free(scenario);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_until_decided_waits_only_for_actions_and_expectations),
         cmocka_unit_test(test_a_mistake_is_told_with_line_expectation_and_nearest_word),
         cmocka_unit_test(test_impossible_parameters_get_the_reason),
         cmocka_unit_test(test_sets_of_nodes_are_who_they_say),
