@@ -54,15 +54,27 @@ static bool has_shared_values(const struct br_kv *kv)
     return i < c->slot_count;
 }
 
+/* Was our last comparison before this start more than a horizon ago? */
+static bool is_disk_old(const struct br_kv *kv)
+{
+    uint64_t wall = br_kv_clock_wall(&kv->clock, br_kv_now(kv)) / BRUIT_MILLISECOND,
+             synced = kv->actors.synced_ms;
+    uint64_t apart = wall > synced ? wall - synced : synced - wall; /* the clock was wrong then, or is now */
+    return synced != 0 && wall != 0 && apart > kv->options.horizon / BRUIT_MILLISECOND;
+}
+
 static bool was_away(const struct br_kv *kv)
 {
-    bruit_time now = br_kv_now(kv);
     if (kv->sync.equal_at != 0)
-        return br_time_since(kv->sync.equal_at, now) > kv->options.horizon;
-    uint64_t wall = br_kv_clock_wall(&kv->clock, now) / BRUIT_MILLISECOND, synced = kv->actors.synced_ms;
-    uint64_t apart = wall > synced ? wall - synced : synced - wall; /* the clock was wrong then, or is now */
-    return synced != 0 && wall != 0 && apart > kv->options.horizon / BRUIT_MILLISECOND &&
-           has_shared_values(kv);
+        return br_time_since(kv->sync.equal_at, br_kv_now(kv)) > kv->options.horizon;
+    return is_disk_old(kv) && has_shared_values(kv);
+}
+
+/* An old disk without shared values needs no reset, but tells no more than an empty one about what was forgotten. */
+static bool is_new_store(const struct br_kv *kv)
+{
+    return kv->actors.new_meetings < MEETINGS &&
+           (!kv->is_loaded || (!kv->actors.has_forgotten && is_disk_old(kv) && !has_shared_values(kv)));
 }
 
 bool br_kv_is_stale(const struct br_kv *kv)
@@ -72,9 +84,8 @@ bool br_kv_is_stale(const struct br_kv *kv)
 
 uint8_t br_kv_horizon_flags(const struct br_kv *kv)
 {
-    bool is_new = !kv->is_loaded && kv->actors.new_meetings < MEETINGS;
     return (uint8_t)((br_kv_is_stale(kv) ? BR_KV_STALE : 0) | (kv->actors.has_forgotten ? BR_KV_FORGOT : 0) |
-                     (is_new ? BR_KV_NEW : 0));
+                     (is_new_store(kv) ? BR_KV_NEW : 0));
 }
 
 void br_kv_horizon_mark_forgotten(struct br_kv *kv)
@@ -212,8 +223,10 @@ bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs)
         if (!actor->is_used || br_kv_context_base(theirs, actor->id) != 0)
             continue;
         /* Of another member's actor we may know only the early writes. With these, its later ones would look new. */
-        if (actor->sibling_count > 0 || last_seen(kv, actor->id) == BR_KV_COUNTER_MAX)
-            br_kv_context_unlearn(c, i, last_seen(kv, actor->id));
+        uint64_t last = last_seen(kv, actor->id);
+        if ((actor->sibling_count > 0 || last == BR_KV_COUNTER_MAX) &&
+            !br_kv_context_unlearn(c, i, last, theirs))
+            return false;
     }
     br_kv_disk_save_context(kv); /* before the records of the keys that lose something by it */
     return true;

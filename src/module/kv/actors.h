@@ -52,7 +52,8 @@ bool br_kv_is_stale(const struct br_kv *kv);
 uint8_t br_kv_horizon_flags(const struct br_kv *kv);
 /*
  * Removes from the context of our stale store the actors that the peer does not know, so that dropping their values
- * does not count as a delete. Our own unseen writes stay. Returns false while a write of ours is not durable.
+ * does not count as a delete. Our own unseen writes stay. Returns false while a write of ours is not durable, and
+ * without memory.
  */
 bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs);
 /* A comparison is complete. `theirs` NULL: the peer's context was equal to ours. */

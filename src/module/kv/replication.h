@@ -36,7 +36,7 @@ enum {
     BR_KV_PUSH = 8,    /* sent without a question */
     BR_KV_STALE = 16,  /* the sender was away for longer than the horizon */
     BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
-    BR_KV_NEW = 64,    /* the sender started empty, and has met only new or stale peers */
+    BR_KV_NEW = 64,    /* the sender started without shared data, and has met only new or stale peers */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 };
 

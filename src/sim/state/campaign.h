@@ -248,6 +248,8 @@ uint32_t br_state_shown(struct br_state *state, uint32_t node, uint32_t key,
 
 /* Tells a node its wall clock. */
 void br_state_tell_wall(struct br_state *state, uint32_t node);
+/* Updates the node's `met`. A comparison that a failed disk could not record does not count. */
+void br_state_note_meeting(struct br_state *state, uint32_t node, const struct bruit_engine *engine);
 /* A node writes now, drawn like any other write. */
 void br_state_write(struct br_state *state, uint32_t node);
 /* Room in what is known of each node for one more write. */

@@ -368,6 +368,7 @@ static void fail_disk(struct br_state *state, uint32_t node)
 {
     if (bruit_sim_fail_disk(state->sim, node, BRUIT_EIO) != 0)
         return;
+    br_state_note_meeting(state, node, bruit_sim_engine(state->sim, node));
     br_state_log(state, "the disk of n%u fails", (unsigned)node);
     br_state_count(state, BR_STATE_OTHER_FAULTS, 1);
     state->nodes[node].is_failing = true;

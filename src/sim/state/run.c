@@ -186,14 +186,21 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     memset(of->gone, 0, of->words * sizeof *of->gone);
 }
 
+void br_state_note_meeting(struct br_state *state, uint32_t node, const struct bruit_engine *engine)
+{
+    struct bruit_kv_stat stat;
+    if (engine != NULL && bruit_kv_stat(engine, &stat) == 0 && stat.synced_at != 0 && !stat.is_failed)
+        state->nodes[node].met =
+            bruit_sim_now(state->sim) - (bruit_sim_clock(state->sim, node) - stat.synced_at);
+}
+
 static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
 {
     struct br_state *state = context;
     struct bruit_kv_stat stat;
     (void)bruit_kv_stat(engine, &stat);
     state->nodes[node].down_since = bruit_sim_now(sim);
-    if (stat.synced_at != 0)
-        state->nodes[node].met = bruit_sim_now(sim) - (bruit_sim_clock(sim, node) - stat.synced_at);
+    br_state_note_meeting(state, node, engine);
     br_state_count(state, BR_STATE_RESETS, stat.resets);
     if (stat.is_failed) /* its disk has not got what was in memory */
         state->nodes[node].is_stale = true;

@@ -1,4 +1,4 @@
-/* The moment at which an actor is forgotten. test_horizon.c has the returns long after it. */
+/* When an actor is forgotten, and what a reset keeps of actors that only seem to be. See also test_horizon.c. */
 #include "module/kv/core.h"
 #include "support/kv.h"
 
@@ -85,12 +85,106 @@ static void test_the_peer_forgets_its_first_actor_during_a_comparison(void **sta
     forget_after_sending_the_context(false);
 }
 
+/* AWAY runs again and is stale, but has met nobody yet. */
+static struct world *return_too_late(void)
+{
+    uint64_t writer;
+    struct world *w = delete_last_value(MINUTE, &writer);
+    world_run(w, 3 * HORIZON);
+    world_partition(w, AWAY, true);
+    kv_restart(w, AWAY, AWAY);
+    return w;
+}
+
+static void reset(struct world *w)
+{
+    world_partition(w, AWAY, false);
+    assert_int_equal(world_join(w, AWAY, 0), 0);
+    for (unsigned i = 0; i < 600 && kv_stat(w, AWAY).syncs == 0; i++)
+        world_run(w, BRUIT_SECOND / 10);
+    assert_int_equal(kv_stat(w, AWAY).resets, 1);
+}
+
+/* A write of the key "x" reaches this member alone. `replaced` may be zero. */
+static void receive(struct world *w, uint32_t node, struct br_kv_dot dot, struct br_kv_dot replaced)
+{
+    struct br_kv_merged merged;
+    struct br_kv_write write = {.key = br_bytes_text("x"),
+                                .value = br_bytes_text("v"),
+                                .dot = dot,
+                                .hlc = dot.actor,
+                                .past = &(struct br_kv_past){.dot = replaced},
+                                .past_count = replaced.actor != 0};
+    assert_int_equal(br_kv_apply_write(kv_at(w, node), &write, &merged), 0);
+}
+
+/* The winner is dropped, while its deleted sibling needs an heir for its past. A tombstone would delete the winner. */
+static void test_a_dropped_value_inherits_nothing(void **state)
+{
+    (void)state;
+    struct br_kv_dot none = {0}, forgotten = {1, 1}, deleted = {2, 1}, winner = {3, 1};
+    struct world *w = return_too_late();
+    receive(w, 0, deleted, none);
+    kv_delete(w, 0, "x");
+    world_run(w, MINUTE);
+    receive(w, AWAY, deleted, forgotten);
+    receive(w, AWAY, winner, none);
+    reset(w);
+    assert_null(kv_get(w, AWAY, "x"));
+    receive(w, AWAY, winner, none);
+    assert_true(kv_has(w, AWAY, "x", "v"));
+    world_free(w);
+}
+
+/* The first write of an actor was lost with its disk, so the peer has no base of it, as if it had forgotten it. */
+static void test_a_reset_keeps_the_delete_of_a_value_that_the_peer_has(void **state)
+{
+    (void)state;
+    struct br_kv_dot none = {0}, second = {1, 2};
+    struct world *w = return_too_late();
+    receive(w, 0, second, none);
+    receive(w, AWAY, second, none);
+    kv_delete(w, AWAY, "x");
+    world_run(w, 10 * MINUTE);
+    assert_int_equal(kv_stat(w, AWAY).tombstones, 0);
+    reset(w);
+    world_run(w, MINUTE);
+    assert_null(kv_get(w, 0, "x"));
+    assert_true(kv_all_equal(w));
+    world_free(w);
+}
+
+/* A member with only its own unseen writes is never stale. It must not carry a stale store's values to the others. */
+static void test_who_was_always_alone_takes_nothing_from_a_stale_store(void **state)
+{
+    (void)state;
+    struct world *w = return_too_late();
+    uint32_t loner = world_add(w);
+    world_partition(w, loner, true);
+    kv_start(w, loner);
+    kv_put(w, loner, "own", "v");
+    world_run(w, 2 * HORIZON);
+    world_kill(w, loner);
+    world_cut(w, loner, AWAY, false);
+    kv_restart(w, loner, AWAY);
+    world_run(w, MINUTE / 6);
+    assert_int_equal(kv_stat(w, loner).peers, 1);
+    assert_true(kv_has(w, AWAY, "k", "old"));
+    assert_null(kv_get(w, loner, "k"));
+    world_run(w, 3 * MINUTE); /* there is nobody else */
+    assert_true(kv_has(w, AWAY, "own", "v"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_two_horizons_count_from_the_last_value),
         cmocka_unit_test(test_the_peer_forgets_during_a_reset),
         cmocka_unit_test(test_the_peer_forgets_its_first_actor_during_a_comparison),
+        cmocka_unit_test(test_a_dropped_value_inherits_nothing),
+        cmocka_unit_test(test_a_reset_keeps_the_delete_of_a_value_that_the_peer_has),
+        cmocka_unit_test(test_who_was_always_alone_takes_nothing_from_a_stale_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -299,7 +299,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     sync->is_reset =
         br_kv_is_stale(kv) && !(sync->peer_flags & BR_KV_STALE) && (sync->peer_flags & BR_KV_FORGOT);
     if (sync->is_reset && !br_kv_horizon_reset(kv, &sync->theirs)) {
-        finish_sync(kv, false, "a write of ours is not durable yet");
+        finish_sync(kv, false, "a reset must wait for the disk or for memory");
         return;
     }
     if (sync->is_reset) {

@@ -443,23 +443,6 @@ void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last)
         drop_actor(c, at);
 }
 
-void br_kv_context_unlearn(struct br_kv_context *c, uint32_t at, uint64_t last)
-{
-    BR_ASSERT(c->actors[at].is_used);
-    struct br_kv_actor *actor = &c->actors[at];
-    if (last < actor->base) { /* what is left of the base becomes a run */
-        if (last == 0 || reserve_runs(c, actor, 1) != BR_KV_ACCEPTED)
-            return;
-        insert_run(c, actor, 0, last + 1);
-        br_kv_runs_at(&actor->runs, 0)->to = actor->base;
-    }
-    while (actor->runs.count > 0 && br_kv_runs_at(&actor->runs, 0)->to <= last)
-        remove_run(c, actor, 0);
-    if (actor->runs.count > 0 && br_kv_runs_at(&actor->runs, 0)->from <= last)
-        br_kv_runs_at(&actor->runs, 0)->from = last + 1;
-    actor->base = actor->compared = actor->shared = actor->saved = 0;
-}
-
 uint32_t br_kv_context_forget(struct br_kv_context *c, bruit_time horizon)
 {
     uint32_t count = 0;

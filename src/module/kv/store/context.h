@@ -141,10 +141,11 @@ bool br_kv_context_is_forgettable(const struct br_kv_context *c, uint64_t actor,
 void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last);
 
 /*
- * Dots up to `last` of the actor with this number are not covered any more, though it may have siblings of them.
- * Without memory for the rest nothing changes.
+ * Uncovers the dots up to `last` of the actor with this number, though it may have siblings of them. Those that `other`
+ * covers stay. Without room it returns false, and nothing changes.
  */
-void br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t last);
+bool br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t last,
+                           const struct br_kv_context *other);
 
 /* ---- only for the files of this folder ---- */
 

@@ -1,4 +1,4 @@
-/* The union of two contexts. It is planned for all actors first, so that a failure changes nothing. */
+/* Union and intersection of two contexts. Each is planned first, so that a failure changes nothing. */
 #include "base/check.h"
 #include "module/kv/store/context.h"
 
@@ -154,4 +154,49 @@ bool br_kv_context_lacks_retired(const struct br_kv_context *c, const struct br_
             return true;
     }
     return false;
+}
+
+/* Adds the dots from `first` to `last` that both actors cover. */
+static void intersect_runs(struct plan *plan, const struct br_kv_actor *a, const struct br_kv_actor *b,
+                           uint64_t first, uint64_t last)
+{
+    uint32_t at_a = 0, at_b = 0;
+    struct br_kv_run piece_a = {0}, piece_b = {0};
+    bool has_both = next_piece(a, &at_a, &piece_a) && next_piece(b, &at_b, &piece_b);
+    while (has_both) {
+        struct br_kv_run both = {.from = piece_a.from > piece_b.from ? piece_a.from : piece_b.from,
+                                 .to = piece_a.to < piece_b.to ? piece_a.to : piece_b.to};
+        both.from = both.from > first ? both.from : first;
+        both.to = both.to < last ? both.to : last;
+        if (both.from <= both.to)
+            add_piece(plan, both);
+        has_both = piece_a.to < piece_b.to ? next_piece(a, &at_a, &piece_a) : next_piece(b, &at_b, &piece_b);
+    }
+}
+
+bool br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t last,
+                           const struct br_kv_context *other)
+{
+    BR_ASSERT(c->actors[actor].is_used);
+    struct br_kv_actor *ours = &c->actors[actor];
+    uint32_t found = br_kv_context_find(other, ours->id);
+    const struct br_kv_actor *theirs = found == BR_KV_ACTOR_NONE ? &nobody : &other->actors[found];
+    struct plan plan = {0};
+    if (last == 0)
+        return true;
+    if (!br_kv_runs_reserve(&plan.runs, c->alloc, ours->runs.count + theirs->runs.count + 1))
+        return false;
+    intersect_runs(&plan, ours, theirs, 1, last);
+    intersect_runs(&plan, ours, ours, last + 1, BR_KV_COUNTER_MAX);
+    uint32_t run_count = c->run_count - ours->runs.count + plan.runs.count;
+    if (run_count > c->runs_max) {
+        br_kv_runs_fini(&plan.runs, c->alloc);
+        return false;
+    }
+    br_kv_runs_fini(&ours->runs, c->alloc);
+    c->run_count = run_count;
+    ours->runs = plan.runs;
+    ours->base = plan.base;
+    ours->compared = ours->shared = ours->saved = 0;
+    return true;
 }

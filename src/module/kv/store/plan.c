@@ -250,7 +250,7 @@ static uint32_t find_heir(const struct br_kv_merge *m, struct br_kv_dot dot)
     return NOBODY;
 }
 
-/* The last resort: pending dots must be kept by some sibling. */
+/* The last resort: pending dots must be kept by some sibling. A leaving one stays for them as a tombstone. */
 static uint32_t any_heir(const struct br_kv_merge *m)
 {
     for (uint32_t i = 0; i < m->count; i++)
@@ -259,6 +259,10 @@ static uint32_t any_heir(const struct br_kv_merge *m)
     for (uint32_t place = 0; place < m->places; place++)
         if ((m->leaving >> place & 1) == 0)
             return BR_KV_HEIR_SIBLING + place;
+    uint32_t heir = BR_KV_HEIR_SIBLING;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), heir++)
+        if (!is_dropped(m, br_kv_store_dot(m->s, at)))
+            return heir;
     return BR_KV_HEIR_SIBLING;
 }
 
