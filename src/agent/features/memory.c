@@ -17,6 +17,8 @@
 /* What a rewritten key with a long name costs besides its name and value. */
 #define KEY_OVERHEAD 180
 
+#define COPIED_SIZE_MAX 32768
+
 struct memory {
     uv_timer_t trim_timer;
 };
@@ -64,24 +66,20 @@ static void fit_store_to_container(struct br_agent *agent)
 }
 
 /*
- * glibc keeps seven freed blocks of each size up to 1 KiB, and never trims them. Messages come in all sizes, so this
- * cache would grow for hours. Rounding leaves 8 of its 48 sizes above 256 bytes.
+ * Copies small blocks. glibc's realloc() puts what it cuts off a free neighbour into a cache with seven places for each
+ * size up to 1 KiB. No trim empties that cache, so it would grow for hours.
  */
-static size_t size_class(size_t size)
-{
-    size_t step = size <= 512 ? 64 : 128;
-    return size <= 256 || size > 1024 ? size : (size + step - 1) & ~(step - 1);
-}
-
 static void *resize_block(void *context, void *old, size_t old_size, size_t new_size)
 {
     (void)context;
-    (void)old_size;
-    if (new_size == 0) {
+    if (new_size > COPIED_SIZE_MAX)
+        return realloc(old, new_size);
+    void *block = new_size == 0 ? NULL : malloc(new_size);
+    if (block != NULL && old != NULL)
+        memcpy(block, old, old_size < new_size ? old_size : new_size);
+    if (block != NULL || new_size == 0)
         free(old);
-        return NULL;
-    }
-    return old == NULL ? malloc(size_class(new_size)) : realloc(old, size_class(new_size));
+    return block;
 }
 
 static int prepare_memory(struct br_agent *agent, struct br_engine_setup *setup)
