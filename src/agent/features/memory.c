@@ -108,4 +108,5 @@ static int open_memory(struct br_agent *agent)
     return 0;
 }
 
-const struct br_feature br_feature_memory = {.state_size = sizeof(struct memory), .prepare = prepare_memory, .open = open_memory};
+const struct br_feature br_feature_memory = {
+    .state_size = sizeof(struct memory), .prepare = prepare_memory, .open = open_memory};
