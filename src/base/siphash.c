@@ -60,7 +60,7 @@ static inline void sip_rounds(struct state *s, int count)
         sip_round(s);
 }
 
-/* One copy for each pair of counts needs a third fewer instructions than a shared one. */
+/* Only an inlined copy knows the counts, and can unroll the rounds. */
 __attribute__((always_inline)) static inline uint64_t siphash(const uint8_t key[16], struct bruit_bytes input,
                                                               int c, int d)
 {

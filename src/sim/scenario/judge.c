@@ -222,6 +222,9 @@ bool br_run_is_decided(const struct br_run *run)
         const struct br_run_statement *st = &run->statements[i];
         if (is_expectation(st) ? !st->is_over : br_run_now(run) <= br_statement_end(st->statement))
             return false;
+        bruit_time until = st->statement->until;
+        if (st->statement->verb >= BR_NEVER_CHANGE && until != BRUIT_NEVER && br_run_now(run) < until)
+            return false;
     }
     return true;
 }

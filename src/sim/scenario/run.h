@@ -205,7 +205,7 @@ void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_tr
 void br_run_judge(struct br_run *run, bool is_end);
 /* Whether an expectation is pending at this time, so that somebody should look soon. */
 bool br_run_has_pending(const struct br_run *run);
-/* Are all actions over, and is each expectation met or failed? */
+/* Are all actions and timed prohibitions over, and is each expectation met or failed? */
 bool br_run_is_decided(const struct br_run *run);
 
 void br_run_find_line(struct br_run *run, const struct br_statement *s, enum br_outcome kind,

@@ -382,6 +382,8 @@ static void test_until_decided_waits_only_for_actions_and_expectations(void **st
         {"at 1s kill n1\nat 1s expect n1 dead within 5m", 4, 30, 0},
         {"at 1s expect one view within 5m stays 7s", 8, 8, 0},
         {"at 1s expect one view\nat 20s pause n1 for 1s", 21, 21, 0},
+        {"never failed n1 from 5s until 30s\nfor 1m", 30, 30, 0},
+        {"never failed n1\nat 2s expect one view\nfor 1m", 2, 2, 0},
         {"at 1s expect n1 dead within 5s", 6, 6, 1},
         {"at 1s expect n1 dead within 5s\nfor 3s", 3, 3, 1},
     };
