@@ -6,6 +6,7 @@
  *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
  *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
  *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
+ *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
@@ -162,7 +163,7 @@ bool br_kv_feeds_are_behind(const struct br_kv *kv);
 void br_kv_on_offer(struct br_kv *kv, bruit_node from, struct br_reader *r);
 void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
-/* ---- sync.c and sync_reply.c ---- */
+/* ---- schedule.c, sync.c and sync_reply.c ---- */
 
 /* Bytes of one message of a comparison. A key that is larger is sent alone. */
 #define BR_KV_CHUNK 49152
@@ -262,6 +263,8 @@ void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot);
 void br_kv_sync_wake(struct br_kv *kv);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
+/* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */
+void br_kv_sync_plan_next(struct br_kv *kv);
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 bruit_time br_kv_sync_deadline(const struct br_kv *kv);
 void br_kv_sync_tick(struct br_kv *kv);

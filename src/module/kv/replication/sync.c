@@ -1,5 +1,5 @@
 /*
- * The asking side of a comparison: when to compare, with which member, one question after another, and the end.
+ * The asking side of a comparison: one question after another, and the end. schedule.c decides when it begins,
  * sync_reply.c handles the answers, and serve.c is the answering side.
  *
  *     state            event                                      next state
@@ -36,19 +36,11 @@
 /* The first repetition; each later one waits twice as long. Long enough for an answer that waits for a budget. */
 #define REPEAT (2 * BRUIT_SECOND)
 #define ATTEMPTS 4
-/* The first delay after an incomplete comparison. */
-#define AGAIN (1 * BRUIT_SECOND)
-/* Time for pushed keys, which come over a stream, to arrive before we take our turn. */
-#define TURN_DELAY (200 * BRUIT_MILLISECOND)
 /*
  * The time limit of a comparison, so that a peer with endless differences cannot keep us from the others. Merged keys
  * stay, and the next comparison continues.
  */
 #define LONGEST (300 * BRUIT_SECOND)
-/* Time for messages under way to fill a gap, before a comparison does. */
-#define GAP_DELAY BRUIT_SECOND
-/* A store that has never seen a write compares so much less often. Peers with data still find it. */
-#define UNUSED_FACTOR 30
 /* A new peer that lacks more keys than this is left to compare with us. */
 #define NEWCOMER_KEYS 1024
 #define BULK_WANTS_MAX 1536
@@ -62,68 +54,11 @@ static bool has_context(const struct br_kv_sync *sync)
     return sync->state != BR_KV_SYNC_IDLE && sync->state != BR_KV_SYNC_DIGEST;
 }
 
-/* ------------------------------------------------------------------ when */
-
 void br_kv_sync_init(struct br_kv *kv)
 {
     kv->sync.at = BRUIT_NEVER;
     kv->sync.id = (uint32_t)bruit_host_random(kv->host);
     kv->sync.result = BRUIT_KV_BEHIND;
-}
-
-static void plan_sync(struct br_kv *kv, bruit_time delay)
-{
-    kv->sync.at = br_time_min(kv->sync.at, br_time_add(br_kv_now(kv), delay));
-}
-
-void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay)
-{
-    if (kv->options.sync_interval == 0)
-        return;
-    if (node != 0)
-        kv->sync.next = node;
-    plan_sync(kv, delay + bruit_host_random_below(kv->host, delay + 1));
-}
-
-void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
-{
-    kv->sync.next = node;
-    kv->sync.next_is_turn = true;
-    plan_sync(kv, TURN_DELAY);
-}
-
-/* The usual interval, a quarter more or less, so that members do not fall into step. */
-static bruit_time usual_interval(struct br_kv *kv)
-{
-    bruit_time interval = kv->options.sync_interval;
-    if (!kv->sync.is_in_use) /* well within the horizon, or the store would become stale */
-        interval =
-            br_time_max(interval, br_time_min(br_time_mul(interval, UNUSED_FACTOR), kv->options.horizon / 8));
-    return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
-}
-
-void br_kv_sync_wake(struct br_kv *kv)
-{
-    if (kv->sync.is_in_use)
-        return;
-    kv->sync.is_in_use = true;
-    br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
-}
-
-/* A full store has gaps all the time, and keeps to the backoff of its failed comparisons. */
-void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
-{
-    br_kv_health_on_dot(kv, dot);
-    if (kv->health.limit == BRUIT_KV_LIMIT_NONE || kv->sync.failures == 0)
-        br_kv_sync_soon(kv, node, GAP_DELAY);
-}
-
-/* A new or returning peer probably has another state than we have. */
-void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
-{
-    if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
-        return;
-    br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
 /* ------------------------------------------------------------------ questions */
@@ -536,16 +471,6 @@ static void join_contexts(struct br_kv *kv)
         br_kv_disk_save_context(kv);
 }
 
-/* Exponential backoff: most obstacles pass soon, but a full store fails every time. */
-static bruit_time retry_delay(struct br_kv *kv)
-{
-    BR_ASSERT(kv->sync.failures > 0);
-    bruit_time delay = AGAIN << (kv->sync.failures < 8 ? kv->sync.failures - 1 : 7);
-    bruit_time most = br_time_mul(kv->options.sync_interval, 6);
-    delay = br_time_min(delay, most);
-    return delay + bruit_host_random_below(kv->host, delay + 1);
-}
-
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -568,8 +493,7 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
     sync->failures = is_complete ? 0 : sync->failures + 1;
     release_sync(kv);
-    if (kv->options.sync_interval != 0)
-        plan_sync(kv, is_complete ? usual_interval(kv) : retry_delay(kv));
+    br_kv_sync_plan_next(kv);
 }
 
 /* ------------------------------------------------------------------ time */

@@ -1,0 +1,83 @@
+/* When the next comparison begins, and with which peer. sync.c carries it out. */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+/* The first delay after an incomplete comparison. */
+#define AGAIN (1 * BRUIT_SECOND)
+/* Time for pushed keys, which come over a stream, to arrive before we take our turn. */
+#define TURN_DELAY (200 * BRUIT_MILLISECOND)
+/* Time for messages under way to fill a gap, before a comparison does. */
+#define GAP_DELAY BRUIT_SECOND
+/* A store that has never seen a write compares so much less often. Peers with data still find it. */
+#define UNUSED_FACTOR 30
+
+static void plan_sync(struct br_kv *kv, bruit_time delay)
+{
+    kv->sync.at = br_time_min(kv->sync.at, br_time_add(br_kv_now(kv), delay));
+}
+
+void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay)
+{
+    if (kv->options.sync_interval == 0)
+        return;
+    if (node != 0)
+        kv->sync.next = node;
+    plan_sync(kv, delay + bruit_host_random_below(kv->host, delay + 1));
+}
+
+void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
+{
+    kv->sync.next = node;
+    kv->sync.next_is_turn = true;
+    plan_sync(kv, TURN_DELAY);
+}
+
+/* The usual interval, a quarter more or less, so that members do not fall into step. */
+static bruit_time usual_interval(struct br_kv *kv)
+{
+    bruit_time interval = kv->options.sync_interval;
+    if (!kv->sync.is_in_use) /* well within the horizon, or the store would become stale */
+        interval =
+            br_time_max(interval, br_time_min(br_time_mul(interval, UNUSED_FACTOR), kv->options.horizon / 8));
+    return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
+}
+
+void br_kv_sync_wake(struct br_kv *kv)
+{
+    if (kv->sync.is_in_use)
+        return;
+    kv->sync.is_in_use = true;
+    br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
+}
+
+/* A full store has gaps all the time, and keeps to the backoff of its failed comparisons. */
+void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
+{
+    br_kv_health_on_dot(kv, dot);
+    if (kv->health.limit == BRUIT_KV_LIMIT_NONE || kv->sync.failures == 0)
+        br_kv_sync_soon(kv, node, GAP_DELAY);
+}
+
+/* A new or returning peer probably has another state than we have. */
+void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+{
+    if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
+        return;
+    br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
+}
+
+/* Exponential backoff: most obstacles pass soon, but a full store fails every time. */
+static bruit_time retry_delay(struct br_kv *kv)
+{
+    BR_ASSERT(kv->sync.failures > 0);
+    bruit_time delay = AGAIN << (kv->sync.failures < 8 ? kv->sync.failures - 1 : 7);
+    bruit_time most = br_time_mul(kv->options.sync_interval, 6);
+    delay = br_time_min(delay, most);
+    return delay + bruit_host_random_below(kv->host, delay + 1);
+}
+
+void br_kv_sync_plan_next(struct br_kv *kv)
+{
+    if (kv->options.sync_interval != 0)
+        plan_sync(kv, kv->sync.failures == 0 ? usual_interval(kv) : retry_delay(kv));
+}
