@@ -409,6 +409,34 @@ static bool is_in_place(const struct br_sqlite *store)
     return stat(store->path, &about) == 0 && about.st_dev == store->device && about.st_ino == store->inode;
 }
 
+/* Operations on one key keep their order. */
+static int compare_ops(const void *left, const void *right)
+{
+    const struct bruit_store_op *a = *(const struct bruit_store_op *const *)left;
+    const struct bruit_store_op *b = *(const struct bruit_store_op *const *)right;
+    int order = br_bytes_compare(a->key, b->key);
+    return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* Writes in the order of keys, so that a page passes through the small cache once. Without memory any order does. */
+static int write_transaction(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    const struct bruit_store_op **sorted = calloc(count, sizeof(const struct bruit_store_op *));
+    for (size_t i = 0; sorted != NULL && i < count; i++)
+        sorted[i] = &ops[i];
+    if (sorted != NULL)
+        qsort(sorted, count, sizeof(const struct bruit_store_op *), compare_ops);
+    int code = execute_sql(store, "BEGIN IMMEDIATE");
+    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
+        code = write_op(store, sorted != NULL ? sorted[i] : &ops[i]);
+    free(sorted);
+    if (code == SQLITE_OK)
+        code = execute_sql(store, "COMMIT");
+    if (code != SQLITE_OK)
+        (void)execute_sql(store, "ROLLBACK"); /* fails when the error has done it already */
+    return code;
+}
+
 int br_sqlite_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count,
                     char why[BR_WHY_MAX])
 {
@@ -420,13 +448,8 @@ int br_sqlite_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
             store->path);
         return BRUIT_EIO;
     }
-    int code = execute_sql(store, "BEGIN IMMEDIATE");
-    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
-        code = write_op(store, &ops[i]);
-    if (code == SQLITE_OK)
-        code = execute_sql(store, "COMMIT");
+    int code = write_transaction(store, ops, count);
     if (code == SQLITE_OK)
         return 0;
-    (void)execute_sql(store, "ROLLBACK"); /* fails when the error has done it already */
     return explain_error(store, code, why) == BRUIT_EFULL ? BRUIT_EFULL : BRUIT_EIO;
 }

@@ -9,8 +9,8 @@
  * Reading returns exactly what was written, or an error. Missing records must not be ignored, because other members
  * would take them for deletes.
  *
- * The library is loaded when a store is opened, so other agents do not need it. The few functions used are declared
- * here, so that the build does not need SQLite. Only one thread at a time may use a store.
+ * The library is loaded when a store is opened, so other agents do not need it. Only one thread at a time may use a
+ * store.
  */
 #ifndef BR_AGENT_DISK_SQLITE_H
 #define BR_AGENT_DISK_SQLITE_H

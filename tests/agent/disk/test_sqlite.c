@@ -90,6 +90,23 @@ static void test_what_was_written_is_read_after_a_restart(void **state)
     br_sqlite_close(store);
 }
 
+/* A batch is written in the order of its keys, but the last operation on each key still wins. */
+static void test_the_last_operation_of_a_batch_wins(void **state)
+{
+    static const char *const keys[] = {"c", "a", "b"};
+    struct bruit_store_op ops[303];
+    (void)state;
+    for (size_t i = 0; i < 300; i++)
+        ops[i] = put("kv", keys[i % 3], i % 2 == 0 ? "old" : NULL);
+    ops[300] = put("kv", "b", "new");
+    ops[301] = put("kv", "a", NULL);
+    ops[302] = put("kv", "c", "new");
+    struct br_sqlite *store = open_store();
+    assert_int_equal(br_sqlite_write(store, ops, 303, why), 0);
+    assert_string_equal(all_of(store), "kv.b=new kv.c=new ");
+    br_sqlite_close(store);
+}
+
 static int expect_bytes(void *context, struct bruit_bytes space, struct bruit_bytes key,
                         struct bruit_bytes value)
 {
@@ -452,6 +469,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_what_was_written_is_read_after_a_restart),
+        TEST(test_the_last_operation_of_a_batch_wins),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
         TEST(test_a_kill_loses_nothing_and_tears_nothing),
