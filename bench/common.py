@@ -177,6 +177,11 @@ class Tap:
         last, passed = struct.unpack_from("3Q", self.counts, 0), now() - start
         return {k: (b - a) / passed for k, a, b in zip(("udp", "udp_bytes", "tcp_bytes"), first, last)}
 
+    def ip_bytes(self):
+        """All bytes so far, with the headers of IP, UDP and TCP."""
+        udp, udp_bytes, tcp_bytes = struct.unpack_from("3Q", self.counts, 0)
+        return 28 * udp + udp_bytes + tcp_bytes
+
     def close(self):
         os.kill(self.pid, signal.SIGKILL)
         os.waitpid(self.pid, 0)

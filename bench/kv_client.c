@@ -1,9 +1,11 @@
 /*
  * Writes keys to an agent over one pipelined RPC connection, for state.py.
  *
- *     kv_client IP PORT WRITES KEYS VALUE_BYTES RATE      RATE: writes a second; 0: as fast as the agent answers
+ *     kv_client IP PORT WRITES KEYS VALUE_BYTES RATE [scattered]
  *
- * Keys have 11 bytes and are written in turn. Values are random, so they do not compress. Any refusal is fatal.
+ * RATE is in writes a second; 0: as fast as the agent answers. Keys have 11 bytes and are written in turn: in the order
+ * of their names, or scattered, which caches and disks like least. Values are random, so they do not compress. Any
+ * refusal is fatal.
  */
 #include "base/rng.h"
 #include "codec/msgpack.h"
@@ -20,9 +22,12 @@
 
 #define WINDOW 256
 
+/* A prime, so that steps of this size reach every key. */
+#define SCATTER_STEP UINT64_C(2654435761)
+
 struct client {
     int fd;
-    uint64_t writes, keys, value_size, rate;
+    uint64_t writes, keys, value_size, rate, step;
     uint64_t sent;
     uint64_t objects; /* received: one for the handshake, then a header and a body for each write */
     size_t unread;
@@ -88,7 +93,7 @@ static void send_writes(struct client *c, uint64_t due)
     while (c->sent < due && c->sent < c->writes && c->sent < answered(c) + WINDOW &&
            br_writer_room(&w) > c->value_size + 128) {
         char key[32];
-        (void)snprintf(key, sizeof key, "key-%07u", (unsigned)(c->sent % c->keys));
+        (void)snprintf(key, sizeof key, "key-%07u", (unsigned)(c->sent * c->step % c->keys));
         write_header(&w, "kv-put", ++c->sent);
         br_mp_write_map(&w, 2);
         br_mp_write_key(&w, "Key");
@@ -123,14 +128,15 @@ int main(int argc, char **argv)
 {
     static struct client c;
     struct br_rng rng;
-    if (argc == 7) {
+    if (argc == 7 || (argc == 8 && strcmp(argv[7], "scattered") == 0)) {
+        c.step = argc == 8 ? SCATTER_STEP : 1;
         c.writes = strtoull(argv[3], NULL, 10);
         c.keys = strtoull(argv[4], NULL, 10);
         c.value_size = strtoull(argv[5], NULL, 10);
         c.rate = strtoull(argv[6], NULL, 10);
     }
     if (c.keys == 0 || c.value_size > BRUIT_KV_VALUE_MAX)
-        fail(br_bytes_text("usage: kv_client IP PORT WRITES KEYS VALUE_BYTES RATE"));
+        fail(br_bytes_text("usage: kv_client IP PORT WRITES KEYS VALUE_BYTES RATE [scattered]"));
     br_rng_init(&rng, 1, "values");
     for (size_t i = 0; i < sizeof c.noise; i += 8)
         br_store_u64(c.noise + i, br_rng_u64(&rng));

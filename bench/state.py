@@ -6,6 +6,7 @@
 Prints a Markdown table with two columns for each program: in memory, and with -data-dir. NAME=A,B is a mixed cluster in
 which A writes and B receives. Redis (one node, in memory) and etcd (three nodes) get a column if they are installed.
 etcd is written through its JSON gateway in transactions of 100 keys, and confirms only what a majority has on disk.
+Bytes on the wire include all headers and both directions. Counting them needs root, and takes a burst of its own.
 """
 import argparse
 import base64
@@ -27,7 +28,9 @@ import common
 
 BURSTS = [(10_000, 100), (500, 8000)]
 KEYS = 100_000
+NETWORK = 112
 PORT, CLIENT_PORT = 17946, 17373
+AFTERMATH = 1.5  # seconds in which the last offers and polls of a burst are sent
 CPU_ROW = "CPU for a pipelined write, alone"
 MEMORY_ROW = "private memory for a key of 11 bytes with a value of 100"
 
@@ -35,7 +38,7 @@ Column = dict[str, str]
 
 
 def ip(index: int, network: int = 0) -> str:
-    return f"127.112.{network}.{index + 1}"
+    return f"127.{NETWORK}.{network}.{index + 1}"
 
 
 def burst_row(count: int, size: int) -> str:
@@ -108,17 +111,17 @@ class Cluster:
     def is_equal(self) -> bool:
         return len(set(self.stat("root"))) == 1
 
-    def write_command(self, count: int, size: int, rate: int = 0, writer: int = 0) -> list[str]:
-        return [self.client, self.ip(writer), *map(str, (CLIENT_PORT, count, KEYS, size, rate))]
+    def write_command(self, count: int, size: int, rate: int = 0, writer: int = 0, keys: int = KEYS) -> list[str]:
+        return [self.client, self.ip(writer), *map(str, (CLIENT_PORT, count, keys, size, rate))]
 
-    def write(self, count: int, size: int) -> float:
+    def write(self, count: int, size: int, *order: str) -> float:
         begun = time.monotonic()
-        subprocess.run(self.write_command(count, size), check=True)
+        subprocess.run([*self.write_command(count, size), *order], check=True)
         return time.monotonic() - begun
 
-    def sustain(self, rate: int, seconds: float) -> str:
+    def sustain(self, rate: int, seconds: float, *order: str) -> str:
         """The lag is the time since the writer had made more writes than a receiver has merged now."""
-        client = start(self.stack, self.write_command(int(rate * seconds), 100, rate))
+        client = start(self.stack, [*self.write_command(int(rate * seconds), 100, rate), *order])
         times, written, lag = [time.monotonic()], [0], 0.0
         while client.poll() is None and times[-1] < times[0] + seconds:
             time.sleep(0.02)
@@ -132,6 +135,19 @@ class Cluster:
         return f"{written[-1] / (times[-1] - times[0]):,.0f}/s, {lag:.2f} s"
 
 
+def measure_wire(programs: list[str], has_disk: bool, options: argparse.Namespace, count: int, size: int) -> str:
+    if os.geteuid() != 0:
+        return ""
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster.grow_to_three()
+        tap = stack.enter_context(contextlib.closing(common.Tap(NETWORK, CLIENT_PORT)))
+        cluster.write(count, size)
+        wait(cluster.is_equal, options.limit)
+        time.sleep(AFTERMATH)
+        return f"{tap.ip_bytes() / 2 / (count * (11 + size)):.2f}" if cluster.is_equal() else ""
+
+
 def measure_bruit(programs: list[str], has_disk: bool, options: argparse.Namespace) -> Column:
     column = {}
     for count, size in BURSTS:
@@ -140,22 +156,31 @@ def measure_bruit(programs: list[str], has_disk: bool, options: argparse.Namespa
             cluster.grow_to_three()
             written = cluster.write(count, size)
             column[burst_row(count, size)] = f"{written:.2f} + {wait(cluster.is_equal, options.limit)}"
-            ratio = max(cluster.stat("bytes_in")[1:]) / (count * (11 + size))
-            column[f"bytes received for each byte of these {count:,}"] = f"{ratio:.2f}" if cluster.is_equal() else ""
+        row = f"bytes on the wire for each byte of these {count:,} and each receiver"
+        column[row] = measure_wire(programs, has_disk, options, count, size)
     with contextlib.ExitStack() as stack:
         cluster = Cluster(stack, programs, has_disk, options.client)
         column |= costs(cluster.writer.pid, lambda: cluster.write(KEYS, 100), lambda: KEYS)
         cluster.add()
         column[f"{KEYS:,} keys to a newcomer from one holder"] = wait(cluster.is_equal, options.limit)
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster.write(KEYS, 100)
+        rewrite = costs(cluster.writer.pid, lambda: cluster.write(KEYS, 100, "scattered"), lambda: KEYS)
+        column["CPU for a pipelined rewrite, scattered, alone"] = rewrite[CPU_ROW]
+        column["further private memory for a rewritten key"] = rewrite[MEMORY_ROW]
     return column
 
 
 def measure_sustained(programs: list[str], has_disk: bool, options: argparse.Namespace) -> Column:
-    with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, programs, has_disk, options.client)
-        cluster.grow_to_three()
-        row = f"writing {KEYS:,} keys in turn for {options.seconds:g} s: rate, greatest lag"
-        return {row: cluster.sustain(15_000 if has_disk else 50_000, options.seconds)}
+    column = {}
+    for name, order in (("in order", []), ("scattered", ["scattered"])):
+        with contextlib.ExitStack() as stack:
+            cluster = Cluster(stack, programs, has_disk, options.client)
+            cluster.grow_to_three()
+            row = f"rewriting {KEYS:,} keys for {options.seconds:g} s, {name}: rate, greatest lag"
+            column[row] = cluster.sustain(15_000 if has_disk else 50_000, options.seconds, *order)
+    return column
 
 
 def measure_redis() -> Column:
@@ -211,18 +236,35 @@ def summarise(cells: list[str]) -> str:
     return f"{number.sub(lambda _: next(medians), cells[0])} ({places[-1][0]} to {places[-1][-1]})"
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def make_parser(description: str) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", nargs="*", metavar="NAME=BRUIT")
     parser.add_argument("--client", required=True, help="the program of the target bench-kv_client")
+    return parser
+
+
+def read_setups(words: list[str]) -> dict[str, tuple[list[str], bool]]:
+    """The programs of each column, and whether they have a disk."""
+    setups: dict[str, tuple[list[str], bool]] = {}
+    for word in words:
+        name, _, paths = word.rpartition("=")
+        setups |= {name or paths: (paths.split(","), False), f"{name or paths}, disk": (paths.split(","), True)}
+    return setups
+
+
+def print_table(corner: str, columns: dict[str, Column]) -> None:
+    print(f"| {corner} | " + " | ".join(columns) + " |\n" + "|---" * (len(columns) + 1) + "|")
+    for row in dict.fromkeys(row for column in columns.values() for row in column):
+        print(f"| {row} | " + " | ".join(column.get(row, "") for column in columns.values()) + " |")
+
+
+def main() -> None:
+    parser = make_parser(__doc__)
     parser.add_argument("--seconds", type=float, default=60, help="of sustained writes, measured once (default 60)")
     parser.add_argument("--runs", type=int, default=3, help="of the other rows, the programs by turns (default 3)")
     parser.add_argument("--limit", type=float, default=10, help="seconds to wait for equal stores (default 10)")
     options = parser.parse_args()
-    setups: dict[str, tuple[list[str], bool]] = {}
-    for word in options.programs:
-        name, _, paths = word.rpartition("=")
-        setups |= {name or paths: (paths.split(","), False), f"{name or paths}, disk": (paths.split(","), True)}
+    setups = read_setups(options.programs)
     runs = []
     for turn in range(options.runs):
         common.progress(f"run {turn + 1} of {options.runs}")
@@ -236,9 +278,7 @@ def main() -> None:
     for name, setup in setups.items():
         common.progress(f"sustained writes: {name}")
         columns[name] |= measure_sustained(*setup, options)
-    print("| | " + " | ".join(columns) + " |\n" + "|---" * (len(columns) + 1) + "|")
-    for row in dict.fromkeys(row for column in columns.values() for row in column):
-        print(f"| {row} | " + " | ".join(column.get(row, "") for column in columns.values()) + " |")
+    print_table("", columns)
 
 
 if __name__ == "__main__":

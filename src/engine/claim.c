@@ -265,6 +265,8 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
+    br_sync_grant(&engine->sync, engine->gossip.saved_bytes);
+    engine->gossip.saved_bytes = 0;
     if (changes & BRUIT_CHANGE_JOINED && !is_self(engine, slot))
         br_sync_heard_join(&engine->sync, engine->is_repairing, core->now);
     br_hosts_changed(engine, slot, changes);

@@ -314,6 +314,16 @@ int br_gossip_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation, 
     return put_alive(g, record, incarnation, false, now);
 }
 
+static uint32_t transmit_limit(struct br_gossip *g)
+{
+    const struct br_core *core = g->core;
+    if (g->limit == 0 || g->limit_members != core->view.count) {
+        g->limit_members = core->view.count;
+        g->limit = br_num_retransmit_limit(core->config.retransmit_mult, g->limit_members);
+    }
+    return g->limit;
+}
+
 /* The hand circles through the table and new rumours fill the places behind it, so it meets old joins first. */
 static void drop_old_join(struct br_gossip *g)
 {
@@ -321,6 +331,7 @@ static void drop_old_join(struct br_gossip *g)
     do
         g->join_hand = g->join_hand % (g->used - 1) + 1;
     while (!g->rumours[g->join_hand].is_join);
+    g->saved_bytes += br_queue_unsent_bytes(&g->queue, g->join_hand, transmit_limit(g));
     br_queue_remove(&g->queue, g->join_hand);
     free_rumour(g, g->join_hand);
 }
@@ -604,16 +615,6 @@ static void add_rumour(void *context, uint32_t index)
     write_rumour(&leaf, g, &g->rumours[index]);
     /* If the buffer is smaller than the budget that the caller gave, this one transmission is lost. */
     (void)br_packet_leaf_end(filling->builder, &leaf);
-}
-
-static uint32_t transmit_limit(struct br_gossip *g)
-{
-    const struct br_core *core = g->core;
-    if (g->limit == 0 || g->limit_members != core->view.count) {
-        g->limit_members = core->view.count;
-        g->limit = br_num_retransmit_limit(core->config.retransmit_mult, g->limit_members);
-    }
-    return g->limit;
 }
 
 size_t br_gossip_fill(struct br_gossip *g, struct br_packet_builder *builder, size_t room)

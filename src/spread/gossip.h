@@ -38,9 +38,9 @@
 #define BR_GOSSIP_EAGER_RATE 131072
 #define BR_GOSSIP_EAGER_BURST 131072
 /*
- * The most rumours about new members that wait; a further one replaces an old one, and syncs repair the gap. Sending
- * so many takes over a minute. Without a limit, each of n members that start together queues n rumours
- * (docs/decisions/0022).
+ * The most rumours about new members that wait; a further one replaces an old one, and early syncs repair the gap with
+ * the bytes that this saves. Sending so many takes over a minute. Without a limit, each of n members that start
+ * together queues n rumours (docs/decisions/0022).
  */
 #define BR_GOSSIP_JOINS_MAX 2000
 
@@ -71,6 +71,7 @@ struct br_gossip {
     bruit_time phase;                    /* of the grid */
     bruit_time next_round;               /* BRUIT_NEVER: there is nothing to tell, or nobody */
     struct br_token_bucket eager_budget; /* bytes that eager rounds may cost */
+    uint64_t saved_bytes;                /* what dropped joins would still have cost; the engine takes it */
     uint32_t capacity;
     uint32_t used;
     uint32_t free;

@@ -153,6 +153,13 @@ bool br_queue_has(const struct br_queue *q, uint32_t item)
     return item != 0 && item < q->capacity && q->nodes[item].id != 0;
 }
 
+uint64_t br_queue_unsent_bytes(const struct br_queue *q, uint32_t item, uint32_t limit)
+{
+    BR_ASSERT(br_queue_has(q, item));
+    const struct br_queue_node *node = &q->nodes[item];
+    return limit > node->transmits ? (uint64_t)(limit - node->transmits) * node->length : 0;
+}
+
 bool br_queue_remove(struct br_queue *q, uint32_t item)
 {
     if (!br_queue_has(q, item))

@@ -55,6 +55,9 @@ void br_queue_insert(struct br_queue *q, uint32_t item, uint16_t length);
 bool br_queue_remove(struct br_queue *q, uint32_t item);
 bool br_queue_has(const struct br_queue *q, uint32_t item);
 
+/* The bytes that a queued item would still take until it has been sent `limit` times. */
+uint64_t br_queue_unsent_bytes(const struct br_queue *q, uint32_t item, uint32_t limit);
+
 /*
  * Takes at most `count_max` items that fit into `room` bytes together, with `overhead` bytes for each, and calls
  * `visit` for one after the other; it must not touch the queue. Items that have been sent `limit` times now have left

@@ -105,8 +105,19 @@ static uint64_t cost_guess(const struct br_sync *sync)
     return 2 * ((uint64_t)sync->core->view.count * ENTRY_SIZE_GUESS + sync->doc_size);
 }
 
+static bool pay_early(struct br_sync *sync, uint64_t cost)
+{
+    if ((int64_t)cost <= sync->early_budget.level)
+        br_token_bucket_take(&sync->early_budget, cost);
+    else if (cost <= sync->granted)
+        sync->granted -= cost;
+    else
+        return false;
+    return true;
+}
+
 /*
- * An exchange that the budget does not cover is put off. One that it can never cover is dropped: then the periodic
+ * An exchange that we cannot pay for is put off. One that the budget can never cover is dropped: then the periodic
  * exchanges have to do.
  */
 static uint32_t tick_early(struct br_sync *sync, bruit_time now)
@@ -114,18 +125,13 @@ static uint32_t tick_early(struct br_sync *sync, bruit_time now)
     BR_ASSERT(sync->early_owed > 0);
     br_token_bucket_fill(&sync->early_budget, now);
     uint64_t cost = cost_guess(sync);
-    if (cost > sync->early_budget.burst) {
-        sync->early_owed = 0;
-        sync->early_at = BRUIT_NEVER;
-        return 0;
-    }
-    bool affordable = (int64_t)cost <= sync->early_budget.level;
-    if (affordable) {
-        br_token_bucket_take(&sync->early_budget, cost);
+    bool is_paid = pay_early(sync, cost);
+    if (is_paid)
         sync->early_owed--;
-    }
+    else if (cost > sync->early_budget.burst)
+        sync->early_owed = 0;
     sync->early_at = sync->early_owed == 0 ? BRUIT_NEVER : br_time_add(now, early_delay(sync));
-    return affordable ? early_partner(sync) : 0;
+    return is_paid ? early_partner(sync) : 0;
 }
 
 static uint32_t tick_periodic(struct br_sync *sync, bruit_time now)

@@ -32,6 +32,7 @@ struct br_sync {
     bruit_time periodic_at;
     bruit_time early_at;                 /* BRUIT_NEVER: no early exchange is due */
     struct br_token_bucket early_budget; /* bytes that early exchanges may cost */
+    uint64_t granted;                    /* further bytes, from br_sync_grant() */
     uint32_t early_owed;                 /* how many early exchanges are still to come */
     uint32_t walk;     /* the place in view.order of the next partner of an early exchange */
     uint32_t doubted;  /* the partner of the next early exchange, whoever would be next; or 0 */
@@ -47,6 +48,15 @@ void br_sync_init(struct br_sync *sync, struct br_core *core, bruit_time now);
  * instead of 32 s with one exchange each; where little is lost this hardly ever happens.
  */
 void br_sync_heard_join(struct br_sync *sync, bool late, bruit_time now);
+
+/*
+ * Gossip has dropped joins that would have cost so many bytes. Early exchanges may spend them beyond their budget,
+ * which covers no exchange of a large cluster.
+ */
+static inline void br_sync_grant(struct br_sync *sync, uint64_t bytes)
+{
+    sync->granted += bytes;
+}
 
 /*
  * The network loses packets, so `slot`, which relies on us to hear news, may have missed something that we told it.

@@ -242,6 +242,25 @@ static void test_a_crowd_that_joins_at_once(void **state)
     }
 }
 
+/* n0 has no probes and no periodic syncs, and hears of so many members at once. */
+static struct peer *tell_of_members(struct world *w, unsigned members)
+{
+    w->config.probe_interval = 0;
+    w->config.push_pull_interval = 0;
+    (void)world_add(w);
+    assert_int_equal(world_start(w, 0), 0);
+    struct peer *p = peer_new(w, 0, "p", 1);
+    for (unsigned i = 0; i < members; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "m%u", i);
+        struct br_alive alive = peer_other(p, name, (uint8_t)i, 1);
+        peer_add_alive(p, &alive);
+        if (p->count == 20 || i == members - 1)
+            assert_int_equal(peer_send(p), 0);
+    }
+    return p;
+}
+
 /* A view of 1,000 members costs some 200 kB a sync, more than four seconds of the budget can ever save: no early sync
  * is made for the join of one more. Among ten members one is. */
 static void test_early_syncs_keep_to_their_budget(void **state)
@@ -249,19 +268,7 @@ static void test_early_syncs_keep_to_their_budget(void **state)
     (void)state;
     for (unsigned members = 10; members <= 1000; members *= 100) {
         struct world *w = world_new(150);
-        w->config.probe_interval = 0;
-        w->config.push_pull_interval = 0;
-        (void)world_add(w);
-        assert_int_equal(world_start(w, 0), 0);
-        struct peer *p = peer_new(w, 0, "p", 1);
-        for (unsigned i = 0; i < members; i++) {
-            char name[16];
-            snprintf(name, sizeof name, "m%u", i);
-            struct br_alive alive = peer_other(p, name, (uint8_t)i, 1);
-            peer_add_alive(p, &alive);
-            if (p->count == 20 || i == members - 1)
-                assert_int_equal(peer_send(p), 0);
-        }
+        struct peer *p = tell_of_members(w, members);
         world_run(w, 30 * S);
         uint64_t before = w->connections;
         struct br_alive alive = peer_other(p, "one more", 200, 1);
@@ -271,8 +278,20 @@ static void test_early_syncs_keep_to_their_budget(void **state)
         assert_int_equal(w->connections - before, members == 10 ? 1 : 0);
         peer_free(p);
         world_free(w);
-        if (members == 1000)
-            break;
+    }
+}
+
+/* Gossip carries 2,000 joins. Of 4,000 it drops half, and their 2.2 MB pay for two syncs of 768 kB. */
+static void test_dropped_joins_pay_for_early_syncs(void **state)
+{
+    (void)state;
+    for (unsigned members = 2000; members <= 4000; members *= 2) {
+        struct world *w = world_new(150);
+        struct peer *p = tell_of_members(w, members);
+        world_run(w, 3 * S);
+        assert_int_equal(w->connections, members == 2000 ? 0 : 2);
+        peer_free(p);
+        world_free(w);
     }
 }
 
@@ -425,6 +444,7 @@ int main(void)
         cmocka_unit_test(test_without_early_syncs_a_lost_join_waits),
         cmocka_unit_test(test_a_crowd_that_joins_at_once),
         cmocka_unit_test(test_early_syncs_keep_to_their_budget),
+        cmocka_unit_test(test_dropped_joins_pay_for_early_syncs),
         cmocka_unit_test(test_early_syncs_cost_no_more_than_allowed),
         cmocka_unit_test(test_a_large_cluster_is_told_to_the_last),
         cmocka_unit_test(test_who_comes_back_through_a_newcomer_is_soon_alive),
