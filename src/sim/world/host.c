@@ -179,7 +179,7 @@ static bool is_halted(const struct br_sim_node *node)
     return node->is_paused || node->is_stolen;
 }
 
-static bruit_time next_wake(const struct br_sim_node *node)
+static bruit_time first_due(const struct br_sim_node *node)
 {
     bruit_time next = node->starve_next;
     if (is_halted(node) || node->engine == NULL)
@@ -188,6 +188,12 @@ static bruit_time next_wake(const struct br_sim_node *node)
     if (node->busy_until != BRUIT_NEVER)
         return br_time_min(next, node->busy_until);
     return br_time_min(next, node->inbox != NULL ? node->shard->now : node->due);
+}
+
+/* Alarms and the disk may have come due during a pause. To wake at their times would turn the world's clock back. */
+static bruit_time next_wake(const struct br_sim_node *node)
+{
+    return br_time_max(first_due(node), node->shard->now);
 }
 
 /* Waking too early costs nothing: a time that has moved on is looked up again then. */

@@ -5,6 +5,7 @@
  * arrives after it, so shards need not wait for each other inside. Between two windows, data for other shards is
  * delivered, and the next window begins with the next event.
  */
+#include "base/check.h"
 #include "base/time.h"
 #include "sim/world/core.h"
 
@@ -25,6 +26,7 @@ static void do_one(struct br_sim_shard *shard)
     const struct bruit_sim *sim = shard->sim;
     bruit_time packet_time = br_sim_queue_time(&shard->queue);
     bruit_time wake_time = br_sim_wheel_min_time(&shard->wakes);
+    BR_ASSERT_SLOW(br_time_min(packet_time, wake_time) >= shard->now);
     if (packet_time <= wake_time) {
         shard->now = packet_time;
         struct br_sim_packet *packet = br_sim_queue_pop(&shard->queue);

@@ -353,6 +353,25 @@ static void test_alarms_ring_when_set(void **state)
     bruit_sim_free(sim);
 }
 
+/* An alarm that was due during a pause, or was set too late, rings now. It does not take the world back to its time. */
+static void test_time_never_goes_back(void **state)
+{
+    struct told told;
+    struct bruit_sim *sim = world_of(3, &told, true);
+    (void)state;
+    told.alarms = 10; /* none sets another */
+    bruit_sim_alarm(sim, 1, S);
+    bruit_sim_pause(sim, 1);
+    bruit_sim_run_until(sim, 10 * S);
+    bruit_sim_resume(sim, 1);
+    bruit_sim_run_until(sim, 11 * S);
+    assert_int_equal(told.alarm_at, 10 * S);
+    bruit_sim_alarm(sim, 1, 2 * S);
+    bruit_sim_run_until(sim, 12 * S);
+    assert_int_equal(told.alarm_at, 11 * S);
+    bruit_sim_free(sim);
+}
+
 /* Kept events come in the order of time, name whom they are about, and end. */
 static void test_kept_events_come_in_order(void **state)
 {
@@ -390,6 +409,7 @@ int main(void)
         cmocka_unit_test(test_an_address_is_used_again),
         cmocka_unit_test(test_refused_memory_is_survived),
         cmocka_unit_test(test_alarms_ring_when_set),
+        cmocka_unit_test(test_time_never_goes_back),
         cmocka_unit_test(test_kept_events_come_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
