@@ -12,7 +12,9 @@
  * Each store measures its own absence: with its monotonic clock while it runs, and with the wall clock over a
  * restart. Clocks of different members are never compared. If a store meets only stale or new stores in several
  * comparisons, for example after a whole cluster was down, it is merged normally, because no store knows better. Until
- * then it exchanges nothing with a new one: what was deleted and forgotten would come back through that.
+ * then it exchanges nothing with a new one: what was deleted and forgotten would come back through that. Only peers
+ * that were drawn at random count for this. Members that have just joined are no fair sample: they are the stale and
+ * new ones.
  *
  * A known gap: two groups each work alone for longer than two horizons, while more actors come and go than there is
  * space for. Neither is stale, and each may have forgotten actors whose values the other still has.
@@ -24,6 +26,10 @@
 /* After so many stale or new peers in a row, we assume that there are no others. */
 #define MEETINGS 6
 #define STALE_SKIPS_MAX 3
+/* A stale store searches at least so long. Meanwhile a few current members reset a crowd of stale ones. */
+#define SEARCH_TIME (60 * BRUIT_SECOND)
+/* Many members ask one that has just returned. One comparison answers all of them. */
+#define CURRENT_DELAY (100 * BRUIT_MILLISECOND)
 
 /* Actors are retired above this fraction of actors_max, or above actors_kept. */
 #define RETIRE_FRACTION 4
@@ -70,11 +76,11 @@ static bool was_away(const struct br_kv *kv)
     return is_disk_old(kv) && has_shared_values(kv);
 }
 
-/* An old disk without shared values needs no reset, but tells no more than an empty one about what was forgotten. */
+/* A disk without the record "f" may be that of a new store. Like an empty one, it cannot tell what was forgotten. */
 static bool is_new_store(const struct br_kv *kv)
 {
     return kv->actors.new_meetings < MEETINGS &&
-           (!kv->is_loaded || (!kv->actors.has_forgotten && is_disk_old(kv) && !has_shared_values(kv)));
+           (!kv->is_loaded || (!kv->actors.has_forgotten && !was_away(kv)));
 }
 
 bool br_kv_is_stale(const struct br_kv *kv)
@@ -245,10 +251,25 @@ bool br_kv_horizon_skip_peer(struct br_kv *kv, uint8_t flags)
     return skips;
 }
 
+void br_kv_horizon_on_question(struct br_kv *kv, bruit_node from, uint8_t flags)
+{
+    if ((flags & (BR_KV_STALE | BR_KV_NEW)) || !br_kv_is_stale(kv))
+        return;
+    kv->actors.stale_meetings = kv->actors.stale_skips = 0;
+    kv->actors.current_peer = from;
+    br_kv_sync_soon(kv, 0, CURRENT_DELAY);
+}
+
 void br_kv_horizon_met_stale(struct br_kv *kv)
 {
-    if (was_away(kv))
-        kv->actors.stale_meetings++;
+    struct br_kv_actors *actors = &kv->actors;
+    if (!was_away(kv))
+        return;
+    if (actors->stale_meetings == 0)
+        actors->first_met_at = br_kv_now(kv);
+    bool has_searched = br_time_since(actors->first_met_at, br_kv_now(kv)) >= SEARCH_TIME;
+    if (has_searched || actors->stale_meetings + 1 < MEETINGS)
+        actors->stale_meetings++;
 }
 
 /* ------------------------------------------------------------------ forgetting */
@@ -318,9 +339,10 @@ void br_kv_horizon_synced(struct br_kv *kv, const struct br_kv_context *theirs)
     bool is_time = kv->actors.collected_at == 0 || br_time_since(kv->actors.collected_at, now) >= step;
     kv->sync.equal_at = now;
     kv->actors.stale_meetings = kv->actors.stale_skips = 0;
-    if (kv->actors.new_meetings < MEETINGS)
-        kv->actors.new_meetings =
-            (kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE)) ? kv->actors.new_meetings + 1 : MEETINGS;
+    if (!(kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE)))
+        kv->actors.new_meetings = MEETINGS;
+    else if (kv->sync.cause == BR_KV_SYNC_DRAWN && kv->actors.new_meetings < MEETINGS)
+        kv->actors.new_meetings++;
     br_kv_context_compared(&kv->store.context);
     if (kv->actors.confirmations_due > 0 && seen >= kv->actors.synced_counter) /* else the peer is outdated */
         kv->actors.confirmations_due--;

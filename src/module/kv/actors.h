@@ -22,8 +22,10 @@ struct br_kv_actors {
     uint32_t former_capacity;
 
     uint32_t stale_meetings; /* while we are stale: comparisons in a row with stale or new peers */
+    bruit_time first_met_at; /* the first of these */
     uint32_t stale_skips;    /* stale peers that we passed over before those */
-    uint32_t new_meetings;   /* the same while we are new */
+    bruit_node current_peer; /* while we are stale: a peer that is neither stale nor new, or 0 */
+    uint32_t new_meetings;   /* while we are new: comparisons in a row with stale or new peers, drawn at random */
     bool has_forgotten;      /* we have forgotten actors, or learnt from a peer that has */
     bruit_time collected_at; /* when we last looked for actors to retire; 0: never */
 };
@@ -60,6 +62,8 @@ bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs);
 void br_kv_horizon_synced(struct br_kv *kv, const struct br_kv_context *theirs);
 /* Should we end this comparison, and look for a current peer first? `flags` are the peer's. */
 bool br_kv_horizon_skip_peer(struct br_kv *kv, uint8_t flags);
+/* A peer has asked for our digest. If it is current, our stale store compares with it next. */
+void br_kv_horizon_on_question(struct br_kv *kv, bruit_node from, uint8_t flags);
 /* Our stale store has met a stale or new one. */
 void br_kv_horizon_met_stale(struct br_kv *kv);
 /* Actors may be missing from our context from now on. */

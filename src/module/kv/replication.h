@@ -37,7 +37,7 @@ enum {
     BR_KV_PUSH = 8,    /* sent without a question */
     BR_KV_STALE = 16,  /* the sender was away for longer than the horizon */
     BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
-    BR_KV_NEW = 64,    /* the sender started without shared data, and has met only new or stale peers */
+    BR_KV_NEW = 64,    /* the sender cannot know what was forgotten: it has met only new or stale peers */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 };
 
@@ -186,6 +186,13 @@ enum br_kv_sync_state {
     BR_KV_SYNC_WANT,     /* asked for keys */
 };
 
+/* How the peer of a comparison was chosen. */
+enum br_kv_sync_cause {
+    BR_KV_SYNC_DRAWN, /* at random */
+    BR_KV_SYNC_NAMED, /* it has joined, or has what we lack */
+    BR_KV_SYNC_TURN,  /* it asked for the comparison, so we do not ask for one in return */
+};
+
 /* Keys of one hash that differ between the two stores. */
 struct br_kv_wanted {
     uint64_t hash;
@@ -199,9 +206,9 @@ struct br_kv_sync {
 
     /* The current comparison. */
     bruit_node node;
+    enum br_kv_sync_cause cause;
     uint64_t salt;
     bruit_time end_at;
-    bool is_turn;       /* the peer asked for it, so we do not ask for one in return */
     bool is_incomplete; /* a key could not be merged, so the contexts must not be joined */
     bool is_reset;      /* we are stale, and drop the values of actors that the peer does not know */
 
@@ -265,6 +272,8 @@ void br_kv_sync_wake(struct br_kv *kv);
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */
 void br_kv_sync_plan_next(struct br_kv *kv);
+/* Sets `node` and `cause` of the comparison that begins now. `node` 0: there is no peer. */
+void br_kv_sync_choose_peer(struct br_kv *kv);
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 bruit_time br_kv_sync_deadline(const struct br_kv *kv);
 void br_kv_sync_tick(struct br_kv *kv);

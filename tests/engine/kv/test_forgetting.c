@@ -17,22 +17,28 @@ static struct br_kv *kv_at(const struct world *w, uint32_t node)
     return br_kv_of(w->nodes[node].engine);
 }
 
-/* Only the stopped member AWAY still holds the last value of `*writer`, which stood for `age` and was just deleted. */
-static struct world *delete_last_value(bruit_time age, uint64_t *writer)
+/* Only the stopped members from AWAY on hold the last value of `*writer`. It stood for `age` and was just deleted. */
+static struct world *delete_last_value_of(uint32_t members, bruit_time age, uint64_t *writer)
 {
     static struct bruit_kv_options options;
     bruit_kv_options_default(&options);
     options.horizon = HORIZON;
     options.actors_kept = 0;
-    struct world *w = kv_cluster_with(1, AWAY + 1, &options, true);
+    struct world *w = kv_cluster_with(1, members, &options, true);
     kv_options = &options;
     kv_put(w, WRITER, "k", "old");
     *writer = kv_stat(w, WRITER).actor;
     world_run(w, age);
     world_kill(w, WRITER);
-    world_kill(w, AWAY);
+    for (uint32_t i = AWAY; i < members; i++)
+        world_kill(w, i);
     kv_delete(w, 0, "k");
     return w;
+}
+
+static struct world *delete_last_value(bruit_time age, uint64_t *writer)
+{
+    return delete_last_value_of(AWAY + 1, age, writer);
 }
 
 /* A store is merged for a horizon after its last comparison, and the peer of that one may have lagged. */
@@ -176,6 +182,66 @@ static void test_who_was_always_alone_takes_nothing_from_a_stale_store(void **st
     world_free(w);
 }
 
+/* Stale members return one after another. Each join invites the others to compare with yet another stale store. */
+static void return_in_a_crowd(uint32_t members, bruit_time interval)
+{
+    uint64_t writer;
+    struct world *w = delete_last_value_of(members, MINUTE, &writer);
+    world_run(w, 3 * HORIZON);
+    for (uint32_t i = AWAY; i < members; i++) {
+        kv_restart(w, i, 0);
+        world_run(w, interval);
+    }
+    world_run(w, 5 * MINUTE);
+    assert_null(kv_get(w, 0, "k"));
+    assert_true(kv_all_equal(w));
+    world_free(w);
+}
+
+static void test_a_crowd_of_stale_stores_brings_nothing_back(void **state)
+{
+    (void)state;
+    return_in_a_crowd(40, 400 * BRUIT_MILLISECOND);
+    return_in_a_crowd(40, 2 * BRUIT_SECOND);
+}
+
+/* Empty members that meet only each other, because each has just joined, still do not know what was forgotten. */
+static void test_a_crowd_of_new_stores_stays_new(void **state)
+{
+    (void)state;
+    struct world *w = return_too_late();
+    uint32_t first = world_add(w);
+    kv_restart(w, first, first);
+    for (unsigned i = 0; i < 10; i++) {
+        kv_restart(w, world_add(w), first);
+        world_run(w, 2 * BRUIT_SECOND);
+    }
+    assert_true(kv_stat(w, first).syncs > 6);
+    assert_int_equal(world_join(w, AWAY, first), 0);
+    world_run(w, 5 * BRUIT_SECOND);
+    assert_null(kv_get(w, first, "k"));
+    world_free(w);
+}
+
+/* A member starts empty, gets a write by gossip, and restarts. Its disk knows no more than an empty one. */
+static void test_a_restart_does_not_make_a_new_store_current(void **state)
+{
+    (void)state;
+    struct world *w = return_too_late();
+    uint32_t newcomer = world_add(w);
+    kv_restart(w, newcomer, newcomer);
+    receive(w, newcomer, (struct br_kv_dot){1, 1}, (struct br_kv_dot){0});
+    world_run(w, BRUIT_SECOND);
+    world_kill(w, newcomer);
+    kv_restart(w, newcomer, AWAY);
+    world_run(w, 20 * BRUIT_SECOND);
+    assert_true(kv_has(w, newcomer, "x", "v"));
+    assert_null(kv_get(w, newcomer, "k"));
+    world_run(w, 3 * MINUTE); /* there is nobody else */
+    assert_true(kv_has(w, AWAY, "x", "v"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +251,9 @@ int main(void)
         cmocka_unit_test(test_a_dropped_value_inherits_nothing),
         cmocka_unit_test(test_a_reset_keeps_the_delete_of_a_value_that_the_peer_has),
         cmocka_unit_test(test_who_was_always_alone_takes_nothing_from_a_stale_store),
+        cmocka_unit_test(test_a_crowd_of_stale_stores_brings_nothing_back),
+        cmocka_unit_test(test_a_crowd_of_new_stores_stays_new),
+        cmocka_unit_test(test_a_restart_does_not_make_a_new_store_current),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

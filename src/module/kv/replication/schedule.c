@@ -66,6 +66,22 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
+/* A stale store ignores joins and turns, which mostly come from stale stores too. It needs a current peer. */
+void br_kv_sync_choose_peer(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    bruit_node named = br_kv_is_stale(kv) ? kv->actors.current_peer : sync->next;
+    if (named != 0 && bruit_host_is_peer(kv->host, named)) {
+        sync->node = named;
+        sync->cause = named == sync->next && sync->next_is_turn ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
+    } else {
+        sync->node = br_kv_random_peer(kv);
+        sync->cause = BR_KV_SYNC_DRAWN;
+    }
+    sync->next = kv->actors.current_peer = 0;
+    sync->next_is_turn = false;
+}
+
 /* Exponential backoff: most obstacles pass soon, but a full store fails every time. */
 static bruit_time retry_delay(struct br_kv *kv)
 {

@@ -74,6 +74,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
     if (theirs.context != 0)
         br_kv_sync_wake(kv);
+    br_kv_horizon_on_question(kv, from, session->flags);
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv);
     bool is_hidden =
         (flags & BR_KV_STALE) &&

@@ -113,11 +113,7 @@ static void start_sync(struct br_kv *kv)
     BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
-    bruit_node node = sync->next != 0 && bruit_host_is_peer(kv->host, sync->next) ? sync->next : 0;
-    sync->is_turn = node != 0 && sync->next_is_turn;
-    sync->next = 0;
-    sync->next_is_turn = false;
-    sync->node = node != 0 ? node : br_kv_random_peer(kv);
+    br_kv_sync_choose_peer(kv);
     sync->at = BRUIT_NEVER;
     if (sync->node == 0)
         return; /* planned again when there is somebody */
@@ -224,7 +220,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         return;
     }
     if (br_kv_horizon_skip_peer(kv, flags)) {
-        sync->is_turn = true; /* a turn would use up one of the peer's skips */
+        sync->cause = BR_KV_SYNC_TURN; /* a turn would use up one of the peer's skips */
         finish_sync(kv, false, "they were away for too long");
         return;
     }
@@ -441,7 +437,7 @@ static void give_turn(struct br_kv *kv)
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
 {
     struct br_kv_sync *sync = &kv->sync;
-    if (!(flags & BR_KV_NEW) || sync->is_turn || sync->yielded_to == sync->node ||
+    if (!(flags & BR_KV_NEW) || sync->cause == BR_KV_SYNC_TURN || sync->yielded_to == sync->node ||
         sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
         return false;
     sync->yielded_to = sync->node;
@@ -482,7 +478,7 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
         br_kv_health_synced(kv, sync->node);
     if (is_complete && has_context(sync))
         join_contexts(kv);
-    if (has_context(sync) && !sync->is_turn)
+    if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
         give_turn(kv);
     if (is_complete && (sync->peer_flags & BR_KV_STALE) && br_kv_is_stale(kv))
         br_kv_horizon_met_stale(kv);
