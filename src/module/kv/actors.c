@@ -7,7 +7,7 @@
  * says so. A store that was not equal with any other for a horizon is *stale*. It does not answer stores that have
  * forgotten actors. When it compares itself with one of them, it drops the values of actors that the other does not
  * know, because these were dropped and forgotten there. It keeps only its own writes that nobody is known to have
- * seen, because nobody can have dropped those.
+ * seen, and those that it has confirmed while it was stale, because nobody can have dropped and forgotten those.
  *
  * Each store measures its own absence: with its monotonic clock while it runs, and with the wall clock over a
  * restart. Clocks of different members are never compared. If a store meets only stale or new stores in several
@@ -30,6 +30,9 @@
 #define SEARCH_TIME (60 * BRUIT_SECOND)
 /* Many members ask one that has just returned. One comparison answers all of them. */
 #define CURRENT_DELAY (100 * BRUIT_MILLISECOND)
+
+/* A stale store confirms the writes of so many actors at most. Each one makes the record "a" longer. */
+#define HELD_ACTORS_MAX 256
 
 /* Actors are retired above this fraction of actors_max, or above actors_kept. */
 #define RETIRE_FRACTION 4
@@ -214,6 +217,21 @@ static bool update_former(struct br_kv *kv, const struct br_kv_context *theirs)
     has_changed = has_changed || kept < kv->actors.former_count;
     kv->actors.former_count = kept;
     return has_changed;
+}
+
+bool br_kv_horizon_hold(struct br_kv *kv, struct br_kv_dot dot)
+{
+    if (!br_kv_is_stale(kv))
+        return true;
+    uint64_t last = last_seen(kv, dot.actor);
+    if (last < dot.counter)
+        return true;
+    if (last != BR_KV_COUNTER_MAX || kv->actors.former_count >= HELD_ACTORS_MAX ||
+        br_kv_actor_add_former(kv, (struct br_kv_dot){dot.actor, dot.counter - 1}) != 0)
+        return false;
+    if (kv->disk.state == BR_KV_DISK_WORKING)
+        br_kv_disk_save_actor(kv);
+    return true;
 }
 
 bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs)

@@ -17,7 +17,7 @@ struct br_kv_actors {
     bruit_time started_at;
     uint64_t synced_counter;  /* another member has seen our writes up to this one */
     uint64_t synced_ms;       /* of the loaded record "a", or of our first one */
-    struct br_kv_dot *former; /* owned; our earlier actors with unseen writes, and the last seen counter */
+    struct br_kv_dot *former; /* owned; other actors whose unseen writes a reset keeps, and the last seen counter */
     uint32_t former_count;
     uint32_t former_capacity;
 
@@ -58,6 +58,8 @@ uint8_t br_kv_horizon_flags(const struct br_kv *kv);
  * without memory.
  */
 bool br_kv_horizon_reset(struct br_kv *kv, const struct br_kv_context *theirs);
+/* Call this before we confirm a peer's write. Returns false if a reset might drop it, so that we must refuse. */
+bool br_kv_horizon_hold(struct br_kv *kv, struct br_kv_dot dot);
 /* A comparison is complete. `theirs` NULL: the peer's context was equal to ours. */
 void br_kv_horizon_synced(struct br_kv *kv, const struct br_kv_context *theirs);
 /* Should we end this comparison, and look for a current peer first? `flags` are the peer's. */

@@ -242,6 +242,29 @@ static void test_a_restart_does_not_make_a_new_store_current(void **state)
     world_free(w);
 }
 
+/* A stale store confirms a write whose writer then loses its disk. The others take that writer for forgotten. */
+static void test_a_reset_keeps_what_the_stale_store_has_confirmed(void **state)
+{
+    (void)state;
+    struct world *w = return_too_late();
+    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2};
+    uint32_t writer = world_add(w), request;
+    kv_restart(w, writer, AWAY);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(kv_put_how(w, writer, "held", "v", &how, &request), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(kv_done(writer, request)->held, 2);
+    world_kill(w, writer);
+    world_kill(w, AWAY);
+    kv_restart(w, AWAY, AWAY);
+    reset(w);
+    world_run(w, MINUTE);
+    assert_true(kv_has(w, 0, "held", "v"));
+    assert_null(kv_get(w, 0, "k"));
+    assert_int_equal(kv_at(w, AWAY)->actors.former_count, 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_a_crowd_of_stale_stores_brings_nothing_back),
         cmocka_unit_test(test_a_crowd_of_new_stores_stays_new),
         cmocka_unit_test(test_a_restart_does_not_make_a_new_store_current),
+        cmocka_unit_test(test_a_reset_keeps_what_the_stale_store_has_confirmed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,7 +173,7 @@ static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, stru
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
         return;
-    if (status != 0)
+    if (status != 0 || !br_kv_horizon_hold(kv, dot))
         br_kv_send_ack(kv, &member.addr, ack, dot, 1);
     else if (br_ring_count(&kv->disk.waits) < BR_KV_WAITS_MAX / 2) /* the other half is for writes of ours */
         br_kv_disk_wait(
