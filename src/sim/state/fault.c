@@ -84,6 +84,18 @@ static bool is_anybody_stale(const struct br_state *state)
     return false;
 }
 
+/* A holder that stayed away for a horizon after a write no longer counts for it: its reset may drop the value. */
+static void release_holder(struct br_write *write, uint32_t node)
+{
+    for (uint32_t i = 1; i < write->holder_count; i++) /* the first is the writer */
+        if (write->holders[i] == node) {
+            write->holders[i] = write->holders[--write->holder_count];
+            if (write->held > 1)
+                write->held--;
+            return;
+        }
+}
+
 /* What it wrote shortly before an absence beyond the horizon it keeps, though others may have seen and deleted it. */
 static void note_absence(struct br_state *state, uint32_t node)
 {
@@ -95,6 +107,8 @@ static void note_absence(struct br_state *state, uint32_t node)
         struct br_write *write = &state->history.writes[i];
         if (write->node == node && write->is_spread && write->time + COMPARING > of->met)
             write->may_return = true;
+        if (write->time + COMPARING > of->met && write->done + state->world.horizon < now)
+            release_holder(write, node);
     }
 }
 
