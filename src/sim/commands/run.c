@@ -133,6 +133,8 @@ static int run_scenario(const struct options *options, const char *path, const s
     }
     running = run->sim;
     br_tool_catch_stop(on_stop);
+    if (scenario->ends_when_decided)
+        br_tool_may_end_early();
     bool is_whole = br_run_all(run);
     running = NULL;
     br_tool_progress_end();

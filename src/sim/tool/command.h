@@ -117,6 +117,8 @@ bool br_tool_stopped(void);
  * br_tool_progress() prints one from the speed of the first seconds.
  */
 void br_tool_expect(double seconds, const char *flags);
+/* The run may end long before all its work is done, so its estimates are upper bounds and say so. */
+void br_tool_may_end_early(void);
 
 /*
  * A bar on stderr, of work of which `share` (0 to 1) is done. Shows nothing in the first second, and nothing at

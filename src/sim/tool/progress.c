@@ -52,9 +52,17 @@ bool br_tool_stopped(void)
 
 static uint64_t started, drawn;
 static double announced; /* seconds; 0: no estimate was printed */
+static bool may_end_early;
+
+void br_tool_may_end_early(void)
+{
+    may_end_early = true;
+}
 
 static void print_duration(double seconds)
 {
+    if (may_end_early)
+        (void)fputs("up to ", stderr);
     if (seconds < 100)
         (void)fprintf(stderr, "%.0f s", seconds);
     else if (seconds < 6000)
@@ -70,7 +78,8 @@ void br_tool_expect(double seconds, const char *flags)
     if (seconds <= LONG_RUN_SECONDS || announced > 0)
         return;
     announced = seconds;
-    (void)fprintf(stderr, "%sbruit-sim: this takes roughly ", drawn != 0 ? "\r\033[K" : "");
+    (void)fprintf(stderr, "%sbruit-sim: this takes %s", drawn != 0 ? "\r\033[K" : "",
+                  may_end_early ? "" : "roughly ");
     print_duration(seconds);
     if (flags != NULL)
         (void)fprintf(stderr, "; less with smaller %s", flags);
@@ -124,4 +133,5 @@ void br_tool_progress_end(void)
         (void)fputs("\r\033[K", stderr);
     started = drawn = 0;
     announced = 0;
+    may_end_early = false;
 }
