@@ -20,6 +20,12 @@
 #define APPLICATION 0x62727569
 #define FORMAT 1
 
+/*
+ * The pages of a smaller batch fit into the cache in any order. Its list would also be one of the small blocks of which
+ * glibc keeps seven of each size for each thread, which adds up to half a megabyte.
+ */
+#define SORTED_MIN 272
+
 /* The functions in use, without "sqlite3_". The library is loaded at run time, so only -data-dir needs it. */
 #define FUNCTIONS(X)                                                                                       \
     X(open_v2)                                                                                             \
@@ -421,7 +427,8 @@ static int compare_ops(const void *left, const void *right)
 /* Writes in the order of keys, so that a page passes through the small cache once. Without memory any order does. */
 static int write_transaction(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
-    const struct bruit_store_op **sorted = calloc(count, sizeof(const struct bruit_store_op *));
+    const struct bruit_store_op **sorted =
+        count < SORTED_MIN ? NULL : calloc(count, sizeof(const struct bruit_store_op *));
     for (size_t i = 0; sorted != NULL && i < count; i++)
         sorted[i] = &ops[i];
     if (sorted != NULL)
