@@ -2,10 +2,11 @@
 """Tables from results: those of the last run in build/bench/, or the committed ones.
 
     bench/render.py              build/bench/*.json -> build/bench/performance.md, which is printed
-    bench/render.py --publish    replaces these results in bench/results.json, and writes docs/performance.md from it
-    bench/render.py --committed  docs/performance.md from bench/results.json, measuring and reading nothing else
+    bench/render.py --publish    replaces these results in bench/results.json, and writes the page from it
+    bench/render.py --committed  the page from bench/results.json, measuring and reading nothing else
 
-The words of the page stand in page.md; a line `{{NAME}}` there becomes the table NAME of this file.
+The page is docs/reference/performance.md. Its words stand in page.md; a line `{{NAME}}` there becomes the table NAME
+of this file.
 """
 import argparse
 import glob
@@ -18,7 +19,7 @@ import common
 ROOT = os.path.join(common.HERE, "..")
 OUT = os.path.join(ROOT, "build", "bench")
 COMMITTED = os.path.join(common.HERE, "results.json")
-PAGE = os.path.join(ROOT, "docs", "performance.md")
+PAGE = os.path.join(ROOT, "docs", "reference", "performance.md")
 NAMES = {"plain": "plain", "comp": "compressed", "sealed": "sealed", "comp+seal": "compressed and sealed",
          "nocomp": "compression off"}
 CASES = {"ping": "ping, answered", "known": "20 known members", "new": "20 new members"}
@@ -504,7 +505,7 @@ def slim(value):
 
 def page(results):
     with open(os.path.join(common.HERE, "page.md")) as f:
-        lines = f.read().split("\n")
+        lines = f.read().replace("](../docs/", "](../").split("\n")
     out = []
     for line in lines:
         name = line[2:-2] if line.startswith("{{") and line.endswith("}}") else None

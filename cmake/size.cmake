@@ -1,4 +1,4 @@
-# Keeps the release build small; included by the top CMakeLists.txt. docs/performance.md has the figures.
+# Keeps the release build small; included by the top CMakeLists.txt. docs/reference/performance.md has the figures.
 
 # These files of the core handle requests, timers and rare messages. Each has less than 1 % of the instructions of
 # bench/library.c. The simulator's own copy stays optimised for speed.

@@ -2,7 +2,8 @@
  * The functions that Python calls through cffi, which also reads this file.
  *
  * A member runs on the thread of <bruit/thread.h>. That thread never enters the interpreter, so it answers probes while
- * Python is busy. Results and events cross to Python as copies, in MessagePack. docs/decisions/0019-python.md says why.
+ * Python is busy. Results and events cross to Python as copies, in MessagePack. docs/internals/decisions/0019-python.md
+ * says why.
  */
 #ifndef BR_PYTHON_BRIDGE_H
 #define BR_PYTHON_BRIDGE_H

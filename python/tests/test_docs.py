@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-PROGRAMS = {f"{page.name}-{number}": text for page in sorted((Path(__file__).parents[2] / "docs").glob("python*.md"))
+PAGES = sorted((Path(__file__).parents[2] / "docs").glob("*/python.md"))
+PROGRAMS = {f"{page.parent.name}-{number}": text for page in PAGES
             for number, text in enumerate(re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL))}
 assert PROGRAMS
 

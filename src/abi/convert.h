@@ -1,6 +1,6 @@
 /*
  * Converts between the structs of a program and those of this library, which may be newer and larger
- * (docs/decisions/0011-growing-abi.md). A function with such a struct has up to three symbols:
+ * (docs/internals/decisions/0011-growing-abi.md). A function with such a struct has up to three symbols:
  *
  *     br_native_member_get     the implementation; in src/, `bruit_member_get(...)` means this one
  *     bruit_member_get_sized   converts by the size that the macro in the public header passes

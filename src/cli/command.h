@@ -1,11 +1,11 @@
 /*
- * A command of the program, and what all commands share (docs/decisions/0015-commands-as-tables.md).
+ * A command of the program, and what all commands share (docs/internals/decisions/0015-commands-as-tables.md).
  *
  * br_command_run() parses the flags, counts the other words and calls the command's function. That function writes a
  * request, calls the agent, and writes its result as text and as JSON. br_command_run() prints the form that the user
  * chose and frees everything, so the function may return at any point. commands/event.c is a short example.
  *
- * Texts and exit codes are those of Serf (docs/wire/serf-agent.md section 7), because scripts read them.
+ * Texts and exit codes are those of Serf (docs/internals/wire/serf-agent.md section 7), because scripts read them.
  */
 #ifndef BR_CLI_COMMAND_H
 #define BR_CLI_COMMAND_H

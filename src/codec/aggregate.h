@@ -1,5 +1,5 @@
 /*
- * The messages of the aggregate module (docs/aggregates.md). Only bruit members receive them.
+ * The messages of the aggregate module (docs/concepts/aggregates.md). Only bruit members receive them.
  *
  *     0xB2 | kind (1) | sender's name (length 1, bytes) | body
  *

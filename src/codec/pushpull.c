@@ -1,5 +1,6 @@
 /*
- * The full state exchange (docs/wire/memberlist.md sections 2.2 and 5.2), and the encoded identities of members.
+ * The full state exchange (docs/internals/wire/memberlist.md sections 2.2 and 5.2), and the encoded identities of
+ * members.
  *
  * An entry differs from an alive message only in the key of the name and in the State before Vsn, so one fragment
  * serves both. A push/pull can have ten thousand entries, so they are first compared with the form of Go's encoder.

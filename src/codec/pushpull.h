@@ -1,6 +1,6 @@
 /*
- * The full state exchange, memberlist's message 6 (docs/wire/memberlist.md section 5.2), and the encoded identity of
- * a member, from which its entry there and its alive message are written.
+ * The full state exchange, memberlist's message 6 (docs/internals/wire/memberlist.md section 5.2), and the encoded
+ * identity of a member, from which its entry there and its alive message are written.
  *
  *     06  header map  entry map * Nodes  UserStateLen raw bytes
  *

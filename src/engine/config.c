@@ -1,8 +1,8 @@
 /*
  * The profiles and the checks of the configuration (<bruit/config.h>).
  *
- * The numbers of the profiles are memberlist's (docs/wire/memberlist.md section 10). Settings that memberlist does
- * not have are explained at their place.
+ * The numbers of the profiles are memberlist's (docs/internals/wire/memberlist.md section 10). Settings that memberlist
+ * does not have are explained at their place.
  */
 #include "base/bytes.h"
 #include "codec/addr.h"
@@ -15,8 +15,8 @@
 #define EARLY_SYNC_BUDGET 32768
 
 /*
- * Of heartbeats: docs/heartbeat.md measures what they do. Arrivals of one member's beats scatter with loss, and a
- * tail that the normal distribution does not have; less than this deviation, and 20 % loss convicts the living.
+ * Of heartbeats: docs/concepts/heartbeats.md measures what they do. Arrivals of one member's beats scatter with loss,
+ * and a tail that the normal distribution does not have; less than this deviation, and 20 % loss convicts the living.
  */
 #define HEARTBEAT_DEVIATION_MIN BRUIT_SECOND
 #define HEARTBEAT_FIRST_INTERVAL (2 * BRUIT_SECOND)

@@ -43,7 +43,8 @@
 
 #define BR_MODULES_MAX 16
 
-/* The versions of memberlist's protocol that we understand: all of them (docs/wire/memberlist.md section 11.1). */
+/* The versions of memberlist's protocol that we understand: all of them (docs/internals/wire/memberlist.md section
+ * 11.1). */
 #define BR_PROTOCOL_MIN 1
 #define BR_PROTOCOL_MAX 5
 

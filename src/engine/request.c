@@ -2,7 +2,7 @@
  * Requests of the program: join, leave, new metadata, keys.
  *
  * Requests that take time are answered by an event. A leave has the stages modules, membership and done
- * (docs/wire/memberlist.md 6.9). Each stage may take the whole timeout, as in memberlist.
+ * (docs/internals/wire/memberlist.md 6.9). Each stage may take the whole timeout, as in memberlist.
  */
 #include "base/check.h"
 #include "base/time.h"

@@ -1,6 +1,6 @@
 /*
- * What is said over a stream, whichever side dialled it (docs/wire/memberlist.md section 5): a ping and its ack, a
- * module's message, or the whole state of one member for that of the other.
+ * What is said over a stream, whichever side dialled it (docs/internals/wire/memberlist.md section 5): a ping and its
+ * ack, a module's message, or the whole state of one member for that of the other.
  */
 #include "engine/stream.h"
 

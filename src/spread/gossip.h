@@ -1,6 +1,6 @@
 /*
  * Gossip: news of members is sent to a few members at a time, until it has been sent often enough to reach everybody
- * (SWIM section 4.1; docs/wire/memberlist.md 8.1, 8.3, 8.4).
+ * (SWIM section 4.1; docs/internals/wire/memberlist.md 8.1, 8.3, 8.4).
  *
  * A *rumour* is an alive, suspect or dead message that waits to be sent. There is at most one about each member: a
  * newer one replaces the older. Only refutations, which are about ourselves, are kept apart, as memberlist does: a
@@ -40,7 +40,7 @@
 /*
  * The most rumours about new members that wait; a further one replaces an old one, and early syncs repair the gap with
  * the bytes that this saves. Sending so many takes over a minute. Without a limit, each of n members that start
- * together queues n rumours (docs/decisions/0022).
+ * together queues n rumours (docs/internals/decisions/0022).
  */
 #define BR_GOSSIP_JOINS_MAX 2000
 

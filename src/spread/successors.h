@@ -1,5 +1,5 @@
 /*
- * Successors: the members that rely on us to tell them news (docs/decisions/0005-ring.md).
+ * Successors: the members that rely on us to tell them news (docs/internals/decisions/0005-ring.md).
  *
  * Gossip to random members alone misses somebody now and then. So all live members are put on a ring, in the order of
  * their identity hashes, which are the same on every machine, and everybody tells news to the next one on it. A member

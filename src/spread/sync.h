@@ -1,13 +1,13 @@
 /*
  * Full state exchange (push/pull): when it takes place, with whom, and what is sent. This is the anti-entropy of Demers
- * et al. (1987); docs/wire/memberlist.md sections 5.2, 6.7, 9.1, 9.2 and 11.2.
+ * et al. (1987); docs/internals/wire/memberlist.md sections 5.2, 6.7, 9.1, 9.2 and 11.2.
  *
  * There are two schedules. The *periodic* exchange is memberlist's: with one random live member every
  * push_pull_interval, which grows with the logarithm of the number of members. The *early* ones are ours: each join
  * that we hear of is followed by one exchange, up to BR_SYNC_EARLY_MAX of them, at intervals of about early_sync_delay
  * and within a budget of bytes a second. The reason: each join is missed by about 1 in 25 of 50 members when there is
- * gossip only (docs/performance.md). The periodic exchange repairs that after 30 s or more, the early one in a fraction
- * of a second.
+ * gossip only (docs/reference/performance.md). The periodic exchange repairs that after 30 s or more, the early one in
+ * a fraction of a second.
  *
  * The engine handles streams, framing and merging.
  */

@@ -40,7 +40,8 @@ def dashboard_queries():
 
 def documented_metrics():
     """From the table in the manual: each metric, with its names in statsd."""
-    rows = re.findall(r"^\| (`(?:bruit|process)_.*?) \|.*\|(.*)\|$", (ROOT / "docs/monitoring.md").read_text(), re.M)
+    page = (ROOT / "docs/operating/monitoring.md").read_text()
+    rows = re.findall(r"^\| (`(?:bruit|process)_.*?) \|.*\|(.*)\|$", page, re.M)
     return {name: re.findall(r"`(.*?)`", keys) for names, keys in rows for name in re.findall(r"`(\w+)", names)}
 
 

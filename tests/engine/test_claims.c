@@ -1,6 +1,6 @@
 /*
- * What is said of members, by gossip: docs/wire/memberlist.md sections 6.2 to 6.6. One member of ours, n0, and a peer
- * that says things to it.
+ * What is said of members, by gossip: docs/internals/wire/memberlist.md sections 6.2 to 6.6. One member of ours, n0,
+ * and a peer that says things to it.
  */
 #include "support/scene.h"
 

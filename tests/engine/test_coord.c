@@ -1,5 +1,6 @@
 /*
- * Network coordinates between whole members, and with a peer that sends nonsense (docs/wire/serf.md, section 10).
+ * Network coordinates between whole members, and with a peer that sends nonsense (docs/internals/wire/serf.md, section
+ * 10).
  */
 #include "codec/serf.h"
 #include "support/peer.h"

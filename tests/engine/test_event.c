@@ -1,5 +1,5 @@
 /*
- * User events: taken once, in the order of their clock, by everybody (docs/wire/serf.md, sections 6 and 7.1).
+ * User events: taken once, in the order of their clock, by everybody (docs/internals/wire/serf.md, sections 6 and 7.1).
  *
  * A small cluster of members with the event module, and a testing peer who says what a Serf agent could say.
  */

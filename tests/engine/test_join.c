@@ -1,6 +1,6 @@
 /*
- * Joining, and repairing early what gossip lost: docs/wire/memberlist.md sections 6.8 and 6.9; docs/protocol.md on
- * early syncs.
+ * Joining, and repairing early what gossip lost: docs/internals/wire/memberlist.md sections 6.8 and 6.9;
+ * docs/reference/differences.md on early syncs.
  */
 #include "support/peer.h"
 

@@ -1,5 +1,6 @@
 /*
- * Queries: asked once, answered by those they are meant for, until their deadline (docs/wire/serf.md, 7.2 to 8.1).
+ * Queries: asked once, answered by those they are meant for, until their deadline (docs/internals/wire/serf.md, 7.2 to
+ * 8.1).
  *
  * A small cluster of members with the query module, and a testing peer who says what a Serf agent could say.
  */

@@ -186,7 +186,7 @@ def replay_query(lab, agent, name, agents):
 
 
 # Serf takes the body of a command that came before the token for another header, and answers twice; the specification
-# wants it skipped (docs/wire/serf-rpc.md 2.3): the second of the two answers is left out.
+# wants it skipped (docs/internals/wire/serf-rpc.md 2.3): the second of the two answers is left out.
 RECORDED = {
     "handshake-bad-version": {}, "handshake-twice": {}, "members-filtered": {}, "auth-when-not-needed": {},
     "header-missing-seq-reuses-previous": {}, "stream-exists": {}, "stream-invalid": {}, "event-str-payload": {},

@@ -95,7 +95,8 @@ test_container() {
     echo "the image runs as pid 1 and reaps orphans"
 }
 
-# Starts the image's command as a runtime would: its user, its files, PID 1. A shell is added, as docs/install.md says.
+# Starts the image's command as a runtime would: its user, its files, PID 1. A shell is added,
+# as docs/operating/install.md says.
 use_image() {
     private_buildah build --isolation chroot -t bruit -f "$top/packaging/Containerfile" "$top/build/static/root"
     root=$(private_buildah mount "$(private_buildah from --pull-never bruit)")

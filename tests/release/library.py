@@ -5,7 +5,7 @@ import shutil
 from support import HERE, RELEASED, ROOT, Case, build_unoptimised, output_of
 
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
-# docs/decisions/0011-growing-abi.md says why these cannot grow.
+# docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
 FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
              "module owner_site sim_link sim_set store_op tag_filter uv_join_result wire_exchange".split())
 # New in 0.2, with their numbers of fields. The first needs a wrapper before it grows; the others are passed in arrays.

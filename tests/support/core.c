@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The LAN profile of docs/wire/memberlist.md section 10, written out because config.c belongs to a higher layer. */
+/* The LAN profile of docs/internals/wire/memberlist.md section 10, written out because config.c belongs to a higher
+ * layer. */
 static struct bruit_config lan_config(uint64_t seed)
 {
     return (struct bruit_config){

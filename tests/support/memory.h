@@ -24,7 +24,7 @@ struct bruit_env test_memory_env(struct test_memory *memory);
 
 /*
  * A seed for a randomised test: BRUIT_TEST_SEED, or 1, so that the same sources give the same result. Prints it. New
- * ones are worth an hour now and then: docs/check.md.
+ * ones are worth an hour now and then: docs/internals/testing.md.
  */
 uint64_t test_seed(void);
 

@@ -1,4 +1,4 @@
-"""Replicated key-value state; docs/state.md has the guarantees."""
+"""Replicated key-value state; docs/concepts/state.md has the guarantees."""
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field

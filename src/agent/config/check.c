@@ -1,7 +1,8 @@
 /*
  * Checks the options and converts them for the engine; see options.h.
  *
- * The order of the checks is Serf's (docs/wire/serf-agent.md section 3.4), so both report the same first error.
+ * The order of the checks is Serf's (docs/internals/wire/serf-agent.md section 3.4), so both report the same first
+ * error.
  */
 #include "agent/config/options.h"
 
@@ -22,7 +23,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The versions of Serf's protocol that its agents speak (docs/wire/serf.md section 14). */
+/* The versions of Serf's protocol that its agents speak (docs/internals/wire/serf.md section 14). */
 #define PROTOCOL_MIN 2
 #define PROTOCOL_MAX 5
 

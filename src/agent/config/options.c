@@ -204,7 +204,7 @@ static const struct br_option table[] = {
     KEY("checks", BR_FLAG_SWITCH, ignored, NULL, "A list of health checks."),
     KEY("service", BR_FLAG_SWITCH, ignored, NULL, "A service of this node."),
     KEY("services", BR_FLAG_SWITCH, ignored, NULL, "A list of services."),
-    /* Serf reads these and does nothing with them (docs/wire/serf-agent.md section 3.3). */
+    /* Serf reads these and does nothing with them (docs/internals/wire/serf-agent.md section 3.3). */
     KEY("disable_coordinates", BR_FLAG_SWITCH, ignored, NULL, NULL),
     KEY("enable_compression", BR_FLAG_SWITCH, ignored, NULL, NULL),
     KEY("msgpackusenewtimeformat", BR_FLAG_SWITCH, ignored, NULL, NULL),
@@ -288,7 +288,7 @@ static bool move_items(struct br_values *target, struct br_values *source)
     return true;
 }
 
-/* Empty and zero values override nothing, and lists are appended (docs/wire/serf-agent.md section 3.1). */
+/* Empty and zero values override nothing, and lists are appended (docs/internals/wire/serf-agent.md section 3.1). */
 static int merge_source(struct br_options *target, struct br_options *source, char *why)
 {
     BR_ASSERT(target != source);

@@ -2,8 +2,8 @@
  * The core of the agent: an engine, an RPC server and a log on one loop, and the features that use them.
  *
  * The core knows no feature by name. Each feature is a table of hooks and RPC commands with a state of its own
- * (docs/decisions/0010-agent-features.md). An idle agent has one thread, and a feature sets a timer only while it has
- * work pending.
+ * (docs/internals/decisions/0010-agent-features.md). An idle agent has one thread, and a feature sets a timer only
+ * while it has work pending.
  */
 #ifndef BR_AGENT_CORE_AGENT_H
 #define BR_AGENT_CORE_AGENT_H

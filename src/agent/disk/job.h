@@ -1,5 +1,5 @@
 /*
- * Runs work that may wait for a disk outside the loop (docs/decisions/0016-disk-jobs.md).
+ * Runs work that may wait for a disk outside the loop (docs/internals/decisions/0016-disk-jobs.md).
  *
  * Each run has a thread of its own. So a hung disk delays only its own file, and an idle agent has no such thread.
  */

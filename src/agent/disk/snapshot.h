@@ -1,6 +1,6 @@
 /*
- * The snapshot file: the known members and the clocks, for the next start of this agent (docs/wire/serf.md section
- * 12).
+ * The snapshot file: the known members and the clocks, for the next start of this agent (docs/internals/wire/serf.md
+ * section 12).
  *
  * It is text in Serf's format, so either program can continue with the file of the other: `alive: NAME ADDR`,
  * `not-alive: NAME`, three clocks, `leave`. Lines are appended. The first is written at once, and later ones half a

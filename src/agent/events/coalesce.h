@@ -1,5 +1,5 @@
 /*
- * Coalesces events before streams and handlers receive them (docs/wire/serf.md section 11).
+ * Coalesces events before streams and handlers receive them (docs/internals/wire/serf.md section 11).
  *
  * Events are collected until 3 s after the first or 1 s after the latest. There is no clock and no timer here: the
  * caller passes the time, and flushes at the deadline. Member events and user events have a coalescer each.

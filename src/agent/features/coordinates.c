@@ -1,4 +1,5 @@
-/* Network coordinates, from which `bruit rtt` estimates round-trip times (docs/wire/serf-rpc.md section 4.15). */
+/* Network coordinates, from which `bruit rtt` estimates round-trip times (docs/internals/wire/serf-rpc.md section
+ * 4.15). */
 #include "agent/features/list.h"
 
 struct coordinate_args {

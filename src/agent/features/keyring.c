@@ -1,6 +1,6 @@
 /*
  * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
- * (docs/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
+ * (docs/internals/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
  */
 #include "agent/features/list.h"
 

@@ -1,4 +1,5 @@
-/* SIGINT and SIGTERM end the agent, and SIGHUP reloads its configuration (docs/wire/serf-agent.md section 4). */
+/* SIGINT and SIGTERM end the agent, and SIGHUP reloads its configuration (docs/internals/wire/serf-agent.md section
+ * 4). */
 #include "agent/features/list.h"
 
 #include <signal.h>

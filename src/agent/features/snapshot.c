@@ -1,6 +1,6 @@
 /*
  * The option -snapshot: keeps members and clocks in a file, and rejoins those members after a restart
- * (docs/wire/serf.md section 12.5).
+ * (docs/internals/wire/serf.md section 12.5).
  */
 #include "agent/features/list.h"
 

@@ -1,6 +1,7 @@
 /*
- * Subscriptions of clients (docs/wire/serf-rpc.md section 4): `stream` for events, `monitor` for the log, `stop` for
- * both, and `respond` for the queries that a stream has delivered. The id of a subscription is its sequence number.
+ * Subscriptions of clients (docs/internals/wire/serf-rpc.md section 4): `stream` for events, `monitor` for the log,
+ * `stop` for both, and `respond` for the queries that a stream has delivered. The id of a subscription is its sequence
+ * number.
  */
 #include "agent/features/list.h"
 

@@ -1,4 +1,5 @@
-/* Decides who may make a request, and how often. It does no I/O. docs/wire/consul-http.md explains the rules. */
+/* Decides who may make a request, and how often. It does no I/O. docs/internals/wire/consul-http.md explains the
+ * rules. */
 #ifndef BR_AGENT_HTTP_GUARD_H
 #define BR_AGENT_HTTP_GUARD_H
 

@@ -1,4 +1,4 @@
-/* The HTTP server: libmicrohttpd on the agent's loop (docs/decisions/0017-http-server.md). */
+/* The HTTP server: libmicrohttpd on the agent's loop (docs/internals/decisions/0017-http-server.md). */
 #ifndef BR_AGENT_HTTP_SERVER_H
 #define BR_AGENT_HTTP_SERVER_H
 

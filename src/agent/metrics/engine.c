@@ -1,4 +1,5 @@
-/* The engine's counters for Prometheus, read at the time of the scrape. docs/monitoring.md has Serf's names. */
+/* The engine's counters for Prometheus, read at the time of the scrape. docs/operating/monitoring.md has Serf's
+ * names. */
 #include "agent/metrics/prometheus.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* Handshake, authentication and dispatch, checked in Serf's order (docs/wire/serf-rpc.md section 2). */
+/* Handshake, authentication and dispatch, checked in Serf's order (docs/internals/wire/serf-rpc.md section 2). */
 #include "agent/rpc/client.h"
 
 /* Far below the limits of open writes and of queued events. */

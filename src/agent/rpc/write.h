@@ -1,5 +1,6 @@
 /*
- * The parts of RPC answers that several commands write, on top of text/pack.h (docs/wire/serf-rpc.md section 1).
+ * The parts of RPC answers that several commands write, on top of text/pack.h (docs/internals/wire/serf-rpc.md section
+ * 1).
  *
  * The blob remembers a failed allocation, and the server checks that before it sends. Serf writes keys in alphabetical
  * order: do the same.

@@ -1,5 +1,5 @@
 /*
- * bruit agg: publishes named numbers and texts, and computes aggregates over all members (docs/aggregates.md).
+ * bruit agg: publishes named numbers and texts, and computes aggregates over all members (docs/concepts/aggregates.md).
  *
  * The first word selects the operation; flags may come before or after it. The agent answers from its own data.
  */

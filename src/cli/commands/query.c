@@ -1,6 +1,6 @@
 /*
- * bruit query: sends a query to the cluster and prints the answers as they arrive (docs/wire/serf-agent.md section
- * 7.4).
+ * bruit query: sends a query to the cluster and prints the answers as they arrive (docs/internals/wire/serf-agent.md
+ * section 7.4).
  */
 #include "cli/query.h"
 #include "cli/tags.h"

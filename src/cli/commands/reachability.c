@@ -1,4 +1,5 @@
-/* bruit reachability: checks whether all alive members answer a ping query (docs/wire/serf-agent.md section 7.6). */
+/* bruit reachability: checks whether all alive members answer a ping query (docs/internals/wire/serf-agent.md section
+ * 7.6). */
 #include "cli/command.h"
 
 #include "cli/member.h"

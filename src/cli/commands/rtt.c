@@ -1,4 +1,5 @@
-/* bruit rtt: estimates the round-trip time between two members from their coordinates (docs/wire/serf-agent.md). */
+/* bruit rtt: estimates the round-trip time between two members from their coordinates
+ * (docs/internals/wire/serf-agent.md). */
 #include "cli/command.h"
 
 #include <bruit/coord.h>

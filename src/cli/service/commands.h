@@ -1,4 +1,4 @@
-/* The commands of service discovery (docs/discovery.md). They use RPC, so the agent needs no -http-addr. */
+/* The commands of service discovery (docs/concepts/services.md). They use RPC, so the agent needs no -http-addr. */
 #ifndef BR_CLI_SERVICE_COMMANDS_H
 #define BR_CLI_SERVICE_COMMANDS_H
 

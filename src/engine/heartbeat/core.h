@@ -1,6 +1,6 @@
 /*
- * Heartbeat gossip in the engine (docs/heartbeat.md): the declarations shared by its files. engine.h has those for
- * other files.
+ * Heartbeat gossip in the engine (docs/concepts/heartbeats.md): the declarations shared by its files. engine.h has
+ * those for other files.
  *
  *      round.c     our own part: start and end, rounds, and who is declared dead
  *      input.c     reads the message of a datagram

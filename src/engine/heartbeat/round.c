@@ -1,6 +1,6 @@
 /*
- * Heartbeat gossip, our own part (docs/heartbeat.md): we start, increment our heartbeat each round, declare silent
- * members dead, and leave.
+ * Heartbeat gossip, our own part (docs/concepts/heartbeats.md): we start, increment our heartbeat each round, declare
+ * silent members dead, and leave.
  */
 #include "base/check.h"
 #include "base/time.h"

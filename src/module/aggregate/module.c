@@ -1,5 +1,5 @@
 /*
- * Aggregates as a module: hooks, options, and our own values (docs/aggregates.md). state.h lists the other
+ * Aggregates as a module: hooks, options, and our own values (docs/concepts/aggregates.md). state.h lists the other
  * files.
  *
  * Messages that cannot be decoded, or whose sender does not carry the module, are counted and dropped. Membership

@@ -1,5 +1,5 @@
 /*
- * How writes travel between members. docs/wire/kv.md has the formats.
+ * How writes travel between members. docs/internals/wire/kv.md has the formats.
  *
  *     replication/message.c     peers, sending, and dispatching what arrives
  *     replication/apply.c       passes writes of others to the store, the disk and the watchers

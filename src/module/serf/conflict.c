@@ -1,6 +1,6 @@
 /*
- * Name conflicts: a module that asks the cluster who has our name, when another address claims it (docs/wire/serf.md,
- * section 8.1).
+ * Name conflicts: a module that asks the cluster who has our name, when another address claims it
+ * (docs/internals/wire/serf.md, section 8.1).
  *
  * There is one question at a time, although the engine may report several claims a second. When we are asked about
  * another member we answer with what the engine knows. Serf would also answer for members that failed within the last

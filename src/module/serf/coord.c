@@ -1,5 +1,6 @@
 /*
- * Network coordinates: a module that estimates the round trip between any two members (docs/wire/serf.md, 10.1).
+ * Network coordinates: a module that estimates the round trip between any two members (docs/internals/wire/serf.md,
+ * 10.1).
  *
  * Our coordinate is part of every ack that we send. When an ack to a probe of ours comes, its round trip and the other
  * member's coordinate adjust our own (vivaldi.h), and the other coordinate is kept. That takes 128 bytes for each

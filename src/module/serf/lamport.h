@@ -1,6 +1,6 @@
 /*
- * Lamport clocks (Lamport 1978) as in Serf (docs/wire/serf.md, section 4): a counter that starts at 1 and moves past
- * every time that it sees.
+ * Lamport clocks (Lamport 1978) as in Serf (docs/internals/wire/serf.md, section 4): a counter that starts at 1 and
+ * moves past every time that it sees.
  */
 #ifndef BR_MODULE_SERF_LAMPORT_H
 #define BR_MODULE_SERF_LAMPORT_H

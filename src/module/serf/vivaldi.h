@@ -1,5 +1,6 @@
 /*
- * Vivaldi: the arithmetic of network coordinates (docs/wire/serf.md, 10.2 to 10.5), without members or messages.
+ * Vivaldi: the arithmetic of network coordinates (docs/internals/wire/serf.md, 10.2 to 10.5), without members or
+ * messages.
  *
  * A client has a position and moves it after each measured round trip to another position, like a body on springs
  * whose rest lengths are the round-trip times. It uses plain IEEE arithmetic in a fixed order, so the same inputs

@@ -1,5 +1,6 @@
 /*
- * The state of the service module (docs/decisions/0014-services.md). Each service is one record in replicated state:
+ * The state of the service module (docs/internals/decisions/0014-services.md). Each service is one record in replicated
+ * state:
  *
  *     key     BR_KV_RESERVED, u8 size of the member's name, that name, the service's ID
  *     value   u8 version (1), u64 seal, the service (codec/service.h)

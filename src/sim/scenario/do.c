@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Agents give a leave that long (docs/wire/serf-agent.md), and linger for Serf's leave_propagate_delay. */
+/* Agents give a leave that long (docs/internals/wire/serf-agent.md), and linger for Serf's leave_propagate_delay. */
 #define LEAVE_TIMEOUT (5 * BRUIT_SECOND)
 #define LINGER BRUIT_SECOND
 

@@ -2,8 +2,8 @@
  * A scenario: a text file that describes a cluster and its faults.
  *
  * It has one statement a line, and `#` begins a comment. Settings describe the cluster. Lines with `at` cause an
- * action or state an expectation at a time. Lines with `never` state what must not happen. docs/scenarios.md explains
- * the language, and `bruit-sim run --language` prints all of it.
+ * action or state an expectation at a time. Lines with `never` state what must not happen. docs/simulator/scenarios.md
+ * explains the language, and `bruit-sim run --language` prints all of it.
  *
  *     nodes 50
  *     loss 2%

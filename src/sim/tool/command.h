@@ -113,7 +113,7 @@ bool br_tool_stopped(void);
 
 /*
  * Before a run: says on stderr how long it will take, if that is over ten seconds. `seconds` is a guess for the
- * machine of docs/performance.md, and `flags` are those that shorten the run. Without such a line,
+ * machine of docs/reference/performance.md, and `flags` are those that shorten the run. Without such a line,
  * br_tool_progress() prints one from the speed of the first seconds.
  */
 void br_tool_expect(double seconds, const char *flags);

@@ -1,6 +1,6 @@
 /*
- * Configuration files and how sources are merged (docs/wire/serf-agent.md sections 3.1 to 3.3). Whole recorded cases
- * are replayed by cases.py; here is what those do not show.
+ * Configuration files and how sources are merged (docs/internals/wire/serf-agent.md sections 3.1 to 3.3). Whole
+ * recorded cases are replayed by cases.py; here is what those do not show.
  */
 #include <setjmp.h>
 #include <stdarg.h>

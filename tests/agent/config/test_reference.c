@@ -1,5 +1,5 @@
 /*
- * Generates the reference in docs/configuration.md from the option table, and fails if the page differs or if the
+ * Generates the reference in docs/reference/options.md from the option table, and fails if the page differs or if the
  * agent refuses an example. With the argument --write it updates the page.
  */
 #include <setjmp.h>
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PAGE BRUIT_TEST_SOURCE "/docs/configuration.md"
+#define PAGE BRUIT_TEST_SOURCE "/docs/reference/options.md"
 #define HEAD "| key | flag | default | example | meaning |\n|---|---|---|---|---|\n"
 
 /* Each is a key, or a flag without one, and its value with ' for ". A switch needs none. */

@@ -1,4 +1,5 @@
-/* The tags file and the keyring file: formats, modes and errors (docs/wire/serf-agent.md sections 6.1 and 6.2). */
+/* The tags file and the keyring file: formats, modes and errors (docs/internals/wire/serf-agent.md sections 6.1 and
+ * 6.2). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

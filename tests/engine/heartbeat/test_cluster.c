@@ -1,6 +1,7 @@
 /*
- * Clusters whose members hear each other's hearts (docs/heartbeat.md): they gather, find out who crashed, believe who
- * comes back, say goodbye, and keep the other detector out. Members of ours alone, on a network that delays and loses.
+ * Clusters whose members hear each other's hearts (docs/concepts/heartbeats.md): they gather, find out who crashed,
+ * believe who comes back, say goodbye, and keep the other detector out. Members of ours alone, on a network that delays
+ * and loses.
  */
 #include "support/world.h"
 

@@ -166,8 +166,8 @@ struct real {
 static const struct real reals[] = {
     /* memberlist 0.2.2, one process on loopback, 4 runs: all within 0.2 to 0.5 s of the first */
     {"memberlist 0.2.2", 100, 9.6, 11.7, 0.5, 0, 0},
-    /* 50 agents of Serf 0.9.4, 6 crashes: 8.31 (7.87 to 8.70) and 8.54 (8.16 to 8.95): docs/performance.md. Earlier
-     * ones had medians of 8.4 and 8.6. */
+    /* 50 agents of Serf 0.9.4, 6 crashes: 8.31 (7.87 to 8.70) and 8.54 (8.16 to 8.95): docs/reference/performance.md.
+     * Earlier ones had medians of 8.4 and 8.6. */
     {"Serf 0.9.4", 50, 7.87, 8.70, 0.5, 8.4, 8.6},
 };
 
@@ -208,7 +208,8 @@ static void test_crashes_are_known_when_real_clusters_know_them(void **state)
     }
 }
 
-/* At rest: 2.00 packets a second and node, as agents of Serf and of bruit (docs/performance.md, agents at rest). */
+/* At rest: 2.00 packets a second and node, as agents of Serf and of bruit (docs/reference/performance.md, agents at
+ * rest). */
 static void test_two_packets_a_second_as_real_agents(void **state)
 {
     (void)state;

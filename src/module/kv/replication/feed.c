@@ -1,8 +1,8 @@
 /*
- * Bursts (docs/decisions/0012-bursts.md). Gossip sends each write several times, and only as fast as its rounds go. So
- * a fast writer gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c), append them
- * to their own logs, and offer them in turn. A member asks for the next batch when it has merged the last one and its
- * disk keeps up: that is the back-pressure.
+ * Bursts (docs/internals/decisions/0012-bursts.md). Gossip sends each write several times, and only as fast as its
+ * rounds go. So a fast writer gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c),
+ * append them to their own logs, and offer them in turn. A member asks for the next batch when it has merged the last
+ * one and its disk keeps up: that is the back-pressure.
  *
  * A *feed* is our state for the burst of one actor:
  *

@@ -26,8 +26,8 @@
  * Data that the peer lacks is sent to it. At the end it is told that it is its turn. It then finds equal roots and
  * also merges the contexts.
  *
- * Cost: some 80 bytes on each level of a path that differs, and some 60 for each key plus its contents. docs/state.md
- * has figures.
+ * Cost: some 80 bytes on each level of a path that differs, and some 60 for each key plus its contents.
+ * docs/concepts/state.md has figures.
  */
 #include "base/bytes.h"
 #include "base/check.h"

@@ -1,5 +1,6 @@
 /*
- * Serf's member status: a module based on the engine's membership (docs/wire/serf.md, sections 4 to 6 and 13).
+ * Serf's member status: a module based on the engine's membership (docs/internals/wire/serf.md, sections 4 to 6 and
+ * 13).
  *
  * The roll (member_table.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left,
  * updated) and what members announce of themselves (join and leave intents: intent.c). A member that stops answering

@@ -2,8 +2,8 @@
  * Recent intents: join and leave intents of members that we do not know yet.
  *
  * An intent can arrive before the alive message of its member. It is kept for a while and applied when the member is
- * known (docs/wire/serf.md, 5.2). Of each name only the intent with the greatest Lamport time is kept. Their number is
- * bounded, since anybody can make up names.
+ * known (docs/internals/wire/serf.md, 5.2). Of each name only the intent with the greatest Lamport time is kept. Their
+ * number is bounded, since anybody can make up names.
  */
 #ifndef BR_MODULE_SERF_STATUS_RECENT_INTENTS_H
 #define BR_MODULE_SERF_STATUS_RECENT_INTENTS_H

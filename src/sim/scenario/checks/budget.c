@@ -1,6 +1,6 @@
 /*
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
- * than the retransmit limit (SWIM section 4.1; docs/wire/memberlist.md 8.3).
+ * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
  * Encrypted packets are measured but not decoded. If the same news returns because the member was forgotten or dead
  * meanwhile, it has a new limit.

@@ -2,13 +2,13 @@
  * Convergence: after the faults, every running node considers exactly the running nodes alive.
  *
  * Two parts of a cluster that have declared each other dead find together because members contact failed ones again
- * (Serf's reconnect: every 30 s with the probability failed : alive; docs/wire/serf.md section 6). So the status
- * module must be present, and this takes minutes. On links with packet loss suspicions come and go, so a suspect
+ * (Serf's reconnect: every 30 s with the probability failed : alive; docs/internals/wire/serf.md section 6). So the
+ * status module must be present, and this takes minutes. On links with packet loss suspicions come and go, so a suspect
  * counts as running.
  *
  * The rule does not apply to nodes that were never told to join; to clones; if nodes returned at other addresses and
  * the others know only the old ones; and to parts that do not remember each other, because all nodes of one started
- * without state while the other was unreachable (docs/scenarios.md, known gaps).
+ * without state while the other was unreachable (docs/simulator/scenarios.md, known gaps).
  */
 #include "sim/scenario/run.h"
 

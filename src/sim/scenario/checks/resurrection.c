@@ -3,7 +3,7 @@
  * incarnation, which only the member itself can create.
  *
  * An engine that has forgotten the member may accept any incarnation. Dead members are remembered for
- * gossip_to_the_dead and no longer; the protocol allows nothing better (docs/scenarios.md, known gaps).
+ * gossip_to_the_dead and no longer; the protocol allows nothing better (docs/simulator/scenarios.md, known gaps).
  */
 #include "sim/scenario/checks/pairs.h"
 
