@@ -37,8 +37,7 @@ static void set_process_limits(struct br_agent *agent)
     if (getenv("UV_THREADPOOL_SIZE") == NULL)
         size =
             (size_t)snprintf(agent->shell_prelude, sizeof agent->shell_prelude, "unset UV_THREADPOOL_SIZE; ");
-    /* One thread resolves names. The disk gets a second one, so that it never waits for a name server. */
-    (void)setenv("UV_THREADPOOL_SIZE", br_options_has_data(&agent->options) ? "2" : "1", 0);
+    (void)setenv("UV_THREADPOOL_SIZE", "1", 0); /* only the sinks of metrics use the pool, for their names */
     if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur >= FILES_WANTED)
         return;
     unsigned inherited = (unsigned)files.rlim_cur;

@@ -1,7 +1,7 @@
 /*
  * The option -data-dir: keeps the state of the engine's modules over a restart (agent/disk/sqlite.h).
  *
- * A thread of libuv's pool writes. It may use only the store, so it posts its log lines to the loop.
+ * A thread of the driver writes. It may use only the store, so it posts its log lines to the loop.
  */
 #include "agent/features/list.h"
 

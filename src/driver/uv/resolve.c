@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "codec/addr.h"
 #include "driver/uv/driver.h"
+#include "driver/uv/work.h"
 
 #include <netdb.h>
 #include <stdio.h>
@@ -15,16 +16,16 @@
 /* Enough for the longest name, an address and a sentence of the other side's; what is longer is cut. */
 #define TEXT_MAX 1024
 
+/* The threads of one join. Each takes the next name that nobody has taken. */
+#define RESOLVERS_MAX 8
+
 struct lookup {
-    uv_getaddrinfo_t request;
-    struct br_uv_join *join;
     const char *text; /* as given */
     struct br_uv_target target;
     const char *wrong; /* what br_uv_target_parse said */
     struct bruit_addr literal;
     struct addrinfo *found;
-    int status;
-    bool is_started;
+    int status; /* of getaddrinfo */
 };
 
 enum phase { RESOLVING, READY, CONTACTING };
@@ -39,8 +40,11 @@ struct br_uv_join {
 
     struct lookup *lookups;
     size_t lookup_count;
-    size_t pending; /* lookups on their way */
-    char *texts;    /* all names, zero-terminated, end to end */
+    struct br_uv_work resolvers[RESOLVERS_MAX];
+    size_t resolver_count;
+    atomic_size_t pending;     /* resolvers that have not ended */
+    atomic_size_t next_lookup; /* the first that no resolver has taken */
+    char *texts;               /* all names, zero-terminated, end to end */
 
     struct bruit_uv_join_result *results;
     size_t *result_lookups; /* of each result, its lookup: for the name we expect there */
@@ -177,7 +181,6 @@ static struct br_uv_join *join_make(const char *const *names, size_t count, size
     for (size_t i = 0; i < count; i++) {
         size_t size = strlen(names[i]) + 1;
         memcpy(text, names[i], size);
-        join->lookups[i].join = join;
         join->lookups[i].text = text;
         text += size;
     }
@@ -187,15 +190,11 @@ static struct br_uv_join *join_make(const char *const *names, size_t count, size
 
 /* ------------------------------------------------------------------ resolving */
 
-static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+/* On the loop, or on any thread once the driver is closed. */
+static void on_resolver_done(void *context)
 {
-    struct lookup *lookup = request->data;
-    struct br_uv_join *join = lookup->join;
-    lookup->status = status;
-    lookup->found = found;
-    BR_ASSERT(join->pending > 0);
-    join->pending--;
-    if (join->pending > 0)
+    struct br_uv_join *join = context;
+    if (atomic_fetch_sub(&join->pending, 1) > 1)
         return;
     if (join->uv == NULL) {
         join_free(join);
@@ -216,17 +215,32 @@ static bool is_literal(struct bruit_addr *out, const struct br_uv_target *target
     return br_addr_parse_ip(out, host) == 0;
 }
 
-static void start_lookup(struct bruit_uv *uv, struct lookup *lookup)
+/* On a resolver's thread. */
+static void resolve_names(void *context)
+{
+    struct br_uv_join *join = context;
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
+    struct bruit_addr unused;
+    for (size_t i; (i = atomic_fetch_add(&join->next_lookup, 1)) < join->lookup_count;) {
+        struct lookup *lookup = &join->lookups[i];
+        if (lookup->wrong == NULL && !is_literal(&unused, &lookup->target, host))
+            lookup->status = getaddrinfo(host, NULL, &resolver_hints, &lookup->found);
+    }
+}
+
+static void start_lookups(struct br_uv_join *join)
 {
     char host[BR_JOIN_NAME_SIZE_MAX + 1];
-    lookup->wrong = br_uv_target_parse(&lookup->target, lookup->text);
-    if (lookup->wrong != NULL || is_literal(&lookup->literal, &lookup->target, host))
-        return;
-    lookup->request.data = lookup;
-    lookup->status = uv_getaddrinfo(uv->loop, &lookup->request, on_found, host, NULL, &resolver_hints);
-    lookup->is_started = lookup->status == 0;
-    if (lookup->is_started)
-        lookup->join->pending++;
+    for (size_t i = 0; i < join->lookup_count; i++) {
+        struct lookup *lookup = &join->lookups[i];
+        lookup->wrong = br_uv_target_parse(&lookup->target, lookup->text);
+        bool is_name = lookup->wrong == NULL && !is_literal(&lookup->literal, &lookup->target, host);
+        if (is_name && join->resolver_count < RESOLVERS_MAX)
+            join->resolver_count++;
+    }
+    join->pending = join->resolver_count;
+    for (size_t i = 0; i < join->resolver_count; i++)
+        br_uv_work_start(&join->resolvers[i], join->uv->loop, resolve_names, on_resolver_done, join);
 }
 
 int bruit_uv_join_names(struct bruit_uv *uv, const char *const *names, size_t count, uint32_t flags,
@@ -252,8 +266,7 @@ int bruit_uv_join_names(struct bruit_uv *uv, const char *const *names, size_t co
     join->context = context;
     join->next = uv->joins.first;
     uv->joins.first = join;
-    for (size_t i = 0; i < count; i++)
-        start_lookup(uv, &join->lookups[i]);
+    start_lookups(join);
     join->phase = join->pending > 0 ? RESOLVING : READY;
     br_uv_post_wake(uv); /* Not now: `done` must not be called before we have returned. */
     return 0;
@@ -297,8 +310,13 @@ static void add_failure(struct br_uv_join *join, const struct lookup *lookup, in
 /* A resolver's answer, in the words that Go has for it. */
 static void add_unknown(struct br_uv_join *join, const struct lookup *lookup)
 {
-    bool is_absent = lookup->status == UV_EAI_NONAME || lookup->status == UV_EAI_NODATA;
-    const char *why = is_absent ? "no such host" : uv_strerror(lookup->status);
+    bool is_absent = lookup->status == EAI_NONAME;
+#ifdef EAI_NODATA
+    is_absent |= lookup->status == EAI_NODATA;
+#endif
+    const char *why = is_absent                     ? "no such host"
+                      : lookup->status == EAI_AGAIN ? "temporary failure"
+                                                    : gai_strerror(lookup->status);
     struct bruit_uv_join_result *result = add_result(join, lookup);
     char reason[TEXT_MAX];
     struct br_text t;
@@ -494,10 +512,9 @@ void br_uv_joins_close(struct bruit_uv *uv)
             join_free(join);
             continue;
         }
-        for (size_t i = 0; i < join->lookup_count; i++) {
-            if (join->lookups[i].is_started)
-                (void)uv_cancel((uv_req_t *)&join->lookups[i].request); /* Too late for one that runs. */
-        }
+        join->next_lookup = join->lookup_count;
+        for (size_t i = 0; i < join->resolver_count; i++)
+            br_uv_work_abandon(&join->resolvers[i]);
     }
 }
 

@@ -1,7 +1,7 @@
 /*
  * Joins by name: resolves every name, contacts every address, and reports all results together.
  *
- * A join has two phases. *Resolving*: literal addresses at once, names with uv_getaddrinfo, all at the same time.
+ * A join has two phases. *Resolving*: literal addresses at once, names on threads (work.h), eight at a time.
  * *Contacting*: bruit_join() with up to 64 addresses at a time, so that a name with a thousand addresses does not
  * open a thousand connections.
  *

@@ -99,31 +99,28 @@ static void pull(struct bruit_uv *uv)
 }
 
 /* On the other thread: the batch is this one's until `done` was called. */
-static void work(uv_work_t *request)
+static void work(void *context)
 {
-    struct bruit_uv *uv = request->data;
+    struct bruit_uv *uv = context;
     struct br_uv_store *store = &uv->store;
     store->status = store->write(store->context, store->ops, store->count);
 }
 
-static void done(uv_work_t *request, int status);
+static void done(void *context);
 
-static bool start(struct bruit_uv *uv)
+static void start(struct bruit_uv *uv)
 {
-    struct br_uv_store *store = &uv->store;
-    store->work.data = uv;
-    /* Fails only without a function. */
-    store->is_busy = uv_queue_work(uv->loop, &store->work, work, done) == 0;
-    return store->is_busy;
+    uv->store.is_busy = true;
+    br_uv_work_start(&uv->store.work, uv->loop, work, done, uv);
 }
 
-static void done(uv_work_t *request, int status)
+static void done(void *context)
 {
-    struct bruit_uv *uv = request->data;
+    struct bruit_uv *uv = context;
     struct br_uv_store *store = &uv->store;
     uint64_t last = store->ops[store->count - 1].token;
     store->is_busy = false;
-    status = status != 0 ? BRUIT_EIO : store->status;
+    int status = store->status;
     uv->stats.wakeups++;
     uv->stats.store_batches++;
     if (status == 0) {
@@ -141,8 +138,10 @@ static void done(uv_work_t *request, int status)
     }
     if (status == 0)
         pull(uv);
-    if (status != 0 || store->count == 0 || !start(uv))
+    if (status != 0 || store->count == 0)
         br_uv_handle_closed(uv);
+    else
+        start(uv);
 }
 
 void br_uv_store_run(struct bruit_uv *uv)
@@ -154,7 +153,7 @@ void br_uv_store_run(struct bruit_uv *uv)
         return;
     pull(uv);
     if (store->count > 0)
-        (void)start(uv);
+        start(uv);
 }
 
 bruit_time br_uv_store_deadline(const struct br_uv_store *store)
@@ -169,8 +168,9 @@ void br_uv_store_close(struct bruit_uv *uv)
         return;
     if (!store->is_busy) {
         pull(uv);
-        if (store->count == 0 || !start(uv))
+        if (store->count == 0)
             return;
+        start(uv);
     }
     uv->handle_count++;
 }

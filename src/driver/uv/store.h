@@ -1,5 +1,5 @@
 /*
- * The disk: passes the engine's writes to the program in batches, on a thread of libuv's pool.
+ * The disk: passes the engine's writes to the program in batches, on another thread (work.h).
  *
  * There is one batch at a time. Later writes wait in the engine and form the next batch. So under load many writes
  * share one wait for the disk (group commit), and a single write does not wait for others.
@@ -11,9 +11,9 @@
 #ifndef BR_UV_STORE_H
 #define BR_UV_STORE_H
 
-#include <bruit/uv.h>
+#include "driver/uv/work.h"
 
-#include <uv.h>
+#include <bruit/uv.h>
 
 struct br_uv_store {
     bruit_uv_store_fn write; /* NULL: there is no store */
@@ -24,7 +24,7 @@ struct br_uv_store {
     size_t bytes;
     uint64_t told;       /* up to this token the engine has its answer */
     bruit_time retry_at; /* of a batch that failed; 0: none has */
-    uv_work_t work;
+    struct br_uv_work work;
     bool is_busy; /* the batch is another thread's */
     int status;   /* what the other thread's attempt gave */
 };

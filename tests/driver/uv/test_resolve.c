@@ -1,6 +1,8 @@
 /* Joins by name: what a name may look like, and what comes back when some resolve and some answer. */
 #include "driver/uv/fake_engine.h"
 
+#include <signal.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* ------------------------------------------------------------------ text */
@@ -311,6 +313,22 @@ static void test_a_closing_driver_reports_its_joins(void **state)
     }
 }
 
+/* libuv's pool would be joined at the child's exit, where its threads do not exist. */
+static void test_a_forked_child_exits_after_a_join_by_name(void **state)
+{
+    int status = -1;
+    test_joins_a_name(state);
+    (void)fflush(NULL);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)signal(SIGSEGV, SIG_DFL);
+        (void)alarm(20);
+        exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
 static void test_refuses_lists_that_are_none(void **state)
 {
     (void)state;
@@ -369,6 +387,7 @@ int main(void)
         cmocka_unit_test(test_leaves_other_joins_alone),
         cmocka_unit_test(test_joins_from_inside_the_callback),
         cmocka_unit_test(test_a_closing_driver_reports_its_joins),
+        cmocka_unit_test(test_a_forked_child_exits_after_a_join_by_name),
         cmocka_unit_test(test_refuses_lists_that_are_none),
         cmocka_unit_test(test_resolves_at_once),
     };
