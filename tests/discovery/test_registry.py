@@ -57,7 +57,8 @@ def test_http_45_registrations_survive_a_crash(lab):
     node.kill()
     node.start()
     same(node.read("agent/services"), services)
-    same(states(node), dict.fromkeys(["service:web", "_node_maintenance", "_service_maintenance:filed"], "critical"))
+    same(states(node), {"service:web": "passing", "_node_maintenance": "critical",
+                        "_service_maintenance:filed": "critical"})
     same(os.stat(data + "/services.state").st_mode & 0o777, 0o600)
     node.kill()
     for content in ('{"version": 1, "services": [{', '{"version": 2}'):

@@ -200,6 +200,19 @@ int br_runner_start(struct br_runner **out, struct br_runners *runners, const st
     return 0;
 }
 
+bruit_time br_runner_period(const struct br_runner *runner)
+{
+    return br_time_add(runner->config.interval, runner->config.timeout);
+}
+
+void br_runner_report_within(struct br_runner *runner, bruit_time time)
+{
+    BR_ASSERT(runner->state == BR_RUNNER_WAITING);
+    bruit_time delay = br_time_since(runner->config.timeout, time);
+    if (delay < uv_timer_get_due_in(&runner->timer) * BRUIT_MILLISECOND)
+        enter_state(runner, BR_RUNNER_WAITING, delay);
+}
+
 void br_runner_stop(struct br_runner *runner)
 {
     if (runner == NULL)

@@ -67,6 +67,12 @@ int br_runner_validate(const struct br_runner_config *config, char why[BR_WHY_MA
 int br_runner_start(struct br_runner **out, struct br_runners *runners, const struct br_runner_config *config,
                     br_runner_fn *on_result, void *context, char why[BR_WHY_MAX]);
 
+/* The longest time from one result to the next. */
+bruit_time br_runner_period(const struct br_runner *runner);
+
+/* Moves the first run forward, so that its result comes within `time`, or as soon as possible. */
+void br_runner_report_within(struct br_runner *runner, bruit_time time);
+
 /* Cancels the current run, kills its script, and frees the runner. No result follows. NULL is allowed. */
 void br_runner_stop(struct br_runner *runner);
 

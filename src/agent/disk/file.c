@@ -53,7 +53,7 @@ static bool sync_folder(const char *path)
     return is_synced;
 }
 
-bool br_file_commit(const char *path, struct bruit_bytes bytes, unsigned mode)
+static bool write_and_rename(const char *path, struct bruit_bytes bytes, unsigned mode, bool syncs)
 {
     char beside[4096];
     if (snprintf(beside, sizeof beside, "%s.new", path) >= (int)sizeof beside) {
@@ -63,6 +63,16 @@ bool br_file_commit(const char *path, struct bruit_bytes bytes, unsigned mode)
     int fd = open(beside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
     if (fd < 0)
         return false;
-    bool is_written = br_file_write(fd, bytes) && fsync(fd) == 0;
-    return close(fd) == 0 && is_written && rename(beside, path) == 0 && sync_folder(path);
+    bool is_written = br_file_write(fd, bytes) && (!syncs || fsync(fd) == 0);
+    return close(fd) == 0 && is_written && rename(beside, path) == 0 && (!syncs || sync_folder(path));
+}
+
+bool br_file_commit(const char *path, struct bruit_bytes bytes, unsigned mode)
+{
+    return write_and_rename(path, bytes, mode, true);
+}
+
+bool br_file_swap(const char *path, struct bruit_bytes bytes, unsigned mode)
+{
+    return write_and_rename(path, bytes, mode, false);
 }

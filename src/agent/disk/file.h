@@ -13,4 +13,7 @@ bool br_file_replace(int fd, struct bruit_bytes bytes);
 /* Writes PATH.new and renames it, so a crash leaves the old or the new content. Returns false with errno set. */
 bool br_file_commit(const char *path, struct bruit_bytes bytes, unsigned mode);
 
+/* The same without waiting for the disk: the file outlives a crash of the process, but maybe not of the host. */
+bool br_file_swap(const char *path, struct bruit_bytes bytes, unsigned mode);
+
 #endif

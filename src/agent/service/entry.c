@@ -284,10 +284,15 @@ void br_local_publish(struct br_local *local)
     struct br_agent *agent = local->agent;
     BR_ASSERT(agent->state != BR_AGENT_STOPPED);
     bruit_time now = br_agent_now(agent);
+    br_local_review_hold(local);
     for (size_t i = 0; i < local->service_count; i++) {
         struct br_local_service *service = local->services[i];
         if (service->publish_at > now)
             continue;
+        if (br_local_is_held(local, service)) {
+            service->publish_at = local->hold_until;
+            continue;
+        }
         int error = publish_service(agent, service->view);
         if (error != 0 && !local->is_refused)
             BR_LOG(agent, ERROR, "Cannot publish the service %s: %s",

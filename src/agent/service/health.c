@@ -18,9 +18,6 @@
 /* Aliases look at the catalogue after this delay. It also bounds the traffic of a cycle across nodes. */
 #define ALIAS_DELAY (100 * BRUIT_MILLISECOND)
 
-/* Above every threshold. */
-#define STREAK_MAX (UINT16_MAX + 1)
-
 size_t br_local_cut_output(struct bruit_bytes text, size_t max)
 {
     if (text.size <= max)
@@ -76,23 +73,46 @@ static void set_check_health(struct br_local_check *check, enum bruit_health hea
         view->health = health;
         service->publish_at = 0;
         schedule_deregistration(check, health);
+        br_local_note_state(check->local, true);
     }
     br_local_wake(check->local, service->publish_at);
 }
 
+void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output)
+{
+    struct bruit_check *view = br_local_check_view(check);
+    (void)replace_output(check, view, br_bytes_string(output)); /* nothing is published yet */
+    if (health != view->health)
+        schedule_deregistration(check, health);
+    view->health = health;
+}
+
 /* ------------------------------------------------------------------ checks that run */
+
+/* A result replaces the deadline of a restored state. Equal results are saved only now and then. */
+static void prolong_state(struct br_local_check *check, bool is_news)
+{
+    bruit_time period = br_runner_period(check->runner);
+    check->is_pending = false;
+    check->expires_at = BRUIT_NEVER;
+    check->valid_until = br_time_add(br_agent_now(check->local->agent), period);
+    if (is_news || br_time_since(check->saved_until, check->valid_until) > period / 4)
+        br_local_note_state(check->local, is_news);
+}
 
 static void on_runner_result(void *context, enum br_runner_status status, struct bruit_bytes output)
 {
     struct br_local_check *check = context;
     int32_t step = status == BR_RUNNER_CRITICAL ? -1 : 1;
     int32_t warning_after = br_schema_number(check->definition, "failures_before_warning");
+    bool is_critical = br_local_check_view(check)->health == BRUIT_HEALTH_CRITICAL;
+    prolong_state(check, check->streak == 0 || (step < 0 && !is_critical));
     if (check->streak == 0) {
-        check->streak = step * STREAK_MAX;
+        check->streak = step * BR_LOCAL_STREAK_MAX;
         check->service->publish_at = 0; /* a check that never passes should say why at once */
     } else if (check->streak * step < 0) {
         check->streak = step;
-    } else if (check->streak * step < STREAK_MAX) {
+    } else if (check->streak * step < BR_LOCAL_STREAK_MAX) {
         check->streak += step;
     }
     if (check->streak >= br_schema_number(check->definition, "success_before_passing"))
@@ -100,8 +120,7 @@ static void on_runner_result(void *context, enum br_runner_status status, struct
                          output);
     else if (-check->streak >= br_schema_number(check->definition, "failures_before_critical"))
         set_check_health(check, BRUIT_HEALTH_CRITICAL, output);
-    else if (warning_after > 0 && -check->streak >= warning_after &&
-             br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
+    else if (warning_after > 0 && -check->streak >= warning_after && !is_critical)
         set_check_health(check, BRUIT_HEALTH_WARNING, output);
 }
 
@@ -191,6 +210,9 @@ static void restart_ttl(struct br_local_check *check)
 {
     bruit_time ttl = br_schema_duration(check->definition, "ttl");
     check->expires_at = ttl == 0 ? BRUIT_NEVER : br_agent_now(check->local->agent) + ttl;
+    if (ttl != 0)
+        br_local_note_state(check->local, check->valid_until == 0);
+    check->valid_until = ttl == 0 ? 0 : check->expires_at;
     br_local_wake(check->local, check->expires_at);
 }
 
@@ -246,6 +268,7 @@ static void review_alias(struct br_local_check *check, const struct br_catalog *
     if (check->streak == 0) /* the first result */
         check->service->publish_at = 0;
     check->streak = 1;
+    check->is_pending = false;
     if (node == NULL || (id[0] != 0 && service == NULL)) {
         (void)snprintf(output, sizeof output, "There is no %s %.200s",
                        node == NULL ? "node" : "service with the ID", node == NULL ? name : id);
@@ -288,7 +311,10 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
         }
         if (check->expires_at <= now) {
             check->expires_at = BRUIT_NEVER;
-            set_check_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_text("TTL expired"));
+            set_check_health(check, BRUIT_HEALTH_CRITICAL,
+                             br_bytes_string(check->runner == NULL
+                                                 ? BR_LOCAL_TTL_EXPIRED
+                                                 : "No result since the restart of the agent"));
         }
         if (check->deregister_at <= now) {
             BR_LOG(local->agent, WARN,
@@ -312,6 +338,7 @@ static void on_local_timer(uv_timer_t *timer)
     br_local_publish(local);
     bruit_time next =
         br_time_min(local->aliases_at, local->store == NULL ? BRUIT_NEVER : local->store->due_at);
+    next = br_time_min(next, local->hold_until);
     for (size_t i = 0; i < local->service_count; i++)
         next = br_time_min(next, local->services[i]->publish_at);
     for (size_t i = 0; i < local->check_count; i++)

@@ -265,10 +265,12 @@ static int apply_options(struct br_local *local, const struct br_options *option
 int br_local_open(struct br_local *local, char why[BR_WHY_MAX])
 {
     BR_ASSERT(local->service_count == 0);
-    local->timer_at = local->aliases_at = BRUIT_NEVER;
+    local->timer_at = local->aliases_at = local->hold_until = BRUIT_NEVER;
     int error = apply_options(local, &local->agent->options, why);
     if (error == 0 && br_options_has_data(&local->agent->options))
         error = br_local_restore(local, why);
+    if (error == 0 && local->store != NULL)
+        error = br_local_resume(local, why);
     if (error == 0)
         br_local_publish(local);
     return error;
@@ -284,6 +286,7 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 
 void br_local_stop(struct br_local *local)
 {
+    br_local_save_last_states(local);
     br_runners_close(local->runners);
     local->runners = NULL;
     for (size_t i = 0; i < local->check_count; i++)
@@ -300,6 +303,7 @@ void br_local_fini(struct br_local *local)
     BR_ASSERT(local->check_count == 0);
     free(local->services);
     free(local->checks);
+    free(local->states);
     free(local->store);
     local->store = NULL;
 }

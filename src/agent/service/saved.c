@@ -3,7 +3,7 @@
  *
  *     {"version": 1, "services": [...], "checks": [...], "maintenance": {service ID or "": reason}}
  *
- * It has no states of checks: after a restart a check is critical until it runs or is reported again.
+ * The states of checks change more often, and have a file of their own (resume.c).
  */
 #include "agent/service/state.h"
 

@@ -4,7 +4,8 @@
  *     local.c    requests and reloads: validates a set of definitions, and then applies it
  *     entry.c    adds, removes and publishes services and checks
  *     health.c   results, thresholds, TTLs, aliases, and the one timer
- *     saved.c    services.state in -data-dir
+ *     saved.c    the definitions of clients in -data-dir
+ *     resume.c   the states of checks in -data-dir
  */
 #ifndef BR_AGENT_SERVICE_STATE_H
 #define BR_AGENT_SERVICE_STATE_H
@@ -18,6 +19,11 @@
 
 /* Bytes of a check's output that other members get. A service with three checks then still fits into a datagram. */
 #define BR_LOCAL_GOSSIPED_OUTPUT_MAX 256
+
+/* Above every threshold. */
+#define BR_LOCAL_STREAK_MAX (UINT16_MAX + 1)
+
+#define BR_LOCAL_TTL_EXPIRED "TTL expired"
 
 /* A reload replaces the definitions from files. Those of clients are saved. */
 enum br_origin { BR_FROM_FILE, BR_FROM_CLIENT };
@@ -43,6 +49,8 @@ struct br_local_check {
     struct br_runner *runner; /* or NULL */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
+    bool is_pending;                      /* its first result after a restart decides what is published */
+    bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
 };
 
@@ -62,6 +70,8 @@ struct br_local {
     size_t service_count, check_count, alias_count;
     struct br_runners *runners;   /* NULL until a check needs them */
     struct br_local_store *store; /* NULL without -data-dir */
+    struct br_local_states *states; /* likewise */
+    bruit_time hold_until;          /* when pending checks count as critical, or BRUIT_NEVER */
     uv_timer_t timer;
     bruit_time timer_at, aliases_at;
     bool is_refused; /* the last attempt to publish failed, and that is logged */
@@ -115,6 +125,9 @@ void br_local_start_check(struct br_local_check *check);
 /* Takes the report of a TTL check. */
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
 
+/* Gives a check the state that it had before a restart. */
+void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output);
+
 /* Has the aliases look at the catalogue again. */
 void br_local_review_aliases(struct br_local *local);
 
@@ -132,5 +145,20 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 /* Starts a save if one is needed and none is running. */
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
+
+/* ------------------------------------------------------------------ resume.c */
+
+/* Restores the states of all checks, before the first is published. Blocks. */
+int br_local_resume(struct br_local *local, char why[BR_WHY_MAX]);
+
+/* Plans a save of the states. Without `is_urgent`, only a deadline has moved. */
+void br_local_note_state(struct br_local *local, bool is_urgent);
+void br_local_save_last_states(struct br_local *local);
+
+/* Whether a pending check keeps the service from being published. */
+bool br_local_is_held(const struct br_local *local, const struct br_local_service *service);
+
+/* Ends the hold if its time is over, or no check is pending. A publication must follow. */
+void br_local_review_hold(struct br_local *local);
 
 #endif

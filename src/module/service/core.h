@@ -52,6 +52,7 @@ struct br_services {
     uint32_t own_count, own_capacity;
     struct br_service_reader *reader; /* owned, or NULL */
     bruit_time repair_at, repair_allowed_at, sweep_at;
+    bruit_time hold_until;  /* of bruit_service_hold(), or 0 */
     bruit_time joined_at;   /* since when we have known another member */
     bruit_time catch_up_at; /* the next extra comparison of a member that has just joined */
     bool is_unannounced;    /* we wrote while no peer could hear it */

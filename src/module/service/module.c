@@ -121,6 +121,8 @@ static bruit_time service_deadline(const void *self)
     const struct br_services *services = self;
     bruit_time next =
         br_time_min(services->catch_up_at, br_time_min(services->repair_at, services->sweep_at));
+    if (services->hold_until != 0)
+        next = br_time_min(next, services->hold_until);
     return next <= bruit_host_now(services->host) ? 0 : next;
 }
 
@@ -140,7 +142,8 @@ static void on_service_time(void *self)
 {
     struct br_services *services = self;
     BR_ASSERT(!services->is_writing);
-    if (services->repair_at <= bruit_host_now(services->host))
+    bool is_hold_over = services->hold_until != 0 && services->hold_until <= bruit_host_now(services->host);
+    if (is_hold_over || services->repair_at <= bruit_host_now(services->host))
         br_service_repair(services);
     if (services->sweep_at <= bruit_host_now(services->host))
         sweep_service_records(services);
@@ -150,6 +153,7 @@ static void on_service_time(void *self)
 
 static bool on_service_leave(void *self)
 {
+    ((struct br_services *)self)->hold_until = 0;
     br_service_own_fini(self);
     br_service_repair(self);
     return false;

@@ -118,7 +118,9 @@ void br_service_repair(struct br_services *services)
     bool repeats = services->is_unannounced && br_kv_next_peer(services->kv, 0) != 0;
     services->is_unannounced &= !repeats;
     services->repair_at = BRUIT_NEVER;
-    while (br_service_key_next(services, br_kv_own_name(services->kv), &key)) {
+    if (services->hold_until <= bruit_host_now(services->host))
+        services->hold_until = 0;
+    while (services->hold_until == 0 && br_service_key_next(services, br_kv_own_name(services->kv), &key)) {
         struct bruit_bytes id;
         uint32_t index;
         (void)br_service_key_split(br_service_key_bytes(&key), &id);
@@ -222,6 +224,16 @@ int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time
             (--services->own_count - index) * sizeof(struct br_buf *));
     if (!br_service_delete(services, br_service_key_bytes(&key)))
         br_service_repair_soon(services);
+    return 0;
+}
+
+int bruit_service_hold(struct bruit_engine *engine, bruit_time duration, bruit_time now)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    if (services == NULL)
+        return br_module_missing(engine, &bruit_service_module);
+    br_host_input(services->host, now);
+    services->hold_until = br_time_add(bruit_host_now(services->host), duration);
     return 0;
 }
 

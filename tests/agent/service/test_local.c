@@ -28,6 +28,11 @@ int __wrap_br_runner_start(struct br_runner **out, struct br_runners *runners,
     runner.timeout = config->timeout;
     return 0;
 }
+
+bruit_time __wrap_br_runner_period(const struct br_runner *started)
+{
+    return runner.interval + runner.timeout;
+}
 /* NOLINTEND */
 
 static int start_agent(void **state)

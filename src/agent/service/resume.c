@@ -1,0 +1,284 @@
+/*
+ * Carries the states of checks over a restart, in DATA-DIR/checks.state:
+ *
+ *     {"version": 1, "wall_ms": N, "uptime_ms": N,
+ *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}}}
+ *
+ * The last two count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
+ * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
+ * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts.
+ *
+ * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
+ * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life.
+ */
+#include "agent/service/state.h"
+
+#include "agent/disk/file.h"
+#include "text/json.h"
+
+#include <stdlib.h>
+
+#define FILE_NAME "checks.state"
+#define FILE_VERSION 1
+
+#define HOLD_TIME (2 * BRUIT_SECOND)
+
+/* The pause between saves that only move deadlines. A crash loses at most this much of a TTL. */
+#define RENEWAL_PAUSE BRUIT_SECOND
+
+/* For each check, the pause between saves of new states. It keeps the printing below a tenth of the time. */
+#define CHANGE_PAUSE (50 * BRUIT_MICROSECOND)
+
+/* A service could not report while the agent was down, so it gets this time before it is deregistered. */
+#define DEREGISTER_DELAY (10 * BRUIT_SECOND)
+
+/* Bytes of all outputs. Escaped, and with the IDs, they stay below BR_JSON_FILE_MAX. */
+#define OUTPUTS_SIZE_MAX ((size_t)256 << 10)
+
+struct br_local_states {
+    struct br_local *local;
+    struct br_saver saver;
+    uv_timer_t timer;
+    bruit_time saved_at, due_at; /* BRUIT_NEVER: the file is current */
+    bool is_failing;
+    char path[];
+};
+
+static bruit_time wall_time(void)
+{
+    uv_timeval64_t wall = {0};
+    (void)uv_gettimeofday(&wall); /* without a clock, no saved state is valid */
+    return (bruit_time)wall.tv_sec * BRUIT_SECOND + (bruit_time)wall.tv_usec * BRUIT_MICROSECOND;
+}
+
+/* ------------------------------------------------------------------ saving */
+
+static void print_check_state(struct br_json *json, struct br_local_check *check, bruit_time now)
+{
+    const struct bruit_check *view = br_local_check_view(check);
+    struct bruit_bytes output = br_bytes_string(view->output);
+    output.size = br_local_cut_output(output, OUTPUTS_SIZE_MAX / check->local->check_count);
+    check->saved_until = check->valid_until;
+    br_json_object(json, check->id);
+    br_json_string(json, "service", check->service->view.id);
+    br_json_string(json, "type", view->type);
+    br_json_string(json, "status", bruit_health_text(view->health));
+    br_json_text(json, "output", output);
+    br_json_printf(json, "streak", "%d", (int)check->streak);
+    br_json_uint(json, "valid_ms", br_time_since(now, check->valid_until) / BRUIT_MILLISECOND);
+    if (check->deregister_at != BRUIT_NEVER)
+        br_json_uint(json, "deregister_ms", br_time_since(now, check->deregister_at) / BRUIT_MILLISECOND);
+    br_json_close(json);
+}
+
+/* A power cut may lose the file. That costs less than a sync for each report. */
+static int write_states(const char *path, struct bruit_bytes content, char why[BR_WHY_MAX])
+{
+    return br_file_swap(path, content, 0600) ? 0 : br_why_errno(why, "write", path);
+}
+
+static void on_states_saved(void *context, const char *failure)
+{
+    struct br_local_states *states = context;
+    if (failure != NULL && !states->is_failing)
+        BR_LOG(states->local->agent, ERROR, "Cannot save the states of the checks: %s", failure);
+    states->is_failing = failure != NULL;
+}
+
+static void save_states(struct br_local_states *states)
+{
+    struct br_local *local = states->local;
+    struct br_json json = {.layout = BR_JSON_COMPACT};
+    bruit_time wall = wall_time(), uptime = uv_hrtime(), now = br_agent_now(local->agent);
+    br_json_object(&json, NULL);
+    br_json_uint(&json, "version", FILE_VERSION);
+    br_json_uint(&json, "wall_ms", wall / BRUIT_MILLISECOND);
+    br_json_uint(&json, "uptime_ms", uptime / BRUIT_MILLISECOND);
+    br_json_object(&json, "checks");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->valid_until != 0)
+            print_check_state(&json, local->checks[i], now);
+    br_json_close_all(&json);
+    states->saved_at = now;
+    states->due_at = BRUIT_NEVER;
+    br_saver_save(&states->saver, (struct br_save){&local->agent->disk, states->path, json.out, write_states,
+                                                   on_states_saved, states});
+}
+
+static void on_states_timer(uv_timer_t *timer)
+{
+    save_states(BR_LIST_OF(timer, struct br_local_states, timer));
+}
+
+void br_local_note_state(struct br_local *local, bool is_urgent)
+{
+    struct br_local_states *states = local->states;
+    if (states == NULL)
+        return;
+    bruit_time due_at = states->saved_at + (is_urgent ? CHANGE_PAUSE * local->check_count : RENEWAL_PAUSE);
+    if (due_at >= states->due_at)
+        return;
+    states->due_at = due_at;
+    br_agent_start_timer(local->agent, &states->timer, on_states_timer,
+                         br_time_since(br_agent_now(local->agent), due_at));
+}
+
+void br_local_save_last_states(struct br_local *local)
+{
+    if (local->states != NULL && (local->check_count > 0 || local->states->due_at != BRUIT_NEVER))
+        save_states(local->states);
+}
+
+/* ------------------------------------------------------------------ pending checks */
+
+bool br_local_is_held(const struct br_local *local, const struct br_local_service *service)
+{
+    for (size_t i = 0; local->hold_until != BRUIT_NEVER && i < service->view.check_count; i++)
+        if (br_local_check(local, service->checks[i].id)->is_pending)
+            return true;
+    return false;
+}
+
+void br_local_review_hold(struct br_local *local)
+{
+    bruit_time now = br_agent_now(local->agent);
+    if (local->hold_until == BRUIT_NEVER)
+        return;
+    for (size_t i = 0; now < local->hold_until && i < local->check_count; i++)
+        if (local->checks[i]->is_pending)
+            return;
+    local->hold_until = BRUIT_NEVER;
+    (void)bruit_service_hold(local->agent->engine, 0, now); /* the agent has the module */
+}
+
+/* ------------------------------------------------------------------ restoring */
+
+static bruit_time read_duration(const json_t *object, const char *key)
+{
+    double ms = json_number_value(json_object_get(object, key));
+    return ms > 0 && ms < 1e13 ? (bruit_time)ms * BRUIT_MILLISECOND : 0;
+}
+
+/*
+ * At least the time since the save. The wall clock may have been set back, and the uptime starts again at a boot, so
+ * the greater result counts.
+ */
+static bruit_time time_since_save(const json_t *root)
+{
+    bruit_time wall = wall_time(), saved_wall = read_duration(root, "wall_ms");
+    bruit_time uptime = uv_hrtime(), saved_uptime = read_duration(root, "uptime_ms");
+    if (uptime >= saved_uptime)
+        return br_time_max(br_time_since(saved_wall, wall), uptime - saved_uptime);
+    return wall > saved_wall ? br_time_max(wall - saved_wall, uptime) : BRUIT_NEVER;
+}
+
+static enum bruit_health read_health(const json_t *saved)
+{
+    enum bruit_health health = BRUIT_HEALTH_PASSING;
+    while (health < BRUIT_HEALTH_CRITICAL &&
+           strcmp(br_schema_text(saved, "status"), bruit_health_text(health)) != 0)
+        health++;
+    return health;
+}
+
+static void restore_check_state(struct br_local_check *check, const json_t *saved, bruit_time age)
+{
+    if (strcmp(br_schema_text(saved, "service"), check->service->view.id) != 0 ||
+        strcmp(br_schema_text(saved, "type"), br_local_check_view(check)->type) != 0)
+        return;
+    bruit_time now = br_agent_now(check->local->agent);
+    bruit_time left = br_time_since(age, read_duration(saved, "valid_ms"));
+    double streak = json_number_value(json_object_get(saved, "streak"));
+    enum bruit_health health = read_health(saved);
+    const char *output = br_schema_text(saved, "output");
+    if (check->runner != NULL && left >= HOLD_TIME) {
+        br_local_resume_check(check, health, output);
+        check->streak = streak >= -BR_LOCAL_STREAK_MAX && streak <= BR_LOCAL_STREAK_MAX ? (int32_t)streak : 0;
+        check->valid_until = check->expires_at = now + br_time_min(left, br_runner_period(check->runner));
+        br_runner_report_within(check->runner, left);
+    } else if (check->runner != NULL) {
+        br_local_resume_check(check, BRUIT_HEALTH_CRITICAL, "");
+    } else if (check->expires_at != BRUIT_NEVER) {
+        bool has_expired = left == 0 && health != BRUIT_HEALTH_CRITICAL;
+        br_local_resume_check(check, has_expired ? BRUIT_HEALTH_CRITICAL : health,
+                              has_expired ? BR_LOCAL_TTL_EXPIRED : output);
+        check->valid_until = br_time_min(check->expires_at, now + left);
+        check->expires_at = left == 0 ? BRUIT_NEVER : check->valid_until;
+    }
+    if (json_object_get(saved, "deregister_ms") != NULL && check->deregister_at != BRUIT_NEVER) {
+        bruit_time delay = br_time_since(age, read_duration(saved, "deregister_ms"));
+        check->deregister_at = br_time_min(check->deregister_at, now + br_time_max(delay, DEREGISTER_DELAY));
+    }
+}
+
+static void restore_saved_states(struct br_local *local, const char *path)
+{
+    struct br_json_file file;
+    char why[BR_WHY_MAX];
+    int error = br_json_file_read(&file, path, why);
+    file.skips_lines = true;
+    if (error == 0)
+        error = br_json_file_parse(&file, why);
+    if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
+        error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
+    bruit_time age = time_since_save(file.root);
+    for (size_t i = 0; error == 0 && i < local->check_count; i++)
+        restore_check_state(local->checks[i],
+                            json_object_get(json_object_get(file.root, "checks"), local->checks[i]->id), age);
+    if (error != 0 && error != BRUIT_ENOENT)
+        BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
+    br_json_file_release(&file);
+}
+
+static void compare_with_record(struct br_local_check *check, const struct bruit_check *published)
+{
+    const struct bruit_check *view = br_local_check_view(check);
+    if (check->is_alias || (check->runner != NULL && check->valid_until == 0)) {
+        check->is_pending = published->health != BRUIT_HEALTH_CRITICAL;
+        if (check->is_alias || !check->is_pending)
+            br_local_resume_check(check, published->health, published->output);
+        if (check->runner != NULL)
+            br_runner_report_within(check->runner, 0);
+    } else if (published->health > view->health) {
+        br_local_resume_check(check, published->health, published->output);
+        check->streak = 0;
+    } else if (published->health == view->health && check->runner != NULL) {
+        br_local_resume_check(check, published->health, published->output); /* a new output wakes watchers */
+    }
+}
+
+static void compare_with_records(struct br_local *local)
+{
+    struct bruit_engine *engine = local->agent->engine;
+    struct bruit_bytes self = br_bytes_string(local->agent->options.name);
+    for (const struct bruit_instance *old = NULL; (old = bruit_service_next(engine, self, old)) != NULL;) {
+        for (size_t i = 0; i < old->service->check_count; i++) {
+            const struct bruit_check *published = &old->service->checks[i];
+            struct br_local_check *check = br_local_check(local, published->id);
+            if (check != NULL && strcmp(check->service->view.id, old->service->id) == 0 &&
+                strcmp(br_local_check_view(check)->type, published->type) == 0)
+                compare_with_record(check, published);
+        }
+    }
+}
+
+int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
+{
+    struct br_agent *agent = local->agent;
+    size_t size = strlen(agent->options.data_dir) + sizeof "/" FILE_NAME;
+    struct br_local_states *states = calloc(1, sizeof *states + size);
+    BR_ASSERT(local->states == NULL);
+    if (states == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    states->local = local;
+    states->due_at = BRUIT_NEVER;
+    (void)snprintf(states->path, size, "%s/" FILE_NAME, agent->options.data_dir);
+    restore_saved_states(local, states->path);
+    compare_with_records(local);
+    local->states = states;
+    if (local->check_count > 0)
+        br_local_note_state(local, false);
+    local->hold_until = br_agent_now(agent) + HOLD_TIME;
+    br_local_wake(local, 0);
+    return bruit_service_hold(agent->engine, HOLD_TIME + BRUIT_SECOND, br_agent_now(agent));
+}

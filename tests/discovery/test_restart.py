@@ -1,0 +1,113 @@
+"""A restart with -data-dir is no outage: checks keep their states, and the agent finds its cluster again."""
+import os
+import signal
+from typing import Any
+
+from harness import Node, becomes, discovery, folder, same, write_file
+from programs import WebServer
+from support import Failure, until
+
+STOPS = {"terminated": {"number": signal.SIGTERM}, "killed": {"number": signal.SIGKILL}}
+
+
+def stop(node: Node, number: int = signal.SIGTERM) -> None:
+    node.process.send_signal(number)
+    node.process.wait()
+    node.drop_rpc()
+
+
+def checks(node: Node) -> dict[str, tuple[str, str]]:
+    return {key: (check["Status"], check["Output"]) for key, check in node.read("agent/checks").items()}
+
+
+def saved(data: str, name: str = "checks.state") -> str:
+    try:
+        with open(os.path.join(data, name), encoding="utf-8") as file:
+            return file.read()
+    except FileNotFoundError:
+        return ""
+
+
+def await_saved(data: str, words: str, name: str = "checks.state") -> None:
+    until(lambda: words in saved(data, name), 30, f"{name} has {words}")
+
+
+def web_server(lab: Any) -> WebServer:
+    server = WebServer(lab.block.address(9))
+    lab.cleanup.callback(server.server_close)
+    return server
+
+
+@discovery(STOPS)
+def test_a_ttl_check_keeps_its_state_when_the_agent_is(lab: Any, number: int) -> None:
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data], config={"check": {"id": "filed", "ttl": "1h", "status": "passing"}})
+    node.register("job", Check={"TTL": "1h"})
+    node.put("agent/check/fail/filed?note=broken")
+    node.put("agent/check/warn/service:job?note=slow")
+    await_saved(data, "slow")
+    stop(node, number)
+    node.start()
+    same(checks(node), {"filed": ("critical", "broken"), "service:job": ("warning", "slow")})
+
+
+@discovery()
+def test_a_restart_does_not_prolong_a_ttl(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)],
+                config={"check": {"id": "job", "ttl": "1s", "status": "passing"}})
+
+    def restart() -> dict[str, tuple[str, str]]:
+        stop(node)
+        node.start()
+        return checks(node)
+    becomes(restart, {"job": ("critical", "TTL expired")})
+
+
+# The file of the states is older than the failure, as after a crash between the two writes.
+@discovery()
+def test_a_failure_that_others_may_have_seen_outlives_a_restart(lab: Any) -> None:
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    node.register("job", Check={"TTL": "1h", "Status": "passing"})
+    await_saved(data, "passing")
+    outdated = saved(data)
+    node.put("agent/check/fail/service:job?note=broken")
+    stop(node)
+    os.replace(write_file(lab, "checks.state", outdated), data + "/checks.state")
+    node.start()
+    same(checks(node), {"service:job": ("critical", "broken")})
+
+
+@discovery()
+def test_damaged_states_do_not_stop_the_agent(lab: Any) -> None:
+    data = folder(lab)
+    os.replace(write_file(lab, "checks.state", '{"version": 1, "checks": {"jo'), data + "/checks.state")
+    node = Node(lab, flags=["-data-dir=" + data], config={"check": {"id": "job", "ttl": "1h"}})
+    same(checks(node), {"job": ("critical", "")})
+    until(lambda: node.log_since(0, "Ignoring .*checks.state"), 30, "a warning")
+
+
+# Release 0.2 saved no states.
+@discovery({"saved": {"has_states": True}, "unsaved": {"has_states": False}})
+def test_a_restart_wakes_no_watcher_with_states(lab: Any, has_states: bool) -> None:
+    data, server = folder(lab), web_server(lab)
+    other = Node(lab, "other")
+    own = [{"http": server.url + "/health", "interval": "1h"}, {"alias_node": "other"}]
+    node = Node(lab, flags=["-data-dir=" + data], join=other, config={"service": {"name": "web", "checks": own}})
+    becomes(lambda: other.instances("web?passing"), ["web"])
+    watch = other.watch("health/service/web")
+    stop(node)
+    if not has_states:
+        os.remove(data + "/checks.state")
+    server.requests.clear()
+    node.start(join=other)
+    until(lambda: server.requests, 30, "the check runs")
+    becomes(lambda: {status for status, _ in checks(node).values()}, {"passing"})
+    node.register("marker")
+    becomes(lambda: other.instances("marker"), ["marker"])
+    if watch.is_answered():
+        raise Failure("the watcher got " + watch.answer().text)
+    server.status = 500
+    stop(node)
+    node.start(join=other)
+    becomes(lambda: other.instances("web?passing"), [])
