@@ -6,7 +6,9 @@
  */
 #include "base/check.h"
 #include "base/time.h"
+#include "codec/addr.h"
 #include "engine/engine.h"
+#include "module/host.h"
 
 /* ---- join ---- */
 
@@ -42,6 +44,18 @@ int bruit_join(struct bruit_engine *engine, const struct bruit_join_target *targ
             br_requests_joined(engine, *request, i, status, br_bytes(NULL, 0));
     }
     return 0;
+}
+
+bool br_host_is_join_target(const struct bruit_host *host, bruit_node node)
+{
+    struct bruit_addr addr = br_core_addr(&host->engine->core, node);
+    for (size_t i = 0; i < BR_JOIN_PLACES; i++) {
+        const struct br_join_request *request = &host->engine->join.requests[i];
+        for (uint32_t j = 0; request->pending > 0 && j < request->count; j++)
+            if (br_addr_equal(&request->results[j].addr, &addr))
+                return true;
+    }
+    return false;
 }
 
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)

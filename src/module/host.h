@@ -38,6 +38,9 @@ struct br_alloc *br_host_alloc(struct bruit_host *host);
 /* During on_member() with BRUIT_CHANGE_CONFLICT: the other address that claims the member's name. */
 struct bruit_addr br_host_claimant(const struct bruit_host *host);
 
+/* Does a bruit_join() that is under way name the address of this member? */
+bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
+
 /* During on_ack(): whether the ack itself says that its sender carries this module. */
 bool br_host_ack_has_module(const struct bruit_host *host);
 

@@ -47,6 +47,7 @@ struct br_kv {
     struct br_kv_log log;
     struct br_kv_feeds feeds;
     struct br_kv_sync sync;
+    struct br_kv_catchup catchup;
     struct br_kv_server server;
     struct br_kv_budget budget;
     struct br_kv_health health;
@@ -54,6 +55,7 @@ struct br_kv {
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
     bool is_started; /* there was a write or a message: too late to configure or load */
     bool is_loaded;  /* at least one record came from the disk */
+    bool has_joined; /* a join of ours has reached another member */
     bool is_leaving;
 
     uint64_t change_base;     /* added to the store's cursors, so that those of an earlier life are invalid */

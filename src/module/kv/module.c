@@ -3,6 +3,7 @@
  *
  * Timers, which exist only when needed:
  *   compare      every sync_interval, with random variation, while there are peers; earlier after a new peer or a gap
+ *   catch up     rounds of pings after a start, and the time to give up
  *   repeat       a question of a comparison without an answer
  *   serve        questions that wait for the budget
  *   requests     missing acknowledgements, and the timeout of a request
@@ -55,8 +56,15 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     struct br_kv *kv = self;
     if (node == bruit_member_self(bruit_host_engine(kv->host)))
         return;
+    br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
     br_kv_expiry_on_member(kv, node, changes);
+}
+
+static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
+{
+    (void)flags;
+    br_kv_catchup_on_joined(self, contacted);
 }
 
 static bool kv_on_leave(void *self)
@@ -79,7 +87,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
-    next = br_time_min(next, br_kv_health_deadline(kv));
+    next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -105,6 +113,7 @@ static void kv_on_time(void *self)
         br_kv_requests_tick(kv);
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
+    br_kv_catchup_tick(kv);
     br_kv_sync_tick(kv);
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
@@ -241,6 +250,7 @@ static void kv_fini(void *self)
     br_kv_requests_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_sync_fini(kv);
+    br_kv_catchup_fini(kv);
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
     br_kv_expiry_fini(kv);
@@ -266,6 +276,7 @@ const struct bruit_module bruit_kv_module = {
     .on_message = br_kv_on_message,
     .deadline = kv_deadline,
     .on_time = kv_on_time,
+    .on_joined = kv_on_joined,
     .on_leave = kv_on_leave,
     .on_stored = on_stored,
 };

@@ -7,6 +7,8 @@
  *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
  *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
  *     replication/schedule.c    comparison with a peer: when, and with which one
+ *     replication/search.c      comparison with a peer: finds one that answers
+ *     replication/catchup.c     the first comparisons after a start; when the store is synced
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
@@ -39,6 +41,10 @@ enum {
     BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
     BR_KV_NEW = 64,    /* the sender cannot know what was forgotten: it has met only new or stale peers */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
+
+    /* In answers, two of these bits have another meaning. */
+    BR_KV_UNSYNCED = 4,     /* the sender is catching up */
+    BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
 };
 
 struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
@@ -250,10 +256,14 @@ struct br_kv_sync {
     bruit_time at;   /* BRUIT_NEVER: none is planned */
     bruit_node next; /* 0: a random peer */
     bool next_is_turn;
+    bruit_time hurry_until;
+    bruit_time failed_at;    /* when a member last failed */
+    uint32_t failed_members; /* in a row, with short pauses */
 
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
     uint32_t failures;         /* incomplete ones in a row */
+    bool was_ignored;          /* the last one began with a peer that did not answer */
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we left to compare with us */
     bruit_time equal_at;       /* the end of the last complete one */
@@ -268,6 +278,10 @@ void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay);
 void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot);
 /* We or a peer have data: ends the long interval of an unused store. */
 void br_kv_sync_wake(struct br_kv *kv);
+/* Begins a comparison with `node` now. One that is under way ends. */
+void br_kv_sync_with(struct br_kv *kv, bruit_node node);
+/* Has the peer ignored the first question of this comparison? */
+bool br_kv_sync_is_unanswered(const struct br_kv *kv);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */
@@ -290,6 +304,42 @@ bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
                      void (*on_key)(struct br_kv *kv, struct br_kv_state *key, void *context), void *context);
 /* Sends `push`. */
 void br_kv_push_flush(struct br_kv *kv);
+
+/* ---- search.c ---- */
+
+void br_kv_ping(struct br_kv *kv, bruit_node to);
+/* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
+void br_kv_search_peer(struct br_kv *kv);
+void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags);
+
+/* ---- catchup.c ---- */
+
+struct br_kv_catchup {
+    bool is_active;
+    bool is_awaited; /* the program is told that the store is not synced */
+    bool is_done;    /* we have caught up in this life */
+    bool seeds_go_first;
+    bool wants_next;                /* a comparison has ended: look for the next peer at once */
+    uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
+    bruit_node source;              /* the synced peer that we have found, or 0 */
+    bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
+    struct br_kv_contact *contacts; /* owned; by node */
+    size_t contact_count;
+    bruit_time round_at;
+    bruit_time give_up_at;
+};
+
+void br_kv_catchup_fini(struct br_kv *kv);
+void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
+/* A peer has answered a ping. */
+void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
+/* The current comparison ends. `is_walked`: it has asked for all that differs. */
+void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
+/* Those of BR_KV_UNSYNCED and BR_KV_HAS_SOURCE that apply to us. */
+uint8_t br_kv_catchup_flags(const struct br_kv *kv);
+bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
+void br_kv_catchup_tick(struct br_kv *kv);
 
 /* ---- mirror.c ---- */
 

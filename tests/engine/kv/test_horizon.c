@@ -550,7 +550,6 @@ static void test_who_never_compared_was_away_too(void **state)
     kv_put(w, 0, "x", "y");
     world_run(w, S / 10);
     assert_true(kv_has(w, newest, "x", "y"));
-    assert_int_equal(kv_stat(w, newest).synced_at, 0);
     world_kill(w, newest);
     kv_delete(w, 0, "x");
     world_run(w, LONG);

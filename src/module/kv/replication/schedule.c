@@ -10,6 +10,9 @@
 #define GAP_DELAY BRUIT_SECOND
 /* A store that has never seen a write compares so much less often. Peers with data still find it. */
 #define UNUSED_FACTOR 30
+/* After a silent peer, or the failure of one member in HURRY_SHARE, comparisons follow each other quickly so long. */
+#define HURRY_TIME (10 * BRUIT_SECOND)
+#define HURRY_SHARE 8
 
 static void plan_sync(struct br_kv *kv, bruit_time delay)
 {
@@ -58,9 +61,31 @@ void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
         br_kv_sync_soon(kv, node, GAP_DELAY);
 }
 
+/* Gossip that goes to dead members is lost. When they are many, comparisons must carry the writes for a while. */
+static void hurry(struct br_kv *kv)
+{
+    if (!kv->sync.is_in_use)
+        return;
+    kv->sync.hurry_until = br_time_add(br_kv_now(kv), HURRY_TIME);
+    br_kv_sync_soon(kv, 0, GAP_DELAY / 2);
+}
+
+static void count_failed_member(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    if (br_time_since(sync->failed_at, br_kv_now(kv)) > HURRY_TIME)
+        sync->failed_members = 0;
+    sync->failed_at = br_kv_now(kv);
+    if (++sync->failed_members * (uint64_t)HURRY_SHARE >
+        bruit_member_alive_count(bruit_host_engine(kv->host)))
+        hurry(kv);
+}
+
 /* A new or returning peer probably has another state than we have. */
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
+    if (changes & BRUIT_CHANGE_FAILED)
+        count_failed_member(kv);
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
         return;
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
@@ -96,4 +121,8 @@ void br_kv_sync_plan_next(struct br_kv *kv)
 {
     if (kv->options.sync_interval != 0)
         plan_sync(kv, kv->sync.failures == 0 ? usual_interval(kv) : retry_delay(kv));
+    if (kv->sync.was_ignored)
+        hurry(kv);
+    else if (kv->sync.failures == 0 && br_kv_now(kv) < kv->sync.hurry_until)
+        br_kv_sync_soon(kv, 0, GAP_DELAY / 2);
 }

@@ -75,7 +75,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     if (theirs.context != 0)
         br_kv_sync_wake(kv);
     br_kv_horizon_on_question(kv, from, session->flags);
-    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv);
+    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv) | br_kv_catchup_flags(kv);
     bool is_hidden =
         (flags & BR_KV_STALE) &&
         ((session->flags & BR_KV_NEW) || (session->flags & (BR_KV_STALE | BR_KV_FORGOT)) == BR_KV_FORGOT);
@@ -133,9 +133,10 @@ static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_
 static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool is_bulk, struct br_reader *r)
 {
     uint32_t leaf_keys = is_bulk ? BULK_LEAF_KEYS : LEAF_KEYS;
-    size_t size = BR_KV_BEGIN_MAX + BR_KV_PATHS_MAX * (80 + 14 * (size_t)leaf_keys);
+    size_t paths = br_reader_left(r) > 8 ? BR_KV_PATHS_MAX : 0; /* a ping has only the salt */
+    size_t size = BR_KV_BEGIN_MAX + paths * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);
-    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST);
+    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST | br_kv_catchup_flags(kv));
     uint64_t salt = br_read_u64(r);
     for (uint32_t i = 0; i < BR_KV_PATHS_MAX && br_reader_left(r) > 0; i++) {
         struct br_kv_path path;

@@ -47,6 +47,7 @@
 
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome);
 static void continue_sync(struct br_kv *kv);
+static void release_sync(struct br_kv *kv);
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags);
 
 static bool has_context(const struct br_kv_sync *sync)
@@ -120,6 +121,7 @@ static void start_sync(struct br_kv *kv)
     kv->is_started = true;
     sync->is_incomplete = false;
     sync->is_reset = false;
+    sync->was_ignored = false;
     sync->peer_flags = 0;
     sync->bulk = 0;
     sync->pushed = 0;
@@ -133,6 +135,22 @@ static void start_sync(struct br_kv *kv)
     br_kv_write_digest(&w, &sync->ours);
     br_kv_write_clock(kv, &w);
     ask_question(kv, BR_KV_SYNC_DIGEST, &w);
+}
+
+void br_kv_sync_with(struct br_kv *kv, bruit_node node)
+{
+    BR_ASSERT(node != 0);
+    bool was_ignored = br_kv_sync_is_unanswered(kv);
+    release_sync(kv);
+    kv->sync.next = node;
+    kv->sync.next_is_turn = false;
+    start_sync(kv);
+    kv->sync.was_ignored = was_ignored;
+}
+
+bool br_kv_sync_is_unanswered(const struct br_kv *kv)
+{
+    return kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.attempts > 1;
 }
 
 /* ------------------------------------------------------------------ asking for paths and keys */
@@ -325,6 +343,10 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
         (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
         return;
     }
+    if (kind == BR_KV_LEAVES && session->id == 0) {
+        br_kv_on_pong(kv, from, session->flags);
+        return;
+    }
     if (kind == BR_KV_KEYS && br_kv_mirrors_on_keys(kv, from, session->id, r)) {
         if (sync->state == BR_KV_SYNC_READY)
             continue_sync(kv);
@@ -437,8 +459,8 @@ static void give_turn(struct br_kv *kv)
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
 {
     struct br_kv_sync *sync = &kv->sync;
-    if (!(flags & BR_KV_NEW) || sync->cause == BR_KV_SYNC_TURN || sync->yielded_to == sync->node ||
-        sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
+    if (!(flags & BR_KV_NEW) || kv->catchup.is_active || sync->cause == BR_KV_SYNC_TURN ||
+        sync->yielded_to == sync->node || sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
         return false;
     sync->yielded_to = sync->node;
     give_turn(kv);
@@ -484,6 +506,9 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
         br_kv_horizon_met_stale(kv);
     else if (is_complete)
         br_kv_horizon_synced(kv, has_context(sync) ? &sync->theirs : NULL);
+    bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
+                     sync->wanted_count == 0;
+    br_kv_catchup_on_compared(kv, is_complete, is_walked);
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->actors.has_forgotten;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
@@ -522,5 +547,7 @@ void br_kv_sync_tick(struct br_kv *kv)
         finish_sync(kv, false, "no answer");
     } else if (sync->repeat_at <= now) {
         send_question(kv);
+        if (sync->state == BR_KV_SYNC_DIGEST)
+            br_kv_search_peer(kv);
     }
 }

@@ -1,0 +1,183 @@
+/* A member that has just started must not take its empty store for the state of the cluster. */
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static bool is_synced(const struct world *w, uint32_t node)
+{
+    return bruit_kv_is_synced(w->nodes[node].engine);
+}
+
+static size_t synced_events(const struct world *w, uint32_t node)
+{
+    return world_events(w, node, BRUIT_EVENT_KV_SYNCED, NULL, 0);
+}
+
+static uint32_t start_expecting(struct world *w)
+{
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    assert_true(is_synced(w, node));
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    assert_false(is_synced(w, node));
+    world_settle(w, node);
+    return node;
+}
+
+/* Runs for `duration`. None of the members from `first` on may be synced without the key. */
+static void run_without_empty_answer(struct world *w, uint32_t first, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end;) {
+        world_run(w, 5 * MS);
+        for (uint32_t i = first; i < w->count; i++)
+            assert_true(!is_synced(w, i) || kv_has(w, i, "db", "up"));
+    }
+}
+
+/* 27 of 30 members have died and still count as alive. Six replacements join through a survivor. */
+static void test_newcomers_sync_among_dead_members(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 30);
+    kv_put(w, 0, "db", "up");
+    world_run(w, S);
+    for (uint32_t i = 3; i < 30; i++)
+        world_kill(w, i);
+    for (uint32_t i = 0; i < 6; i++)
+        assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    run_without_empty_answer(w, 30, 500 * MS);
+    for (uint32_t i = 30; i < 36; i++) {
+        assert_true(is_synced(w, i));
+        assert_int_equal(synced_events(w, i), 1);
+    }
+    world_free(w);
+}
+
+/* The seed hangs right after the joins. The newcomers reach each other, but that proves nothing. */
+static void test_newcomers_wait_for_a_slow_seed(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(2, 1);
+    w->latency = 20 * MS;
+    kv_put(w, 0, "db", "up");
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    while (world_state(w, 3, 0) != BRUIT_ALIVE)
+        world_run(w, MS);
+    world_pause(w, 0);
+    run_without_empty_answer(w, 1, 2500 * MS);
+    assert_false(is_synced(w, 3));
+    world_resume(w, 0);
+    run_without_empty_answer(w, 1, 2 * S);
+    for (uint32_t i = 1; i < 4; i++)
+        assert_true(is_synced(w, i));
+    world_free(w);
+}
+
+/* A whole cluster starts at once. Nobody is synced, and each member has a part of the state. */
+static void test_members_that_start_together_compare_with_each_other(void **state)
+{
+    (void)state;
+    struct world *w = kv_world(3);
+    for (uint32_t i = 0; i < 5; i++)
+        (void)start_expecting(w);
+    kv_put(w, 0, "db", "up");
+    for (uint32_t i = 1; i < 5; i++)
+        assert_int_equal(world_join(w, i, 0), 0);
+    run_without_empty_answer(w, 0, 2 * S);
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_true(is_synced(w, i));
+        assert_int_equal(world_traced(w, i, "Check the seeds"), 0);
+    }
+    world_free(w);
+}
+
+static void test_silent_seeds_end_the_wait_with_a_warning(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(4, 1);
+    kv_put(w, 0, "db", "up");
+    uint32_t node = start_expecting(w);
+    world_run(w, 30 * S - MS);
+    assert_false(is_synced(w, node));
+    world_run(w, MS);
+    assert_true(is_synced(w, node));
+    assert_int_equal(synced_events(w, node), 1);
+    assert_int_equal(world_traced(w, node, "Check the seeds"), 1);
+    assert_int_equal(world_join(w, node, 0), 0); /* late, but just as quick */
+    world_run(w, 200 * MS);
+    assert_true(kv_has(w, node, "db", "up"));
+    assert_int_equal(synced_events(w, node), 1);
+    world_free(w);
+}
+
+static void test_nothing_to_wait_for_among_members_without_state(void **state)
+{
+    (void)state;
+    static const struct bruit_module *const plain[] = {&bruit_status_module};
+    struct world *w = kv_world(5);
+    uint32_t seed = world_add(w);
+    w->nodes[seed].config.modules = plain;
+    w->nodes[seed].config.module_count = 1;
+    assert_int_equal(world_start(w, seed), 0);
+    uint32_t node = start_expecting(w), lonely = start_expecting(w);
+    assert_int_equal(world_join(w, node, seed), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[lonely].engine, false, w->now), 0);
+    world_run(w, 100 * MS);
+    assert_true(is_synced(w, node));
+    assert_true(is_synced(w, lonely));
+    world_free(w);
+}
+
+static void test_a_member_that_has_caught_up_stays_synced(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(6, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(bruit_kv_expect_join(w->nodes[i].engine, true, w->now), 0);
+        assert_true(is_synced(w, i));
+    }
+    world_free(w);
+}
+
+/* Gossip goes to dead members and is lost, and so do the comparisons that should repair that. */
+static void test_writes_reach_the_survivors_of_a_mass_failure(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        struct world *w = kv_cluster(seed, 30);
+        kv_put(w, 0, "db", "up");
+        world_run(w, 12 * S);
+        for (uint32_t i = 0; i < 30; i++)
+            if (i % 3 != 0)
+                world_kill(w, i);
+        for (uint32_t i = 0; i < 30; i += 3) {
+            char key[] = {'k', (char)('a' + i / 3), 0};
+            kv_put(w, i, key, "new");
+            /* The first writes are made before anybody knows of a failure. */
+            assert_true(world_wait(w, kv_all_equal, (i < 6 ? 20 : 5) * S));
+            world_run(w, S);
+        }
+        world_free(w);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_newcomers_sync_among_dead_members),
+        cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
+        cmocka_unit_test(test_members_that_start_together_compare_with_each_other),
+        cmocka_unit_test(test_silent_seeds_end_the_wait_with_a_warning),
+        cmocka_unit_test(test_nothing_to_wait_for_among_members_without_state),
+        cmocka_unit_test(test_a_member_that_has_caught_up_stays_synced),
+        cmocka_unit_test(test_writes_reach_the_survivors_of_a_mass_failure),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
