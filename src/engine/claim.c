@@ -457,15 +457,23 @@ int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspe
 
 /* ---- dead and left ---- */
 
+static int tell_verdict(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead,
+                        enum br_telling telling)
+{
+    uint32_t name = name_number(engine, slot);
+    if (telling == BR_TELL_SUSPECT)
+        return br_gossip_suspect(&engine->gossip, name, dead->incarnation, dead->from, engine->core.now);
+    return br_gossip_dead(&engine->gossip, name, dead->incarnation, dead->from, engine->core.now);
+}
+
 static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead,
-                       enum bruit_state state)
+                       enum bruit_state state, enum br_telling telling)
 {
     BR_ASSERT(!is_self(engine, slot) || engine->core.leaving);
     BR_ASSERT_SLOW(dead->incarnation >= engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
     uint64_t checksum_before = core->view.checksum;
-    int status =
-        br_gossip_dead(&engine->gossip, name_number(engine, slot), dead->incarnation, dead->from, core->now);
+    int status = tell_verdict(engine, slot, dead, telling);
     if (status != 0)
         return status;
     uint32_t changes = br_transition_change((enum bruit_state)core->view.state[slot], state);
@@ -486,12 +494,23 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *dead)
         return 0;
     enum bruit_state state = br_bytes_equal(dead->node, dead->from) ? BRUIT_LEFT : BRUIT_DEAD;
     switch (verdict_of(engine, slot, state, dead->incarnation)) {
-    case BR_BECOME: return become_dead(engine, slot, dead, state);
+    case BR_BECOME: return become_dead(engine, slot, dead, state, BR_TELL_DEAD);
     case BR_REFUTE: return refute(engine, dead->incarnation, "a dead", dead->from);
     case BR_CONFIRM:
     case BR_IGNORE: break;
     }
     return 0;
+}
+
+int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, enum br_telling telling)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(!is_self(engine, slot));
+    BR_ASSERT(br_view_is_live(&core->view, slot));
+    struct br_dead dead = {.incarnation = core->view.incarnation[slot],
+                           .node = br_core_name(core, slot),
+                           .from = br_core_name(core, core->self)};
+    return become_dead(engine, slot, &dead, BRUIT_DEAD, telling);
 }
 
 /* ---- reaping ---- */

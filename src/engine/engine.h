@@ -196,6 +196,15 @@ int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_aliv
 int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspect);
 int br_claim_dead(struct bruit_engine *engine, const struct br_dead *dead);
 
+/* What the others hear of a verdict of ours. */
+enum br_telling {
+    BR_TELL_DEAD,
+    BR_TELL_SUSPECT, /* a quiet verdict: the member is dead for us alone, and may still refute */
+};
+
+/* Our own verdict that a live member is dead: 0, or BRUIT_ENOMEM. */
+int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, enum br_telling telling);
+
 /* Our own alive, at the start and with new metadata, with the next incarnation. */
 int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity);
 

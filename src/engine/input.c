@@ -287,21 +287,22 @@ static void tick_probe(struct bruit_engine *engine)
     }
 }
 
-/* Declares suspects dead that have not refuted in time (section 6.4). */
+/*
+ * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
+ * refutation, so the verdict is quiet.
+ */
 static void tick_suspicion(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     uint32_t slot;
     uint32_t confirmations;
     while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
-        struct br_dead dead = {.incarnation = core->view.incarnation[slot],
-                               .node = br_core_name(core, slot),
-                               .from = br_core_name(core, core->self)};
-        BR_TRACE(&core->tracer, suspicion_expired, .node = dead.node, .confirmations = confirmations);
-        if (br_claim_dead(engine, &dead) == 0)
+        BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
+                 .confirmations = confirmations);
+        if (br_claim_verdict(engine, slot, engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
             continue;
         /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
-        br_suspicion_start(&engine->suspicion, slot, dead.from, core->now);
+        br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
         return;
     }
 }

@@ -204,11 +204,45 @@ static void test_without_the_guard_a_stall_is_nothing(void **state)
     world_free(w);
 }
 
+/* What n0 gossips about x when its suspicion of x expires. */
+static bool gossips_death(bool is_healthy)
+{
+    struct world *w = world_new(29);
+    struct br_dead dead;
+    w->config.probe_interval = 0; /* no probe changes its health */
+    uint32_t a = world_add(w);
+    assert_int_equal(world_start(w, a), 0);
+    struct peer *p = peer_new(w, a, "p", 1);
+    struct br_alive x = peer_other(p, "x", 1, 1);
+    peer_alive(p, 1);
+    peer_add_alive(p, &x);
+    if (!is_healthy)
+        peer_suspect(p, "n0", 1, "p");
+    peer_suspect(p, "x", 1, "p");
+    assert_int_equal(peer_send(p), 0);
+    assert_int_equal(world_stats(w, a).health, is_healthy ? 0 : 1);
+    world_run(w, 10 * S);
+    assert_int_equal(world_state_of(w, a, "x"), BRUIT_DEAD);
+    peer_hear_at(p, NULL);
+    bool has_told = peer_heard_dead(p, "x", &dead);
+    peer_free(p);
+    world_free(w);
+    return has_told;
+}
+
+static void test_a_member_in_bad_health_keeps_its_verdict_to_itself(void **state)
+{
+    (void)state;
+    assert_true(gossips_death(true));
+    assert_false(gossips_death(false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_stopped_member_accuses_nobody),
         cmocka_unit_test(test_a_little_late_is_no_stall),
+        cmocka_unit_test(test_a_member_in_bad_health_keeps_its_verdict_to_itself),
         cmocka_unit_test(test_a_pending_probe_gets_the_gap_back),
         cmocka_unit_test(test_a_drained_ack_does_not_hide_the_stall),
         cmocka_unit_test(test_a_suspect_gets_the_gap_back),
