@@ -321,27 +321,17 @@ if(BRUIT_AGENT)
     foreach(target br-agent br-cli bruit)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
     endforeach()
-    # These folders run once or wait for the system, so their size counts more than their speed.
-    file(GLOB_RECURSE cold src/agent/consul/*.c src/agent/http/*.c
-        src/cli/*.c src/agent/config/*.c src/agent/core/*.c src/agent/disk/*.c src/agent/events/*.c
-        src/agent/check/*.c src/agent/log/*.c src/agent/mdns/*.c src/agent/metrics/*.c)
-    file(GLOB cold_services src/agent/service/*.c src/agent/features/services.c
-        src/module/service/*.c src/codec/service.c)
-    list(APPEND cold ${cold_services})
-    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
-    # The page is part of the program, and what serves it is cold too.
+    # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)
     set(page_table ${CMAKE_CURRENT_BINARY_DIR}/generated/page_files.inc)
     add_custom_command(OUTPUT ${page_table} DEPENDS ${page} cmake/embed.cmake VERBATIM
         COMMAND ${CMAKE_COMMAND} -D FOLDER=${CMAKE_CURRENT_SOURCE_DIR}/src/agent/page -D OUTPUT=${page_table}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/cmake/embed.cmake)
     target_sources(br-agent PRIVATE ${page_table})
-    file(GLOB cold src/agent/api/*.c src/agent/doctor/*.c src/text/reply.c)
-    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
 endif()
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
-    include(cmake/size.cmake)
+    include(cmake/relocations.cmake)
 endif()
 
 if(BRUIT_PYTHON OR (BRUIT_TESTS AND BRUIT_UV AND BRUIT_SIM))
