@@ -21,7 +21,7 @@
  * Otherwise both sides exchange entries.
  *
  * Numbers without a size are varints, least significant seven bits first. Form and bounds are checked here, and the
- * whole message is read once before anything of it is used. detect/heartbeat.h says what the numbers mean, and
+ * whole message is read once before anything of it is used. detect/heartbeat/silence.h says what the numbers mean, and
  * spread/digest.h who is sent what.
  */
 #ifndef BR_CODEC_HEARTBEAT_H

@@ -371,12 +371,15 @@ static int add_own_record(struct bruit_engine *engine, const struct br_alive *id
 
 int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity)
 {
+    if (engine->core.self == 0 && is_vetoed(engine, identity))
+        return BRUIT_EINVAL;
+    return engine->detector->announce(engine, identity);
+}
+
+int br_claim_alive_self(struct bruit_engine *engine, const struct br_alive *identity)
+{
     struct br_core *core = &engine->core;
     struct br_alive alive = *identity;
-    if (core->self == 0 && is_vetoed(engine, identity))
-        return BRUIT_EINVAL;
-    if (br_heartbeat_is_on(engine))
-        return br_heartbeat_self(engine, identity);
     if (core->incarnation == UINT32_MAX)
         return BRUIT_EFULL;
     alive.incarnation = core->incarnation + 1;
@@ -534,9 +537,7 @@ void br_claim_reap(struct bruit_engine *engine)
             continue;
         }
         br_hosts_changed(engine, slot, BRUIT_CHANGE_FORGOTTEN);
-        if (br_heartbeat_is_on(engine))
-            br_heartbeat_forget(engine, slot);
-        BR_ASSERT(core->view.suspicion[slot] == 0);
+        engine->detector->forget(engine, slot);
         br_view_remove(&core->view, slot);
     }
 }

@@ -34,8 +34,6 @@ static int copy_config(struct bruit_engine *engine, const struct bruit_config *c
     c->label = copy_bytes(&at, config->label.data, config->label.size);
     c->name = copy_bytes(&at, config->name.data, config->name.size);
     BR_ASSERT_SLOW(at == engine->strings + engine->strings_size);
-    if (c->detector == BRUIT_DETECTOR_HEARTBEAT)
-        c->probe_interval = 0;
     if (c->bind_port == 0)
         c->bind_port = c->advertise.port;
     /* Borrowed for the call only: keys go into the keyring, metadata into the view. */
@@ -75,6 +73,9 @@ static void init_wire(struct bruit_engine *engine)
 static void init_machines(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
+    bool beats = core->config.detector == BRUIT_DETECTOR_HEARTBEAT;
+    engine->detector = beats ? &br_heartbeat_detector : &br_swim_detector;
+    engine->stall_threshold = engine->detector->stall_threshold(&core->config);
     br_rng_init(&engine->rng, core->config.seed, "members");
     br_engine_heartbeat_init(engine, now);
     br_awareness_init(&engine->awareness, core);

@@ -7,7 +7,7 @@
  *      request.c  join, leave, metadata, keys            event.c    events
  *                       \                                   /
  *      claim.c     carries out what an alive, suspect or dead message says of a member
- *      heartbeat/  all that is different with heartbeats; engine/heartbeat/core.h is the map of it
+ *      swim.c      SWIM as a detector                   heartbeat/  the other detector; its core.h is the map
  *      exchange.c  writes and merges the push/pull message
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
@@ -23,11 +23,12 @@
 #include "base/ring.h"
 #include "codec/frame.h"
 #include "codec/packet.h"
-#include "detect/answer.h"
-#include "detect/awareness.h"
-#include "detect/heartbeat.h"
-#include "detect/probe.h"
-#include "detect/suspicion.h"
+#include "detect/detector.h"
+#include "detect/heartbeat/silence.h"
+#include "detect/swim/answer.h"
+#include "detect/swim/awareness.h"
+#include "detect/swim/probe.h"
+#include "detect/swim/suspicion.h"
 #include "engine/misuse.h"
 #include "engine/stream.h"
 #include "member/core.h"
@@ -115,14 +116,18 @@ struct bruit_engine {
     uint8_t *strings;  /* copies of what the configuration points to */
     size_t strings_size;
 
-    /* With BRUIT_DETECTOR_HEARTBEAT only; then awareness, suspicion, probe and answer are idle. */
+    const struct br_detector *detector;
+    bruit_time stall_threshold; /* the detector's */
+    /* Of the heartbeat detector: */
     struct br_heartbeat heartbeat;
     struct br_digest digest;
     struct br_ring heartbeat_sends; /* struct br_user_send: answers */
+    /* Of SWIM: */
     struct br_awareness awareness;
     struct br_suspicion suspicion;
     struct br_probe probe;
     struct br_answer answer;
+
     struct br_gossip gossip;
     struct br_broadcast broadcast;
     struct br_sync sync;
@@ -164,14 +169,8 @@ struct bruit_engine {
     enum br_leave_stage leave_stage;
     bruit_time leave_timeout; /* of each stage */
     bruit_time leave_deadline;
-    /*
-     * SWIM: br_gossip_watch() of our goodbye and of our new metadata. Heartbeats: the round in which they count as
-     * told.
-     */
-    uint32_t leave_watch;
-    uint32_t meta_watch;
-    uint64_t leave_told;
-    uint64_t meta_told;
+    br_ticket leave_ticket; /* of our goodbye and of our new metadata, while they are being told */
+    br_ticket meta_ticket;
     uint32_t identity_version; /* heartbeats: our version at which our identity last changed */
 };
 
@@ -182,6 +181,12 @@ void br_engine_pass_time(struct bruit_engine *engine, bruit_time now);
 /* Counts and logs that a packet or stream from `from`, or a part of it, was dropped. */
 void br_engine_drop(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream,
                     enum bruit_drop reason);
+/* A message of the other detector came: counts it, and tells the log once a minute. */
+void br_engine_other_detector(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
+
+/* ---- swim.c ---- */
+
+extern const struct br_detector br_swim_detector;
 
 /* ---- claim.c ---- */
 
@@ -205,8 +210,10 @@ enum br_telling {
 /* Our own verdict that a live member is dead: 0, or BRUIT_ENOMEM. */
 int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, enum br_telling telling);
 
-/* Our own alive, at the start and with new metadata, with the next incarnation. */
+/* Sets our identity, at the start and with new metadata. */
 int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity);
+/* SWIM's way to do that: an alive with the next incarnation. */
+int br_claim_alive_self(struct bruit_engine *engine, const struct br_alive *identity);
 
 /* Forgets members that have been dead or left for long enough (section 9.3). */
 void br_claim_reap(struct bruit_engine *engine);
@@ -231,28 +238,10 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
 /* ---- engine/heartbeat/round.c ---- */
 
-static inline bool br_heartbeat_is_on(const struct bruit_engine *engine)
-{
-    return engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT;
-}
+extern const struct br_detector br_heartbeat_detector;
 
 void br_engine_heartbeat_init(struct bruit_engine *engine, bruit_time now);
 void br_engine_heartbeat_fini(struct bruit_engine *engine);
-
-/* As br_claim_self(), with heartbeats. */
-int br_heartbeat_self(struct bruit_engine *engine, const struct br_alive *identity);
-
-/* Begins a round when it is due: our heartbeat grows, silent members are declared dead, old dead ones forgotten. */
-void br_heartbeat_tick(struct bruit_engine *engine);
-/* The view is about to forget a member. */
-void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot);
-/* We are leaving: begins to tell it. */
-void br_heartbeat_leave(struct bruit_engine *engine);
-/* The part of br_engine_preload() for heartbeats; new members have the slots from `from` on. */
-int br_heartbeat_preload(struct bruit_engine *engine, uint32_t from);
-
-/* A message of the other detector came: counts it, and tells the log once a minute. */
-void br_heartbeat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
 
 /* ---- engine/heartbeat/input.c ---- */
 

@@ -6,25 +6,13 @@
  */
 #include "base/check.h"
 #include "base/time.h"
-#include "codec/addr.h"
 #include "engine/engine.h"
 #include "engine/progress.h"
 
-/* A member without the right key sends us something unreadable all the time. The log is told once in this time. */
-#define KEYS_QUIET (60 * BRUIT_SECOND)
+/* A member with another key or detector sends us something unreadable all the time. The log is told once in this. */
+#define WARNING_INTERVAL (60 * BRUIT_SECOND)
 
 /* ---- time passes ---- */
-
-/*
- * If we are later than this at one of our own deadlines, we were stalled. A busy machine is always a little late, so it
- * is a good part of the time that a member has to answer.
- */
-static bruit_time stall_threshold(const struct br_core *core)
-{
-    if (core->config.detector == BRUIT_DETECTOR_HEARTBEAT)
-        return core->config.heartbeat.interval / 2;
-    return core->config.probe_timeout / 2;
-}
 
 /*
  * While we were stalled we could not hear whether others answered. So all pending deadlines are put off by the gap, and
@@ -35,12 +23,7 @@ static void give_back_stall(struct bruit_engine *engine, bruit_time gap)
     BR_TRACE(&engine->core.tracer, stalled, .gap = gap);
     engine->core.stats.stalls++;
     engine->stalled_until = engine->core.now;
-    br_awareness_apply(&engine->awareness, 1);
-    br_probe_delay(&engine->probe, gap);
-    br_suspicion_delay(&engine->suspicion, gap);
-    br_answer_delay(&engine->answer, gap);
-    if (br_heartbeat_is_on(engine))
-        br_heartbeat_delay(&engine->heartbeat, gap);
+    engine->detector->stall(engine, gap);
 }
 
 /*
@@ -52,8 +35,7 @@ static void notice_stall(struct bruit_engine *engine)
     const struct br_core *core = &engine->core;
     bruit_time missed = br_time_max(bruit_deadline(engine), engine->stalled_until);
     bruit_time gap = br_time_since(missed, core->now);
-    bool has_detector = core->config.probe_interval > 0 || br_heartbeat_is_on(engine);
-    if (gap > stall_threshold(core) && has_detector && core->config.stall_guard)
+    if (gap > engine->stall_threshold && core->config.stall_guard)
         give_back_stall(engine, gap);
 }
 
@@ -73,7 +55,7 @@ __attribute__((noinline)) static void pass_time_with_checks(struct bruit_engine 
      * Not only in the tick: a driver first reads its sockets, and what it finds there, such as an ack, may end the very
      * deadline that shows the stall.
      */
-    if (BR_UNLIKELY(silence > stall_threshold(core)))
+    if (BR_UNLIKELY(silence > engine->stall_threshold))
         notice_stall(engine);
 }
 
@@ -81,7 +63,7 @@ void br_engine_pass_time(struct bruit_engine *engine, bruit_time now)
 {
     struct br_core *core = &engine->core;
     /* A step back wraps around and counts as long. BRUIT_NEVER is never before `check_at`. */
-    bool is_long_step = now - core->now > stall_threshold(core);
+    bool is_long_step = now - core->now > engine->stall_threshold;
     if (BR_UNLIKELY(is_long_step || now >= engine->misuse.check_at || engine->misuse.is_busy))
         pass_time_with_checks(engine, now);
     else
@@ -105,118 +87,14 @@ static inline void begin_driver_input(struct bruit_engine *engine, bruit_time no
 
 /* ---- leaf messages ---- */
 
-static int malformed(struct bruit_engine *engine)
-{
-    br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
-    return 0;
-}
-
-/* Takes over the capabilities in a ping or ack, if the packet came from the address of the member itself. */
-static void learn_capabilities(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities)
-{
-    if (slot == 0 || slot == engine->core.self)
-        return;
-    struct bruit_addr home = br_core_addr(&engine->core, slot);
-    if (br_addr_equal(&home, engine->packet_from))
-        br_claim_own_capabilities(engine, slot, capabilities);
-}
-
-static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_ping ping;
-    if (br_ping_decode(&ping, body) != 0)
-        return malformed(engine);
-    (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
-    if (engine->core.capabilities != 0)
-        learn_capabilities(engine, br_view_find_text(&engine->core.view, ping.source_node),
-                           ping.capabilities);
-    return 0;
-}
-
-static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_indirect_ping request;
-    if (br_indirect_ping_decode(&request, body) != 0)
-        return malformed(engine);
-    (void)br_answer_indirect(&engine->answer, &request, engine->packet_from, engine->core.now); /* likewise */
-    return 0;
-}
-
-static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt, struct bruit_bytes payload)
-{
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].module->on_ack != NULL)
-            engine->hosts[i].module->on_ack(engine->hosts[i].state, slot, rtt, payload);
-}
-
-static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_ack ack;
-    uint32_t slot;
-    bruit_time rtt;
-    if (br_ack_decode(&ack, body) != 0)
-        return malformed(engine);
-    if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now))
-            br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
-        return 0;
-    }
-    if (engine->core.capabilities != 0)
-        learn_capabilities(engine, slot, ack.capabilities);
-    engine->ack_capabilities = ack.capabilities;
-    if (rtt > 0)
-        tell_ack(engine, slot, rtt, ack.payload);
-    return 0;
-}
-
-static int take_nack(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_nack nack;
-    if (br_nack_decode(&nack, body) != 0)
-        return malformed(engine);
-    if (!br_probe_nack(&engine->probe, nack.seq))
-        br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
-    return 0;
-}
-
-static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_alive alive;
-    return br_alive_decode(&alive, body) != 0 ? malformed(engine) : br_claim_alive(engine, &alive);
-}
-
-static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_suspect suspect;
-    return br_suspect_decode(&suspect, body) != 0 ? malformed(engine) : br_claim_suspect(engine, &suspect);
-}
-
-static int take_dead(struct bruit_engine *engine, struct bruit_bytes body)
-{
-    struct br_dead dead;
-    return br_dead_decode(&dead, body) != 0 ? malformed(engine) : br_claim_dead(engine, &dead);
-}
-
 static int take_packet_part(void *context, enum br_message_type type, struct bruit_bytes body)
 {
     struct bruit_engine *engine = context;
     engine->core.stats.messages_in++;
-    if (BR_UNLIKELY((type == BR_HEARTBEAT) != br_heartbeat_is_on(engine)) && type != BR_USER) {
-        br_heartbeat_differs(engine, engine->packet_from, false);
-        return 0;
-    }
-    switch (type) {
-    case BR_PING: return take_ping(engine, body);
-    case BR_INDIRECT_PING: return take_indirect_ping(engine, body);
-    case BR_ACK: return take_ack(engine, body);
-    case BR_NACK: return take_nack(engine, body);
-    case BR_ALIVE: return take_alive(engine, body);
-    case BR_SUSPECT: return take_suspect(engine, body);
-    case BR_DEAD: return take_dead(engine, body);
-    case BR_HEARTBEAT: return br_heartbeat_take(engine, body);
-    case BR_USER: br_hosts_user_message(engine, body, engine->packet_from); return 0;
-    default: /* the codec lets no other type through */ return 0;
-    }
+    if (type != BR_USER)
+        return engine->detector->take(engine, type, body);
+    br_hosts_user_message(engine, body, engine->packet_from);
+    return 0;
 }
 
 void br_engine_drop(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream,
@@ -235,9 +113,18 @@ void br_engine_drop(struct bruit_engine *engine, const struct bruit_addr *from, 
     else
         BR_TRACE(tracer, packet_dropped, .from = *from, .reason = text);
     if (reason == BRUIT_DROP_UNDECRYPTABLE && engine->core.now >= engine->quiet_until) {
-        engine->quiet_until = br_time_add(engine->core.now, KEYS_QUIET);
+        engine->quiet_until = br_time_add(engine->core.now, WARNING_INTERVAL);
         BR_TRACE(tracer, key_missing, .from = *from, .reason = text);
     }
+}
+
+void br_engine_other_detector(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
+{
+    br_engine_drop(engine, from, is_stream, BRUIT_DROP_OTHER_DETECTOR);
+    if (engine->core.now < engine->differs_quiet_until)
+        return;
+    engine->differs_quiet_until = br_time_add(engine->core.now, WARNING_INTERVAL);
+    BR_TRACE(&engine->core.tracer, detector_differs, .from = *from, .ours = engine->detector->name);
 }
 
 static void take_drop(void *context, enum bruit_drop reason)
@@ -262,57 +149,12 @@ int bruit_recv_datagram(struct bruit_engine *engine, const struct bruit_addr *fr
 
 /* ---- time ---- */
 
-static void accuse(struct bruit_engine *engine)
-{
-    struct br_core *core = &engine->core;
-    const struct br_probe_verdict *verdict = &engine->probe.verdict;
-    BR_ASSERT_SLOW(verdict->slot != core->self);
-    struct br_suspect suspect = {.incarnation = verdict->incarnation,
-                                 .node = br_core_name(core, verdict->slot),
-                                 .from = br_core_name(core, core->self)};
-    (void)br_claim_suspect(engine, &suspect); /* without memory: the next round will accuse it again */
-}
-
-static void tick_probe(struct bruit_engine *engine)
-{
-    for (;;) {
-        switch (br_probe_tick(&engine->probe, engine->core.now)) {
-        case BR_PROBE_NOTHING: return;
-        case BR_PROBE_ROUND_ENDED:
-            br_claim_reap(engine);
-            br_probe_round_begin(&engine->probe);
-            break;
-        case BR_PROBE_FAILED: accuse(engine); break;
-        }
-    }
-}
-
-/*
- * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
- * refutation, so the verdict is quiet.
- */
-static void tick_suspicion(struct bruit_engine *engine)
-{
-    struct br_core *core = &engine->core;
-    uint32_t slot;
-    uint32_t confirmations;
-    while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
-        BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
-                 .confirmations = confirmations);
-        if (br_claim_verdict(engine, slot, engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
-            continue;
-        /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
-        br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
-        return;
-    }
-}
-
 static void tick_sync(struct bruit_engine *engine)
 {
     uint32_t slot;
     while ((slot = br_sync_tick(&engine->sync, engine->core.now)) != 0) {
-        if (br_heartbeat_is_on(engine) && !engine->has_document)
-            continue; /* heartbeat gossip spreads everything else */
+        if (!engine->detector->needs_syncs && !engine->has_document)
+            continue;
         struct bruit_addr to = br_core_addr(&engine->core, slot);
         BR_TRACE(&engine->core.tracer, syncing, .name = br_core_name(&engine->core, slot), .addr = to);
         (void)br_stream_sync(engine, &to); /* without memory: there is a next time */
@@ -324,11 +166,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     engine->misuse.duties |= BR_DUTY_TICK;
     begin_driver_input(engine, now);
     notice_stall(engine); /* a driver may have called everything but this function in time */
-    tick_suspicion(engine);
-    tick_probe(engine);
-    br_answer_tick(&engine->answer, engine->core.now);
-    if (br_heartbeat_is_on(engine))
-        br_heartbeat_tick(engine);
+    engine->detector->tick(engine);
     br_gossip_tick(&engine->gossip, engine->core.now);
     tick_sync(engine);
     br_streams_tick(engine);
@@ -343,11 +181,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
 
 bruit_time bruit_deadline(const struct bruit_engine *engine)
 {
-    bruit_time next =
-        br_time_min(br_probe_deadline(&engine->probe), br_suspicion_deadline(&engine->suspicion));
-    next = br_time_min(next, br_answer_deadline(&engine->answer));
-    next = br_time_min(next, br_digest_deadline(&engine->digest));
-    next = br_time_min(next, br_gossip_deadline(&engine->gossip));
+    bruit_time next = br_time_min(engine->detector->deadline(engine), br_gossip_deadline(&engine->gossip));
     next = br_time_min(next, br_sync_deadline(&engine->sync));
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, engine->leave_deadline);
@@ -356,5 +190,5 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
 
 bruit_time br_detector_deadline(const struct bruit_engine *engine)
 {
-    return br_time_min(br_probe_deadline(&engine->probe), br_digest_deadline(&engine->digest));
+    return engine->detector->deadline(engine);
 }

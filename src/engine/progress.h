@@ -4,7 +4,7 @@
 
 #include <bruit/engine.h>
 
-/* When the next step of a probe or the next round of heartbeats is due, or BRUIT_NEVER. */
+/* When the next step of the failure detector is due, or BRUIT_NEVER. */
 bruit_time br_detector_deadline(const struct bruit_engine *engine);
 
 #endif

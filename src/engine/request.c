@@ -84,6 +84,7 @@ static void end_leave(struct bruit_engine *engine, int error)
     struct bruit_event event = {.type = BRUIT_EVENT_LEAVE_DONE, .error = error};
     br_digest_stop(&engine->digest);
     engine->leave_stage = BR_LEAVE_DONE;
+    engine->leave_ticket = 0;
     engine->leave_deadline = BRUIT_NEVER;
     br_event_end(engine, &event);
 }
@@ -97,26 +98,12 @@ static void leave_member(struct bruit_engine *engine)
 {
     BR_ASSERT(engine->leave_stage == BR_LEAVE_MODULES);
     struct br_core *core = &engine->core;
-    struct bruit_bytes name = br_core_name(core, core->self);
     core->leaving = true;
     engine->leave_stage = BR_LEAVE_MEMBER;
-    if (br_heartbeat_is_on(engine)) {
-        bool is_alone = !is_anybody_else_live(core);
-        br_heartbeat_leave(engine);
-        engine->leave_deadline = br_time_add(core->now, engine->leave_timeout);
-        if (is_alone)
-            end_leave(engine, 0);
-        return;
-    }
-    struct br_dead goodbye = {.incarnation = core->view.incarnation[core->self], .node = name, .from = name};
-    if (br_claim_dead(engine, &goodbye) != 0 || !is_anybody_else_live(core)) {
-        end_leave(engine, 0);
-        return;
-    }
-    engine->leave_watch =
-        br_gossip_watch(&engine->gossip, br_roster_name_of(core->roster, core->view.record[core->self]));
     engine->leave_deadline = br_time_add(core->now, engine->leave_timeout);
-    if (engine->leave_watch == 0)
+    if (engine->detector->leave(engine) == 0 && is_anybody_else_live(core))
+        engine->leave_ticket = engine->detector->follow(engine);
+    if (engine->leave_ticket == 0)
         end_leave(engine, 0);
 }
 
@@ -168,8 +155,7 @@ static void leave_timed_out(struct bruit_engine *engine)
 
 static void end_meta(struct bruit_engine *engine)
 {
-    engine->meta_watch = 0;
-    engine->meta_told = 0;
+    engine->meta_ticket = 0;
     br_event_end(engine, &(struct bruit_event){.type = BRUIT_EVENT_META_DONE});
 }
 
@@ -187,52 +173,32 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
     if (status != 0)
         return status;
     br_requests_progress(engine); /* the news of an earlier change was displaced: it is done */
-    if (engine->meta_told != 0)
+    if (engine->meta_ticket != 0)
         end_meta(engine);
-    engine->meta_watch = 0;
-    if (br_heartbeat_is_on(engine) && is_anybody_else_live(core)) {
-        engine->meta_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
-        return 0;
-    }
     if (is_anybody_else_live(core))
-        engine->meta_watch =
-            br_gossip_watch(&engine->gossip, br_roster_name_of(core->roster, core->view.record[core->self]));
-    struct bruit_event done = {.type = BRUIT_EVENT_META_DONE};
-    if (engine->meta_watch == 0) /* nobody to tell, or no memory to wait with */
-        br_event_end(engine, &done);
-    return 0;
-}
-
-/* With heartbeats: enough rounds have told it. */
-static void heartbeat_progress(struct bruit_engine *engine)
-{
-    uint64_t rounds = engine->digest.rounds;
-    if (engine->meta_told != 0 && rounds >= engine->meta_told)
+        engine->meta_ticket = engine->detector->follow(engine);
+    if (engine->meta_ticket == 0) /* nobody to tell, or no memory to wait with */
         end_meta(engine);
-    if (engine->leave_told != 0 && rounds >= engine->leave_told && engine->leave_stage == BR_LEAVE_MEMBER) {
-        engine->leave_told = 0;
-        end_leave(engine, 0);
-    }
+    return 0;
 }
 
 void br_requests_progress(struct bruit_engine *engine)
 {
-    uint32_t watch;
-    if (engine->meta_watch == 0 && engine->meta_told == 0 && engine->leave_stage == BR_LEAVE_NOT &&
+    br_ticket ticket;
+    if (engine->meta_ticket == 0 && engine->leave_stage == BR_LEAVE_NOT &&
         br_ring_count(&engine->gossip.done) == 0)
         return; /* as for nearly every datagram */
-    while ((watch = br_gossip_next_done(&engine->gossip)) != 0) {
-        if (watch == engine->meta_watch)
+    while ((ticket = engine->detector->next_told(engine)) != 0) {
+        if (ticket == engine->meta_ticket)
             end_meta(engine);
-        if (watch == engine->leave_watch && engine->leave_stage == BR_LEAVE_MEMBER)
+        if (ticket == engine->leave_ticket)
             end_leave(engine, 0);
     }
     /* The last who could be told are gone: the rumour waits for others to come, and the program need not. */
-    if ((engine->meta_watch != 0 || engine->meta_told != 0) && !is_anybody_else_live(&engine->core))
+    if (engine->meta_ticket != 0 && !is_anybody_else_live(&engine->core))
         end_meta(engine);
     if (engine->leave_stage == BR_LEAVE_MEMBER && !is_anybody_else_live(&engine->core))
         end_leave(engine, 0);
-    heartbeat_progress(engine);
     if (engine->leave_deadline <= engine->core.now)
         leave_timed_out(engine);
 }

@@ -46,7 +46,8 @@ static int add_shared_members(struct bruit_engine *engine, const uint32_t *recor
     if (status != 0)
         return status;
     shuffle(engine);
-    if (br_heartbeat_is_on(engine) && (status = br_heartbeat_preload(engine, from)) != 0)
+    status = engine->detector->preload(engine, from);
+    if (status != 0)
         return status;
     br_gossip_forget(&engine->gossip);
     schedule_sync(engine);

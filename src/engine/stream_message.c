@@ -30,8 +30,7 @@ static int send_state(struct bruit_engine *engine, struct br_stream *stream, boo
     struct br_buffer buffer = {0};
     struct bruit_bytes message;
     bool dialled = stream->purpose != BR_STREAM_THEIRS;
-    int status = br_heartbeat_is_on(engine) ? br_heartbeat_state_write(engine, join, &buffer, &message)
-                                            : br_exchange_write(engine, join, &buffer, &message);
+    int status = engine->detector->write_state(engine, join, &buffer, &message);
     BR_ASSERT(stream->out.memory.data == NULL); /* it is what a stream says first */
     if (status == 0)
         engine->core.counters.local_state = message.size;
@@ -323,20 +322,13 @@ static void read_heartbeat_state(struct bruit_engine *engine, struct br_stream *
 /* The peer uses the other detector. Whichever side dialled is told the reason. */
 static void refuse_detector(struct bruit_engine *engine, struct br_stream *stream)
 {
-    br_heartbeat_differs(engine, &stream->peer, true);
+    br_engine_other_detector(engine, &stream->peer, true);
     if (stream->purpose != BR_STREAM_THEIRS) {
         br_stream_end_with(engine, stream, BRUIT_EFORMAT,
                            br_bytes_string(bruit_drop_text(BRUIT_DROP_OTHER_DETECTOR)));
         return;
     }
     send_error(engine, stream, BRUIT_DROP_OTHER_DETECTOR);
-}
-
-static bool is_of_other_detector(const struct bruit_engine *engine, uint8_t type)
-{
-    bool is_heartbeat = type == BR_HEARTBEAT;
-    return is_heartbeat != br_heartbeat_is_on(engine) &&
-           (is_heartbeat || type == BR_PUSHPULL || type == BR_PING);
 }
 
 /* ---- reading: answers to ours ---- */
@@ -381,7 +373,7 @@ static void read_message(struct bruit_engine *engine, struct br_stream *stream,
         br_stream_drop(engine, stream, BRUIT_DROP_UNKNOWN_TYPE, BRUIT_EFORMAT);
         return;
     }
-    if (BR_UNLIKELY(is_of_other_detector(engine, message->type))) {
+    if (BR_UNLIKELY(engine->detector->is_foreign(message->type))) {
         refuse_detector(engine, stream);
         return;
     }

@@ -23,7 +23,7 @@ struct br_view {
     uint32_t *incarnation; /* the latest one we know */
     bruit_time *since;     /* when the state began */
     uint32_t *place;       /* the index in `order`; of a free slot: the next free one */
-    uint32_t *suspicion;   /* the index of its suspicion (detect/suspicion.h), or 0 */
+    uint32_t *suspicion;   /* the index of its suspicion (detect/swim/suspicion.h), or 0 */
     uint32_t *dirty_next;  /* the queue of members with news; see br_view_take_news */
     uint8_t *state;        /* enum bruit_state */
     uint8_t *news;         /* enum bruit_change bits that the program has not been told of yet */

@@ -1,7 +1,8 @@
 /*
  * Heartbeat gossip: carries out what an entry says of a member (docs/concepts/heartbeats.md, "How it works").
  *
- * detect/heartbeat.h compares the numbers of the entry with ours. What follows from that depends on who is meant:
+ * detect/heartbeat/silence.h compares the numbers of the entry with ours. What follows from that depends on who is
+ * meant:
  *
  *     a known member     what is newer is believed; what is older is corrected in the answer
  *     an unknown one     is added once we have its identity, unless the entry is old news of a member that died
@@ -177,8 +178,8 @@ static void defend(struct bruit_engine *engine, const struct br_heartbeat_entry 
 
 /*
  * The entry says that our name lives at another address. That may be a former life of ours. But if we have outbid such
- * a claim already, somebody else is alive with our name (detect/heartbeat.h): then program and log are told, and the
- * one of the two that started later gives way. False: that is us.
+ * a claim already, somebody else is alive with our name (detect/heartbeat/silence.h): then program and log are told,
+ * and the one of the two that started later gives way. False: that is us.
  */
 static bool may_outbid(struct bruit_engine *engine, const struct br_alive *other)
 {

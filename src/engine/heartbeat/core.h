@@ -29,6 +29,11 @@ struct br_heartbeat_exchange {
     uint32_t spoken_of;          /* how many members its buckets had so far, as far as we know */
 };
 
+static inline bool br_heartbeat_is_on(const struct bruit_engine *engine)
+{
+    return engine->detector == &br_heartbeat_detector;
+}
+
 /* ---- round.c ---- */
 
 /*

@@ -1,6 +1,6 @@
 /*
  * Heartbeat gossip, our own part (docs/concepts/heartbeats.md): we start, increment our heartbeat each round, declare
- * silent members dead, and leave.
+ * silent members dead, and leave. At the end stands the table of detect/detector.h.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -15,9 +15,6 @@
  * cluster that has been up for a while.
  */
 #define PRELOAD_HEARTBEAT 86400
-
-/* The log is told of members with the other detector once a minute at most. */
-#define DIFFERS_QUIET (60 * BRUIT_SECOND)
 
 /* ---- start and end ---- */
 
@@ -75,7 +72,7 @@ uint32_t br_heartbeat_add(struct bruit_engine *engine, uint32_t record, uint32_t
     return slot;
 }
 
-int br_heartbeat_self(struct bruit_engine *engine, const struct br_alive *identity)
+static int announce_heartbeat(struct bruit_engine *engine, const struct br_alive *identity)
 {
     struct br_core *core = &engine->core;
     uint32_t changes = core->self == 0 ? BRUIT_CHANGE_JOINED : BRUIT_CHANGE_UPDATED;
@@ -133,9 +130,8 @@ static void measure_cluster(struct bruit_engine *engine)
     br_accrual_rule_set_cycle(rule, br_digest_cycle(&engine->digest));
 }
 
-void br_heartbeat_tick(struct bruit_engine *engine)
+static void tick_heartbeat(struct bruit_engine *engine)
 {
-    BR_ASSERT_SLOW(br_heartbeat_is_on(engine));
     struct br_core *core = &engine->core;
     if (!br_digest_tick(&engine->digest, core->now))
         return;
@@ -150,7 +146,7 @@ void br_heartbeat_tick(struct bruit_engine *engine)
         br_digest_hurry(&engine->digest, br_time_add(core->now, core->config.heartbeat.interval / 4));
 }
 
-void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot)
+static void forget_heartbeat(struct bruit_engine *engine, uint32_t slot)
 {
     BR_ASSERT(!br_view_is_live(&engine->core.view, slot));
     br_heartbeat_bury(&engine->heartbeat, slot);
@@ -158,17 +154,17 @@ void br_heartbeat_forget(struct bruit_engine *engine, uint32_t slot)
     br_digest_remove(&engine->digest, slot);
 }
 
-void br_heartbeat_leave(struct bruit_engine *engine)
+static int leave_heartbeat(struct bruit_engine *engine)
 {
     BR_ASSERT(engine->core.leaving);
     struct br_core *core = &engine->core;
     br_heartbeat_increment(&engine->heartbeat);
     br_heartbeat_become(engine, core->self, BRUIT_LEFT);
     br_digest_hurry(&engine->digest, core->now);
-    engine->leave_told = engine->digest.rounds + BR_DIGEST_TOLD + 1;
+    return 0;
 }
 
-int br_heartbeat_preload(struct bruit_engine *engine, uint32_t from)
+static int preload_heartbeat(struct bruit_engine *engine, uint32_t from)
 {
     struct br_core *core = &engine->core;
     int status = reserve_round(engine);
@@ -186,14 +182,64 @@ int br_heartbeat_preload(struct bruit_engine *engine, uint32_t from)
     return 0;
 }
 
-/* ---- the other detector ---- */
+/* ---- the table ---- */
 
-void br_heartbeat_differs(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
+static bool is_foreign_to_heartbeat(uint8_t type)
 {
-    br_engine_drop(engine, from, is_stream, BRUIT_DROP_OTHER_DETECTOR);
-    if (engine->core.now < engine->differs_quiet_until)
-        return;
-    engine->differs_quiet_until = br_time_add(engine->core.now, DIFFERS_QUIET);
-    BR_TRACE(&engine->core.tracer, detector_differs, .from = *from,
-             .ours = br_heartbeat_is_on(engine) ? "heartbeat" : "swim");
+    return type == BR_PUSHPULL || type == BR_PING;
 }
+
+static int take_heartbeat_message(struct bruit_engine *engine, enum br_message_type type,
+                                  struct bruit_bytes body)
+{
+    if (type == BR_HEARTBEAT)
+        return br_heartbeat_take(engine, body);
+    br_engine_other_detector(engine, engine->packet_from, false);
+    return 0;
+}
+
+static bruit_time heartbeat_deadline(const struct bruit_engine *engine)
+{
+    return br_digest_deadline(&engine->digest);
+}
+
+static bruit_time heartbeat_stall_threshold(const struct bruit_config *config)
+{
+    return config->heartbeat.interval / 2;
+}
+
+static void stall_heartbeat(struct bruit_engine *engine, bruit_time gap)
+{
+    br_awareness_apply(&engine->awareness, 1);
+    br_heartbeat_delay(&engine->heartbeat, gap);
+}
+
+/* A ticket is the round in which the news counts as told. */
+static br_ticket follow_rounds(struct bruit_engine *engine)
+{
+    return engine->digest.rounds + BR_DIGEST_TOLD + 1;
+}
+
+static br_ticket next_told_round(struct bruit_engine *engine)
+{
+    if (engine->meta_ticket != 0 && engine->meta_ticket <= engine->digest.rounds)
+        return engine->meta_ticket;
+    return engine->leave_ticket <= engine->digest.rounds ? engine->leave_ticket : 0;
+}
+
+const struct br_detector br_heartbeat_detector = {
+    .name = "heartbeat",
+    .is_foreign = is_foreign_to_heartbeat,
+    .take = take_heartbeat_message,
+    .deadline = heartbeat_deadline,
+    .tick = tick_heartbeat,
+    .stall_threshold = heartbeat_stall_threshold,
+    .stall = stall_heartbeat,
+    .announce = announce_heartbeat,
+    .leave = leave_heartbeat,
+    .follow = follow_rounds,
+    .next_told = next_told_round,
+    .write_state = br_heartbeat_state_write,
+    .preload = preload_heartbeat,
+    .forget = forget_heartbeat,
+};

@@ -6,8 +6,8 @@
  * docs/internals/wire/memberlist.md 7.4 lists the changes of the score; probe.h applies all of them except the
  * refutation.
  */
-#ifndef BR_DETECT_AWARENESS_H
-#define BR_DETECT_AWARENESS_H
+#ifndef BR_DETECT_SWIM_AWARENESS_H
+#define BR_DETECT_SWIM_AWARENESS_H
 
 #include "member/core.h"
 

@@ -1,5 +1,5 @@
-/* The heartbeat detector; see heartbeat.h. */
-#include "detect/heartbeat.h"
+/* The heartbeat detector; see silence.h. */
+#include "detect/heartbeat/silence.h"
 
 #include "base/check.h"
 #include "base/time.h"

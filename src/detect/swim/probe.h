@@ -12,11 +12,11 @@
  *
  * Probes have even sequence numbers and relayed pings (answer.h) odd ones, so that an ack never fits both.
  */
-#ifndef BR_DETECT_PROBE_H
-#define BR_DETECT_PROBE_H
+#ifndef BR_DETECT_SWIM_PROBE_H
+#define BR_DETECT_SWIM_PROBE_H
 
 #include "base/rng.h"
-#include "detect/awareness.h"
+#include "detect/swim/awareness.h"
 #include "member/core.h"
 #include "member/send.h"
 

@@ -18,8 +18,8 @@
  *
  * BRUIT_HEARTBEAT_ROUNDS is the plain rule instead: a member is convicted after a fixed number of intervals of silence.
  */
-#ifndef BR_DETECT_ACCRUAL_H
-#define BR_DETECT_ACCRUAL_H
+#ifndef BR_DETECT_HEARTBEAT_ACCRUAL_H
+#define BR_DETECT_HEARTBEAT_ACCRUAL_H
 
 #include <bruit/config.h>
 

@@ -1,7 +1,7 @@
 /*
  * Phi accrual: see accrual.h.
  */
-#include "detect/accrual.h"
+#include "detect/heartbeat/accrual.h"
 
 #include "base/check.h"
 #include "base/num.h"

@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/num.h"
-#include "detect/suspicion.h"
+#include "detect/swim/suspicion.h"
 #include "support/core.h"
 
 #include <bruit/error.h>

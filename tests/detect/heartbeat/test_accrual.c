@@ -3,7 +3,7 @@
  * estimate, and the plain rule.
  */
 #include "base/num.h"
-#include "detect/accrual.h"
+#include "detect/heartbeat/accrual.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

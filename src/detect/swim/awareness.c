@@ -1,7 +1,7 @@
 /*
  * Local health (awareness.h).
  */
-#include "detect/awareness.h"
+#include "detect/swim/awareness.h"
 
 #include "base/time.h"
 

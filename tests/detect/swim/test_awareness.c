@@ -8,7 +8,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "detect/awareness.h"
+#include "detect/swim/awareness.h"
 #include "support/core.h"
 
 /* Nine refutations, then a long run of successes: the score ends at 7, and at 0, and never leaves them. */

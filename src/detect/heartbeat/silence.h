@@ -20,12 +20,12 @@
  *
  * The time in which we ourselves were stalled is nobody's silence, and our own heartbeat is raised for it.
  */
-#ifndef BR_DETECT_HEARTBEAT_H
-#define BR_DETECT_HEARTBEAT_H
+#ifndef BR_DETECT_HEARTBEAT_SILENCE_H
+#define BR_DETECT_HEARTBEAT_SILENCE_H
 
 #include "base/table.h"
 #include "codec/heartbeat.h"
-#include "detect/accrual.h"
+#include "detect/heartbeat/accrual.h"
 #include "member/core.h"
 
 /*

@@ -1,7 +1,7 @@
 /*
  * Answers to probes: see answer.h.
  */
-#include "detect/answer.h"
+#include "detect/swim/answer.h"
 
 #include "base/check.h"
 #include "base/rng.h"

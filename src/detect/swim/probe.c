@@ -6,7 +6,7 @@
  * An ack in DIRECT or ASKED, or an answered ping over a stream in ASKED, is a success. In every state the probe may
  * end without a result: if the target is gone, or after a local error.
  */
-#include "detect/probe.h"
+#include "detect/swim/probe.h"
 
 #include "base/check.h"
 #include "base/time.h"

@@ -8,7 +8,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "detect/probe.h"
+#include "detect/swim/probe.h"
 #include "support/core.h"
 
 #include <bruit/error.h>

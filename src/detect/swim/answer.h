@@ -12,8 +12,8 @@
  *
  * Timer: the nack of each relayed ping, one probe timeout after the request.
  */
-#ifndef BR_DETECT_ANSWER_H
-#define BR_DETECT_ANSWER_H
+#ifndef BR_DETECT_SWIM_ANSWER_H
+#define BR_DETECT_SWIM_ANSWER_H
 
 #include "base/ring.h"
 #include "codec/memberlist.h"

@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "codec/addr.h"
-#include "detect/answer.h"
+#include "detect/swim/answer.h"
 #include "support/core.h"
 
 #include <bruit/error.h>

@@ -8,8 +8,8 @@
  *
  * Timer: one deadline for each suspicion.
  */
-#ifndef BR_DETECT_SUSPICION_H
-#define BR_DETECT_SUSPICION_H
+#ifndef BR_DETECT_SWIM_SUSPICION_H
+#define BR_DETECT_SWIM_SUSPICION_H
 
 #include "base/heap.h"
 #include "member/core.h"

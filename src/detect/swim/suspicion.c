@@ -1,7 +1,7 @@
 /*
  * The running suspicions (suspicion.h).
  */
-#include "detect/suspicion.h"
+#include "detect/swim/suspicion.h"
 
 #include "base/bytes.h"
 #include "base/check.h"

@@ -1,0 +1,249 @@
+/*
+ * SWIM as the detector of an engine (detect/detector.h): routes pings, acks and claims to detect/swim/ and claim.c,
+ * and turns their timeouts into claims.
+ */
+#include "base/check.h"
+#include "base/time.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+
+/* ---- messages ---- */
+
+static int malformed(struct bruit_engine *engine)
+{
+    br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
+    return 0;
+}
+
+/* Takes over the capabilities in a ping or ack, if the packet came from the address of the member itself. */
+static void learn_capabilities(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities)
+{
+    if (slot == 0 || slot == engine->core.self)
+        return;
+    struct bruit_addr home = br_core_addr(&engine->core, slot);
+    if (br_addr_equal(&home, engine->packet_from))
+        br_claim_own_capabilities(engine, slot, capabilities);
+}
+
+static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_ping ping;
+    if (br_ping_decode(&ping, body) != 0)
+        return malformed(engine);
+    (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
+    if (engine->core.capabilities != 0)
+        learn_capabilities(engine, br_view_find_text(&engine->core.view, ping.source_node),
+                           ping.capabilities);
+    return 0;
+}
+
+static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_indirect_ping request;
+    if (br_indirect_ping_decode(&request, body) != 0)
+        return malformed(engine);
+    (void)br_answer_indirect(&engine->answer, &request, engine->packet_from, engine->core.now); /* likewise */
+    return 0;
+}
+
+static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt, struct bruit_bytes payload)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].module->on_ack != NULL)
+            engine->hosts[i].module->on_ack(engine->hosts[i].state, slot, rtt, payload);
+}
+
+static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_ack ack;
+    uint32_t slot;
+    bruit_time rtt;
+    if (br_ack_decode(&ack, body) != 0)
+        return malformed(engine);
+    if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now))
+            br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
+        return 0;
+    }
+    if (engine->core.capabilities != 0)
+        learn_capabilities(engine, slot, ack.capabilities);
+    engine->ack_capabilities = ack.capabilities;
+    if (rtt > 0)
+        tell_ack(engine, slot, rtt, ack.payload);
+    return 0;
+}
+
+static int take_nack(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_nack nack;
+    if (br_nack_decode(&nack, body) != 0)
+        return malformed(engine);
+    if (!br_probe_nack(&engine->probe, nack.seq))
+        br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
+    return 0;
+}
+
+static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_alive alive;
+    return br_alive_decode(&alive, body) != 0 ? malformed(engine) : br_claim_alive(engine, &alive);
+}
+
+static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_suspect suspect;
+    return br_suspect_decode(&suspect, body) != 0 ? malformed(engine) : br_claim_suspect(engine, &suspect);
+}
+
+static int take_dead(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_dead dead;
+    return br_dead_decode(&dead, body) != 0 ? malformed(engine) : br_claim_dead(engine, &dead);
+}
+
+static bool is_foreign_to_swim(uint8_t type)
+{
+    return type == BR_HEARTBEAT;
+}
+
+static int take_swim_message(struct bruit_engine *engine, enum br_message_type type, struct bruit_bytes body)
+{
+    switch (type) {
+    case BR_PING: return take_ping(engine, body);
+    case BR_INDIRECT_PING: return take_indirect_ping(engine, body);
+    case BR_ACK: return take_ack(engine, body);
+    case BR_NACK: return take_nack(engine, body);
+    case BR_ALIVE: return take_alive(engine, body);
+    case BR_SUSPECT: return take_suspect(engine, body);
+    case BR_DEAD: return take_dead(engine, body);
+    default: br_engine_other_detector(engine, engine->packet_from, false); return 0;
+    }
+}
+
+/* ---- time ---- */
+
+static void accuse(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    const struct br_probe_verdict *verdict = &engine->probe.verdict;
+    BR_ASSERT_SLOW(verdict->slot != core->self);
+    struct br_suspect suspect = {.incarnation = verdict->incarnation,
+                                 .node = br_core_name(core, verdict->slot),
+                                 .from = br_core_name(core, core->self)};
+    (void)br_claim_suspect(engine, &suspect); /* without memory: the next round will accuse it again */
+}
+
+static void tick_probe(struct bruit_engine *engine)
+{
+    for (;;) {
+        switch (br_probe_tick(&engine->probe, engine->core.now)) {
+        case BR_PROBE_NOTHING: return;
+        case BR_PROBE_ROUND_ENDED:
+            br_claim_reap(engine);
+            br_probe_round_begin(&engine->probe);
+            break;
+        case BR_PROBE_FAILED: accuse(engine); break;
+        }
+    }
+}
+
+/*
+ * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
+ * refutation, so the verdict is quiet.
+ */
+static void tick_suspicion(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    uint32_t slot;
+    uint32_t confirmations;
+    while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
+        BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
+                 .confirmations = confirmations);
+        if (br_claim_verdict(engine, slot, engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
+            continue;
+        /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
+        br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
+        return;
+    }
+}
+
+static void tick_swim(struct bruit_engine *engine)
+{
+    tick_suspicion(engine);
+    tick_probe(engine);
+    br_answer_tick(&engine->answer, engine->core.now);
+}
+
+static bruit_time swim_deadline(const struct bruit_engine *engine)
+{
+    bruit_time next =
+        br_time_min(br_probe_deadline(&engine->probe), br_suspicion_deadline(&engine->suspicion));
+    return br_time_min(next, br_answer_deadline(&engine->answer));
+}
+
+/* A busy machine is always a little late, so the threshold is a good part of the time that a member has to answer. */
+static bruit_time swim_stall_threshold(const struct bruit_config *config)
+{
+    return config->probe_interval == 0 ? BRUIT_NEVER : config->probe_timeout / 2;
+}
+
+static void stall_swim(struct bruit_engine *engine, bruit_time gap)
+{
+    br_awareness_apply(&engine->awareness, 1);
+    br_probe_delay(&engine->probe, gap);
+    br_suspicion_delay(&engine->suspicion, gap);
+    br_answer_delay(&engine->answer, gap);
+}
+
+/* ---- ourselves ---- */
+
+static int leave_swim(struct bruit_engine *engine)
+{
+    const struct br_core *core = &engine->core;
+    struct bruit_bytes name = br_core_name(core, core->self);
+    struct br_dead goodbye = {.incarnation = core->view.incarnation[core->self], .node = name, .from = name};
+    return br_claim_dead(engine, &goodbye);
+}
+
+static br_ticket follow_rumour(struct bruit_engine *engine)
+{
+    const struct br_core *core = &engine->core;
+    return br_gossip_watch(&engine->gossip, br_roster_name_of(core->roster, core->view.record[core->self]));
+}
+
+static br_ticket next_told_rumour(struct bruit_engine *engine)
+{
+    return br_gossip_next_done(&engine->gossip);
+}
+
+/* ---- members ---- */
+
+static int preload_swim(struct bruit_engine *engine, uint32_t from)
+{
+    (void)engine;
+    (void)from;
+    return 0;
+}
+
+static void forget_swim(struct bruit_engine *engine, uint32_t slot)
+{
+    BR_ASSERT(engine->core.view.suspicion[slot] == 0);
+}
+
+const struct br_detector br_swim_detector = {
+    .name = "swim",
+    .needs_syncs = true,
+    .is_foreign = is_foreign_to_swim,
+    .take = take_swim_message,
+    .deadline = swim_deadline,
+    .tick = tick_swim,
+    .stall_threshold = swim_stall_threshold,
+    .stall = stall_swim,
+    .announce = br_claim_alive_self,
+    .leave = leave_swim,
+    .follow = follow_rumour,
+    .next_told = next_told_rumour,
+    .write_state = br_exchange_write,
+    .preload = preload_swim,
+    .forget = forget_swim,
+};
