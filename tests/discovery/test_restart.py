@@ -111,3 +111,57 @@ def test_a_restart_wakes_no_watcher_with_states(lab: Any, has_states: bool) -> N
     stop(node)
     node.start(join=other)
     becomes(lambda: other.instances("web?passing"), [])
+
+
+# ---------------------------------------------------------------------------------------------------------- members
+
+MEMORIES = {"data-dir": {"flag": "-data-dir={}", "name": "members.state"},
+            "snapshot": {"flag": "-snapshot={}/snapshot", "name": "snapshot"}}
+
+
+def statuses(node: Node) -> dict[str, str]:
+    return {name: member.status for name, member in node.members().items()}
+
+
+@discovery()
+def test_the_first_agent_finds_the_others_again_unless_it_left(lab: Any) -> None:
+    data = folder(lab)
+    first = Node(lab, flags=["-data-dir=" + data])
+    Node(lab, "beta", join=first).register("shop")
+    await_saved(data, "beta", "members.state")
+    stop(first, signal.SIGKILL)
+    first.start()
+    becomes(lambda: first.instances("shop"), ["shop"])
+    first.leave("signal")
+    first.start()
+    same((first.instances("shop"), statuses(first)), ([], {"alpha": "alive"}))
+
+
+@discovery(MEMORIES)
+def test_a_failed_member_is_remembered_by(lab: Any, flag: str, name: str) -> None:
+    data = folder(lab)
+    first = Node(lab, flags=[flag.format(data)])
+    lost, removed = Node(lab, "lost", join=first), Node(lab, "removed", join=first)
+    lost.kill()
+    removed.kill()
+    becomes(lambda: statuses(first), {"alpha": "alive", "lost": "failed", "removed": "failed"})
+    first.rpc().call("force-leave", {"Node": "removed", "Prune": False})
+    stop(first)
+    first.start()
+    becomes(lambda: statuses(first), {"alpha": "alive", "lost": "failed"})
+    lost.start()    # it knows nobody
+    becomes(lambda: statuses(first), {"alpha": "alive", "lost": "alive"})
+    await_saved(data, "#failed: ", name)
+
+
+# Each agent could stop at a partner that knows nobody else.
+@discovery()
+def test_a_restarted_agent_unites_the_islands_that_it_remembers(lab: Any) -> None:
+    first = Node(lab, flags=["-data-dir=" + folder(lab)])
+    others = [Node(lab, name, join=first) for name in ("beta", "gamma", "delta")]
+    lab.agree()
+    for node in (first, *others):
+        stop(node)
+    for node in (*others, first):
+        node.start()
+    becomes(lambda: list(statuses(others[0]).values()), ["alive"] * 4)

@@ -89,7 +89,7 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
         note(context, "Warning: 'ReconnectInterval' is too low. Setting to 1s");
         options->reconnect_interval = BRUIT_SECOND;
     }
-    if (options->rejoin && options->snapshot == NULL)
+    if (options->rejoin && options->snapshot == NULL && !br_options_has_data(options))
         note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
     if (is_swim && options->generation_file != NULL)
         note(context, "Warning: SWIM counts no generations: "

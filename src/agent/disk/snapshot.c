@@ -6,6 +6,7 @@
 #include "agent/disk/journal.h"
 #include "base/siphash.h"
 #include "base/table.h"
+#include "base/time.h"
 #include "codec/addr.h"
 #include "text/libc.h"
 
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 /* A name, an address and a keyword need 320 bytes; what is much longer is none of our lines. */
@@ -26,6 +28,7 @@
 
 struct node {
     char addr[BRUIT_ADDR_TEXT_MAX > 280 ? BRUIT_ADDR_TEXT_MAX : 280]; /* a host name may stand there, too */
+    uint64_t failed_at_s;                                             /* 0: it is alive */
     uint32_t index;
     size_t name_size;
     uint8_t name[];
@@ -76,9 +79,10 @@ static void append(struct br_snapshot *s, struct br_blob *line, bruit_time now);
 static void request_steps(struct br_snapshot *s, unsigned steps, bruit_time now);
 static void write_batch(void *context);
 static void on_batch_written(void *context);
-static void remember(struct br_snapshot *s, struct bruit_bytes name, const char *addr);
+static void remember(struct br_snapshot *s, struct bruit_bytes name, const char *addr, uint64_t failed_at_s);
 static void forget(struct br_snapshot *s, struct bruit_bytes name);
 static void forget_all(struct br_snapshot *s);
+static uint32_t find(const struct br_snapshot *s, struct bruit_bytes name);
 
 /* ------------------------------------------------------------------ from start to end */
 
@@ -183,6 +187,31 @@ const char *br_snapshot_addr(const struct br_snapshot *s, size_t index)
     return s->nodes[index]->addr;
 }
 
+uint64_t br_snapshot_failed_at(const struct br_snapshot *s, size_t index)
+{
+    BR_ASSERT(index < s->count);
+    return s->nodes[index]->failed_at_s;
+}
+
+/* Never 0, which would mean alive. */
+static uint64_t wall_seconds(void)
+{
+    time_t now = time(NULL);
+    return now > 0 ? (uint64_t)now : 1;
+}
+
+bruit_time br_snapshot_age(uint64_t failed_at_s)
+{
+    return br_time_mul(BRUIT_SECOND, br_time_since(failed_at_s, wall_seconds()));
+}
+
+void br_snapshot_reap(struct br_snapshot *s, bruit_time timeout)
+{
+    for (uint32_t i = s->count; i-- > 0;)
+        if (s->nodes[i]->failed_at_s != 0 && br_snapshot_age(s->nodes[i]->failed_at_s) > timeout)
+            forget(s, br_snapshot_name(s, i));
+}
+
 /* ------------------------------------------------------------------ reading */
 
 /* Whole lines only; of one that is too long the end is looked for, and nothing else. */
@@ -261,7 +290,8 @@ static void take_clock(struct br_snapshot *s, struct bruit_bytes text, const cha
                br_log_shown(text, shown), is_number ? "value out of range" : "invalid syntax");
 }
 
-static void take_alive(struct br_snapshot *s, struct bruit_bytes line, struct bruit_bytes whole)
+static void take_member(struct br_snapshot *s, struct bruit_bytes line, struct bruit_bytes whole,
+                        uint64_t failed_at_s)
 {
     char shown[BR_LOG_SHOWN_MAX], addr[sizeof s->nodes[0]->addr];
     const uint8_t *blank = line.size == 0 ? NULL : memrchr(line.data, ' ', line.size);
@@ -274,7 +304,19 @@ static void take_alive(struct br_snapshot *s, struct bruit_bytes line, struct br
     }
     memcpy(addr, blank + 1, addr_size);
     addr[addr_size] = 0;
-    remember(s, br_bytes(line.data, name_size), addr);
+    remember(s, br_bytes(line.data, name_size), addr, failed_at_s);
+}
+
+/* Without a time, the line is somebody's comment. */
+static void take_failed(struct br_snapshot *s, struct bruit_bytes line, struct bruit_bytes whole)
+{
+    uint64_t seconds = 0;
+    size_t size = 0;
+    for (; size < line.size && size < 18 && line.data[size] >= '0' && line.data[size] <= '9'; size++)
+        seconds = seconds * 10 + (uint64_t)(line.data[size] - '0');
+    line = br_bytes(line.data + size, line.size - size);
+    if (seconds != 0 && take_prefix(&line, " "))
+        take_member(s, line, whole, seconds);
 }
 
 static void take_line(struct br_snapshot *s, struct bruit_bytes line)
@@ -282,7 +324,9 @@ static void take_line(struct br_snapshot *s, struct bruit_bytes line)
     struct bruit_bytes whole = line;
     char shown[BR_LOG_SHOWN_MAX];
     if (take_prefix(&line, "alive: ")) {
-        take_alive(s, line, whole);
+        take_member(s, line, whole, 0);
+    } else if (take_prefix(&line, "#failed: ")) {
+        take_failed(s, line, whole);
     } else if (take_prefix(&line, "not-alive: ")) {
         forget(s, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -312,12 +356,18 @@ static void add_name(struct br_blob *line, const char *prefix, struct bruit_byte
     br_blob_add(line, name);
 }
 
+static void add_member(struct br_blob *line, struct bruit_bytes name, const char *addr, uint64_t failed_at_s)
+{
+    if (failed_at_s != 0)
+        br_blob_printf(line, "#failed: %llu ", (unsigned long long)failed_at_s);
+    add_name(line, failed_at_s == 0 ? "alive: " : "", name);
+    br_blob_printf(line, " %s\n", addr);
+}
+
 static void write_everything(const struct br_snapshot *s, struct br_blob *out)
 {
-    for (uint32_t i = 0; i < s->count; i++) {
-        add_name(out, "alive: ", br_snapshot_name(s, i));
-        br_blob_printf(out, " %s\n", s->nodes[i]->addr);
-    }
+    for (uint32_t i = 0; i < s->count; i++)
+        add_member(out, br_snapshot_name(s, i), s->nodes[i]->addr, s->nodes[i]->failed_at_s);
     if (s->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */
     br_blob_printf(out, "clock: %llu\nevent-clock: %llu\nquery-clock: %llu\n",
@@ -423,8 +473,8 @@ static bool is_writable(struct bruit_bytes name)
     return name.size > 0 && memchr(name.data, '\n', name.size) == NULL;
 }
 
-void br_snapshot_alive(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
-                       bruit_time now)
+static void append_member(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
+                          uint64_t failed_at_s, bruit_time now)
 {
     struct br_blob line = BR_BLOB_EMPTY;
     struct bruit_addr shown = br_addr_unmapped(addr);
@@ -432,10 +482,31 @@ void br_snapshot_alive(struct br_snapshot *s, struct bruit_bytes name, const str
     if (s->has_left || !is_writable(name))
         return;
     br_addr_format(&shown, text);
-    remember(s, name, text);
-    add_name(&line, "alive: ", name);
-    br_blob_printf(&line, " %s\n", text);
+    remember(s, name, text, failed_at_s);
+    if (failed_at_s != 0) {
+        add_name(&line, "not-alive: ", name);
+        br_blob_text(&line, "\n");
+    }
+    add_member(&line, name, text, failed_at_s);
     append(s, &line, now);
+}
+
+void br_snapshot_alive(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
+                       bruit_time now)
+{
+    append_member(s, name, addr, 0, now);
+}
+
+void br_snapshot_failed(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
+                        bruit_time now)
+{
+    append_member(s, name, addr, wall_seconds(), now);
+}
+
+void br_snapshot_forget(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)
+{
+    if (find(s, name) != BR_TABLE_NONE)
+        br_snapshot_not_alive(s, name, now);
 }
 
 void br_snapshot_not_alive(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)
@@ -518,7 +589,7 @@ static bool reserve_place(struct br_snapshot *s)
     return br_table_reserve(&s->table, 1) == 0;
 }
 
-static void remember(struct br_snapshot *s, struct bruit_bytes name, const char *addr)
+static void remember(struct br_snapshot *s, struct bruit_bytes name, const char *addr, uint64_t failed_at_s)
 {
     uint32_t index = find(s, name);
     if (index == BR_TABLE_NONE && s->count < BR_SNAPSHOT_NODES_MAX && reserve_place(s)) {
@@ -532,8 +603,10 @@ static void remember(struct br_snapshot *s, struct bruit_bytes name, const char 
         s->nodes[s->count++] = node;
         br_table_insert(&s->table, br_siphash13(s->hash_key, name), index);
     }
-    if (index != BR_TABLE_NONE)
-        (void)snprintf(s->nodes[index]->addr, sizeof s->nodes[index]->addr, "%s", addr);
+    if (index == BR_TABLE_NONE)
+        return;
+    (void)snprintf(s->nodes[index]->addr, sizeof s->nodes[index]->addr, "%s", addr);
+    s->nodes[index]->failed_at_s = failed_at_s;
 }
 
 /* The last one takes its place. */

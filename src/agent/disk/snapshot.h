@@ -7,11 +7,11 @@
  * second after it, with the next line or with br_snapshot_flush. When the file has become too large for its members,
  * it is written again under another name and renamed, or in place where it cannot be replaced.
  *
- * There are two differences from Serf. An incomplete last line is removed before new lines are appended. Names with a
- * line break are omitted, because the format cannot represent them.
+ * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
+ * is a comment to Serf and to earlier releases. An incomplete last line is removed before new lines are appended.
+ * Names with a line break are omitted, because the format cannot represent them.
  *
- * There is no clock and no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be
- * waiting.
+ * There is no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be waiting.
  */
 #ifndef BR_AGENT_DISK_SNAPSHOT_H
 #define BR_AGENT_DISK_SNAPSHOT_H
@@ -59,11 +59,22 @@ struct br_snapshot_clocks br_snapshot_clocks(const struct br_snapshot *snapshot)
 size_t br_snapshot_count(const struct br_snapshot *snapshot);
 struct bruit_bytes br_snapshot_name(const struct br_snapshot *snapshot, size_t index);
 const char *br_snapshot_addr(const struct br_snapshot *snapshot, size_t index);
+uint64_t br_snapshot_failed_at(const struct br_snapshot *snapshot, size_t index); /* 0: it is alive */
+
+/* The time since such a failure, by the wall clock. */
+bruit_time br_snapshot_age(uint64_t failed_at_s);
+
+/* Forgets the members that failed more than `timeout` ago. Their lines stay until the next rewrite. */
+void br_snapshot_reap(struct br_snapshot *snapshot, bruit_time timeout);
 
 /* What happens. After br_snapshot_leave only the member clock is kept. */
 void br_snapshot_alive(struct br_snapshot *snapshot, struct bruit_bytes name, const struct bruit_addr *addr,
                        bruit_time now);
 void br_snapshot_not_alive(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
+void br_snapshot_failed(struct br_snapshot *snapshot, struct bruit_bytes name, const struct bruit_addr *addr,
+                        bruit_time now);
+/* As br_snapshot_not_alive(), but writes nothing about an unknown member. */
+void br_snapshot_forget(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
 void br_snapshot_member_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);
 void br_snapshot_event_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);
 void br_snapshot_query_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);

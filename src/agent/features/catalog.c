@@ -58,6 +58,13 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     return &catalog->model;
 }
 
+void br_agent_refresh_catalog(struct br_agent *agent)
+{
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    if (catalog->model.index != 0)
+        update_catalog(agent, catalog, br_bytes(NULL, 0));
+}
+
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);

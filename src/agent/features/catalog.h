@@ -9,6 +9,9 @@
 /* The catalogue with all changes up to now; never NULL. The first call builds it, and later ones cost a few loads. */
 const struct br_catalog *br_agent_catalog(struct br_agent *agent);
 
+/* Reads all members again, after a change that caused no event. */
+void br_agent_refresh_catalog(struct br_agent *agent);
+
 struct br_catalog_watch {
     void (*changed)(struct br_agent *agent);
     struct br_catalog_watch *next; /* private */

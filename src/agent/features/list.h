@@ -73,6 +73,10 @@ void br_count_total(struct br_agent *agent, const char *key, struct bruit_bytes 
 const char *br_respond_to_query(struct br_agent *agent, uint64_t handle, struct bruit_bytes payload,
                                 char why[BR_WHY_MAX]);
 
+/* snapshot.c: the remembered members; NULL without -snapshot and -data-dir. */
+extern const struct br_feature br_feature_rejoin;
+struct br_snapshot *br_agent_snapshot(const struct br_agent *agent);
+
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;
 void br_systemd_ready(struct br_agent *agent, const char *join_failure);

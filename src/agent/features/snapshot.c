@@ -1,12 +1,10 @@
 /*
- * The option -snapshot: keeps members and clocks in a file, and rejoins those members after a restart
- * (docs/internals/wire/serf.md section 12.5).
+ * Keeps members and clocks in the file of -snapshot, or else in DATA-DIR/members.state (docs/internals/wire/serf.md
+ * section 12.5). rejoin.c joins those members after a restart.
  */
 #include "agent/features/list.h"
 
 #include "agent/disk/snapshot.h"
-
-#include <stdlib.h>
 
 /*
  * The member clock also moves without events. Serf saves it every 500 ms; at rest we do so ten times less often. A
@@ -14,55 +12,45 @@
  */
 #define IDLE_FLUSH (10 * BR_SNAPSHOT_FLUSH)
 
+#define FILE_NAME "members.state"
+
 struct snapshot {
-    struct br_snapshot *file; /* NULL without -snapshot */
-    uv_timer_t flush_timer, rejoin_timer;
-    bruit_time rejoin_waited;
-    struct previous_member {
-        char *name, *addr;
-    } * previous; /* the other members at the start, in the order in which we try them */
-    size_t previous_count, tried_count;
+    struct br_snapshot *file; /* NULL without -snapshot and -data-dir */
+    struct br_blob path;      /* in -data-dir */
+    uv_timer_t flush_timer;
 };
 
-/* Copies the other members out of the file, in random order, so that a restarted cluster spreads its joins. */
-static int copy_previous_members(struct snapshot *snapshot, struct bruit_bytes self)
+struct br_snapshot *br_agent_snapshot(const struct br_agent *agent)
 {
-    size_t count = br_snapshot_count(snapshot->file), random = 0;
-    struct previous_member *list = snapshot->previous = calloc(count + 1, sizeof *list);
-    for (size_t i = 0; i < count && list != NULL; i++) {
-        struct bruit_bytes name = br_snapshot_name(snapshot->file, i);
-        if (br_bytes_equal(name, self))
-            continue;
-        (void)bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random); /* any order works */
-        size_t place = random % (snapshot->previous_count + 1);
-        list[snapshot->previous_count++] = list[place];
-        list[place].name = strndup((const char *)name.data, name.size);
-        list[place].addr = strdup(br_snapshot_addr(snapshot->file, i));
-        if (list[place].name == NULL || list[place].addr == NULL)
-            return BRUIT_ENOMEM;
-    }
-    return list == NULL ? BRUIT_ENOMEM : 0;
+    return ((struct snapshot *)br_feature_state(agent, &br_feature_snapshot))->file;
 }
 
-/* Reads the file, and restores the clocks so that old events and queries are not delivered again. */
+/* Reads the file. With -snapshot it restores the clocks, so that old events and queries are not delivered again. */
 static int open_snapshot(struct br_agent *agent)
 {
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     const struct br_options *options = &agent->options;
-    if (options->snapshot == NULL)
+    const char *path = options->snapshot;
+    if (path == NULL && !br_options_has_data(options))
         return 0;
-    int error =
-        br_snapshot_open(&snapshot->file, options->snapshot, options->rejoin, &agent->log, agent->why);
+    if (path == NULL) {
+        br_blob_printf(&snapshot->path, "%s/" FILE_NAME, options->data_dir);
+        path = br_blob_string(&snapshot->path);
+    }
+    int error = br_snapshot_open(&snapshot->file, path, options->rejoin, &agent->log, agent->why);
     if (error != 0)
         return error;
     br_snapshot_use_disk(snapshot->file, &agent->disk);
+    br_snapshot_reap(snapshot->file, options->reconnect_timeout);
     struct br_snapshot_clocks clocks = br_snapshot_clocks(snapshot->file);
     bruit_status_witness(agent->engine, clocks.member);
+    if (options->snapshot == NULL)
+        return 0;
     bruit_event_witness(agent->engine, clocks.event);
     bruit_query_witness(agent->engine, clocks.query);
     bruit_event_ignore_before(agent->engine, clocks.event + 1); /* an overflow to 0 has no effect */
     bruit_query_ignore_before(agent->engine, clocks.query + 1);
-    return copy_previous_members(snapshot, br_bytes_string(options->name));
+    return 0;
 }
 
 /* Appends the member clock to the snapshot, if there is a snapshot and the clock has moved. */
@@ -103,9 +91,15 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
     if (bruit_status_event(event, &member) == 0) {
         if (event->changes == BRUIT_MEMBER_JOIN)
             br_snapshot_alive(snapshot->file, member.name, &member.addr, now);
-        else if (event->changes == BRUIT_MEMBER_LEAVE || event->changes == BRUIT_MEMBER_FAILED)
+        else if (event->changes == BRUIT_MEMBER_FAILED)
+            br_snapshot_failed(snapshot->file, member.name, &member.addr, now);
+        else if (event->changes == BRUIT_MEMBER_LEAVE)
             br_snapshot_not_alive(snapshot->file, member.name, now);
+        else if (event->changes == BRUIT_MEMBER_REAP)
+            br_snapshot_forget(snapshot->file, member.name, now);
         save_member_clock(agent);
+    } else if (agent->options.snapshot == NULL) {
+        return;
     } else if (bruit_event_read(event, &user) == 0) {
         br_snapshot_event_clock(snapshot->file, user.ltime, now);
     } else if (bruit_query_read(event, &query) == 0) {
@@ -126,67 +120,11 @@ static void save_leave(struct br_agent *agent)
         br_snapshot_leave(snapshot->file, br_agent_now(agent));
 }
 
-static void log_rejoin(struct br_agent *agent, const char *action, const struct previous_member *member)
-{
-    br_log(&agent->log, BRUIT_TRACE_INFO, "serf", "%s previously known node: %s: %s", action,
-           BR_ESCAPED(br_bytes_string(member->name)), BR_ESCAPED(br_bytes_string(member->addr)));
-}
-
-static void on_rejoin_timer(uv_timer_t *timer);
-
-/* Whether another round over the previous members is useful. They are given up as late as failed members are. */
-static bool should_repeat_rejoin(const struct br_agent *agent, const struct snapshot *snapshot)
-{
-    return bruit_member_alive_count(agent->engine) <= 1 &&
-           snapshot->rejoin_waited < agent->options.reconnect_timeout;
-}
-
-/* Ends the rejoin, or goes on with the next member. After the last one it pauses: the network may come up later. */
-static void on_rejoin_done(struct br_agent *agent, const struct br_join_result *result)
-{
-    struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
-    bruit_time delay = 0;
-    BR_ASSERT(snapshot->tried_count < snapshot->previous_count);
-    if (result->has_joined) {
-        log_rejoin(agent, "Re-joined to", &snapshot->previous[snapshot->tried_count]);
-        return;
-    }
-    if (++snapshot->tried_count == snapshot->previous_count) {
-        br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "Failed to re-join any previously known node");
-        if (!should_repeat_rejoin(agent, snapshot))
-            return;
-        snapshot->tried_count = 0;
-        delay = br_join_retry_delay(agent, &snapshot->rejoin_waited);
-    }
-    br_agent_start_timer(agent, &snapshot->rejoin_timer, on_rejoin_timer, delay);
-}
-
-/* Tries to join the next of the previous members. The events that we missed are replayed. */
-static void rejoin_next_member(struct br_agent *agent)
-{
-    struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
-    const struct previous_member *member = &snapshot->previous[snapshot->tried_count];
-    const char *addr = member->addr;
-    if (agent->state >= BR_AGENT_LEAVING)
-        return;
-    log_rejoin(agent, "Attempting re-join to", member);
-    br_join_start(agent,
-                  &(struct br_join){&addr, 1, .replay = true, .done = on_rejoin_done, .is_retried = true});
-}
-
-static void on_rejoin_timer(uv_timer_t *timer)
-{
-    rejoin_next_member(timer->data);
-}
-
-/* Starts the periodic flush, and the rejoin in the background. */
 static void start_snapshot(struct br_agent *agent)
 {
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     if (snapshot->file != NULL)
         br_agent_start_timer(agent, &snapshot->flush_timer, on_snapshot_timer, BR_SNAPSHOT_FLUSH);
-    if (snapshot->previous_count > 0)
-        rejoin_next_member(agent);
 }
 
 /* Writes the last clock and the buffered lines to the disk, and closes the file. */
@@ -202,11 +140,7 @@ static void fini_snapshot(struct br_agent *agent)
 {
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     br_snapshot_close(snapshot->file);
-    for (size_t i = 0; i < snapshot->previous_count; i++) {
-        free(snapshot->previous[i].name);
-        free(snapshot->previous[i].addr);
-    }
-    free(snapshot->previous);
+    br_blob_release(&snapshot->path);
 }
 
 const struct br_feature br_feature_snapshot = {

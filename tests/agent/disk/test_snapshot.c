@@ -480,6 +480,34 @@ static void test_changes_during_a_slow_write_are_written_later(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+/* "#failed: soon" is a comment. The long life forces a rewrite. */
+static void test_failed_members_stay_until_they_are_reaped(void **state)
+{
+    (void)state;
+    const struct bruit_addr addr = {.ip = {10, 0, 0, 3}, .port = 7946, .size = 4};
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_true(fputs("#failed: 1000 old one 10.0.0.1:7946\n#failed: soon x 10.0.0.2:7946\n", file) >= 0);
+    assert_int_equal(fclose(file), 0);
+    struct br_snapshot *s = open_it(false);
+    br_snapshot_failed(s, br_bytes_text("recent"), &addr, BRUIT_SECOND);
+    br_snapshot_failed(s, br_bytes_text("back"), &addr, BRUIT_SECOND);
+    alive(s, "back", "10.0.0.4", BRUIT_SECOND);
+    for (unsigned i = 1; i <= 30000; i++)
+        br_snapshot_event_clock(s, i, BRUIT_SECOND);
+    br_snapshot_close(s);
+    s = open_it(false);
+    assert_int_equal(br_snapshot_count(s), 3);
+    assert_true(knows(s, "old one"));
+    assert_int_equal(br_snapshot_failed_at(s, 0), 1000);
+    assert_int_not_equal(br_snapshot_failed_at(s, 1), 0);
+    assert_int_equal(br_snapshot_failed_at(s, 2), 0);
+    br_snapshot_reap(s, 3600 * BRUIT_SECOND);
+    assert_int_equal(br_snapshot_count(s), 2);
+    assert_false(knows(s, "old one"));
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -491,6 +519,7 @@ int main(void)
         TEST(test_a_long_life_stays_small),
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
+        TEST(test_failed_members_stay_until_they_are_reaped),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

@@ -158,6 +158,37 @@ int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node)
     return 0;
 }
 
+/* Also reserves the copy's place in the table. NULL without memory. */
+static struct br_roll_copy *copy_member(struct br_roll *roll, const struct bruit_member *member)
+{
+    size_t size = member->name.size + member->meta.size;
+    bool fits = size <= UINT16_MAX && br_table_reserve(&roll->by_name, 1) == 0;
+    struct br_roll_copy *copy = fits ? br_alloc_new(roll->alloc, sizeof *copy + size) : NULL;
+    if (copy == NULL)
+        return NULL;
+    memcpy(copy->bytes, member->name.data, member->name.size);
+    if (member->meta.size > 0)
+        memcpy(copy->bytes + member->name.size, member->meta.data, member->meta.size);
+    copy->meta_size = (uint16_t)member->meta.size;
+    copy->name_size = (uint8_t)member->name.size;
+    copy->addr = member->addr;
+    memcpy(copy->versions, member->versions, sizeof copy->versions);
+    return copy;
+}
+
+uint32_t br_roll_add_forgotten(struct br_roll *roll, const struct bruit_member *member)
+{
+    BR_ASSERT_SLOW(br_roll_find(roll, member->name) == BR_ROLL_NONE);
+    struct br_roll_copy *copy = reserve_entry(roll) == 0 ? copy_member(roll, member) : NULL;
+    if (copy == NULL)
+        return BR_ROLL_NONE;
+    uint32_t entry = take_table_entry(roll);
+    roll->entries[entry] = (struct br_roll_entry){.used = true, .copy = copy, .prune_at = BRUIT_NEVER};
+    roll->count[BRUIT_STATUS_NONE]++;
+    br_table_insert(&roll->by_name, member_name_hash(roll, member->name), entry);
+    return entry;
+}
+
 int br_roll_unbind(struct br_roll *roll, uint32_t entry)
 {
     BR_ASSERT(roll->entries[entry].copy == NULL);
@@ -165,21 +196,11 @@ int br_roll_unbind(struct br_roll *roll, uint32_t entry)
     struct bruit_member member;
     if (bruit_member_get(roll->engine, e->node, &member) != 0)
         return BRUIT_ENOENT;
-    size_t size = member.name.size + member.meta.size;
-    bool fits = size <= UINT16_MAX && br_table_reserve(&roll->by_name, 1) == 0;
-    struct br_roll_copy *copy = fits ? br_alloc_new(roll->alloc, sizeof *copy + size) : NULL;
-    if (copy == NULL)
+    e->copy = copy_member(roll, &member);
+    if (e->copy == NULL)
         return BRUIT_ENOMEM;
-    memcpy(copy->bytes, member.name.data, member.name.size);
-    if (member.meta.size > 0)
-        memcpy(copy->bytes + member.name.size, member.meta.data, member.meta.size);
     roll->of_node[e->node] = 0;
     e->node = 0;
-    e->copy = copy;
-    copy->meta_size = (uint16_t)member.meta.size;
-    copy->name_size = (uint8_t)member.name.size;
-    copy->addr = member.addr;
-    memcpy(copy->versions, member.versions, sizeof copy->versions);
     br_table_insert(&roll->by_name, member_name_hash(roll, member.name), entry);
     return 0;
 }

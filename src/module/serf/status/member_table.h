@@ -63,6 +63,9 @@ uint32_t br_roll_of_node(const struct br_roll *roll, bruit_node node);
 /* Adds an entry without a status, for a node whose name is not on the roll yet; BR_ROLL_NONE without memory. */
 uint32_t br_roll_add(struct br_roll *roll, bruit_node node);
 
+/* The same for a member that the engine does not know. */
+uint32_t br_roll_add_forgotten(struct br_roll *roll, const struct bruit_member *member);
+
 /* The engine knows the member again, as `node`: frees the copy. 0, or BRUIT_ENOMEM, when nothing has changed. */
 int br_roll_bind(struct br_roll *roll, uint32_t entry, bruit_node node);
 
