@@ -46,21 +46,29 @@ def start(lab, *argv, **options):
 
 
 class WebHandler(http.server.BaseHTTPRequestHandler):
-    """/health has the server's status, /NNN that status, and /to?URL redirects. /hang and /endless never end."""
+    """/health has the server's status, and /NNN that status. /to?URL and /NNN?URL redirect.
+
+    /hang and /endless never end. The body of /short is shorter than announced, and that of /open stays open.
+    """
 
     def respond(self):
         path, _, target = self.path[1:].partition("?")
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.requests[self.path] = (self.command, self.headers, body)
+        self.server.resumed.append(getattr(self.connection, "session_reused", False))
         if path == "hang":
             self.rfile.read(1)
             return
         self.send_response(int(path) if path.isdigit() else {"to": 302, "health": self.server.status}.get(path, 200))
-        if path == "to":
+        if path == "to" or (path.isdigit() and target):
             self.send_header("Location", target or "/to")
+        if path in ("short", "open"):
+            self.send_header("Content-Length", "100")
         self.end_headers()
         with contextlib.suppress(OSError):
             self.wfile.write(b"" if self.command == "HEAD" else self.server.host.encode())
+            if path == "open":
+                self.rfile.read(1)
             while path == "endless":
                 self.wfile.write(b"x" * 65536)
 
@@ -77,7 +85,7 @@ class WebServer(socketserver.ThreadingTCPServer):
 
     def __init__(self, host, port=8080, tls=None):
         super().__init__((host, port), WebHandler)
-        self.host, self.status, self.requests = host, 200, {}
+        self.host, self.status, self.requests, self.resumed = host, 200, {}, []
         self.url = "%s://%s:%d" % ("https" if tls else "http", host, port)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_side=True)

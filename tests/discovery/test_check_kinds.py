@@ -1,5 +1,7 @@
 """Each kind of health check against a real server. tests/agent/check has the schedule, and lookups that hang."""
 import os
+import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -52,6 +54,7 @@ def make_certificate(lab):
 @discovery()
 def test_http_54_statuses_redirects_and_requests(lab):
     web, nobody = WebServer(lab.block.address(10)), "http://%s:8080/" % lab.block.address(11)
+    other = WebServer(lab.block.address(12))
     os.environ.update(http_proxy=nobody, no_proxy="")
     node = Node(lab)
     expect_results(
@@ -69,31 +72,73 @@ def test_http_54_statuses_redirects_and_requests(lab):
         ({"http": web.url + "/hang", "timeout": "1h", "status": "warning"}, "warning", ""),
         ({"http": web.url + "/endless"}, "passing", "xxxx"),
         ({"http": nobody}, "critical", "connection refused"),
+        ({"http": web.url + "/short"}, "passing", "200 OK"),
+        ({"http": web.url + "/open", "timeout": "1s"}, "passing", "200 OK"),
+        ({"http": web.url + "/303?/other", "method": "PUT", "body": "x"}, "passing", "200 OK"),
+        ({"http": web.url + "/307?/same", "method": "PUT", "body": "x"}, "passing", "200 OK"),
+        ({"http": "http://me:p@ss@%s:8080/to?%s/login" % (web.host, web.url)}, "passing", "200 OK"),
+        ({"http": web.url + "/a b", "header": {"X-Empty": [""]}}, "passing", "200 OK"),
+        ({"http": "%s/to?%s/" % (web.url, other.url), "header": {"Authorization": ["a"], "X-A": ["b"]}},
+         "passing", other.host),
         ({"http": web.url + "/head", "method": "HEAD"}, "passing", "HTTP HEAD"),
         ({"http": web.url + "/put", "method": "PUT"}, "passing", "HTTP PUT"),
         ({"http": web.url + "/post", "method": "POST", "body": "{}",
           "header": {"X-A": ["b", "c"], "Host": ["web.test"], "Content-Type": ["application/json"]}}, "passing", "OK"))
     same([web.requests[path][0] for path in ("/200", "/head", "/put", "/post")], ["GET", "HEAD", "PUT", "POST"])
+    same([web.requests[path][::2] for path in ("/other", "/same")], [("GET", b""), ("PUT", b"x")])
+    same([web.requests["/login"][1]["Authorization"], web.requests["/a%20b"][1]["X-Empty"]], ["Basic bWU6cEBzcw==", ""])
+    same([other.requests["/"][1][name] for name in ("Authorization", "X-A")], [None, "b"])
     _, headers, body = web.requests["/post"]
     same([body, *map(headers.get_all, ("X-A", "Host", "Content-Type", "User-Agent"))],
          [b"{}", ["b", "c"], ["web.test"], ["application/json"], ["Consul Health Check"]])
     same(node.leave("signal"), 0)
 
 
-@discovery()
-def test_http_54_certificates_are_verified(lab):
+def serve_tls(lab):
     certificate, key = make_certificate(lab)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)
-    web = WebServer(lab.block.address(10), tls=tls)
+    return WebServer(lab.block.address(10), tls=tls), certificate
+
+
+@discovery()
+def test_http_54_certificates_are_verified(lab):
+    web, certificate = serve_tls(lab)
     expect_results(Node(lab),
                    ({"http": web.url, "tls_server_name": "web.test"}, "critical", "certificate"),
                    ({"http": web.url, "method": "HEAD", "tls_skip_verify": True}, "passing", "200 OK"))
     os.environ["SSL_CERT_FILE"] = certificate
     expect_results(Node(lab, "beta"),
                    ({"http": web.url}, "critical", "certificate"),
-                   ({"http": web.url + "/named", "tls_server_name": "web.test"}, "passing", "200 OK"))
+                   ({"http": web.url + "/named", "tls_server_name": "web.test"}, "passing", "200 OK"),
+                   ({"http": "%s/to?%s/" % (web.url, web.url), "tls_server_name": "web.test"}, "passing", "200 OK"))
     same(web.requests["/named"][1]["Host"], web.host + ":8080")
+    same(any(web.resumed), False)   # a resumed session would hide that the certificate has expired
+
+
+@discovery()
+def test_http_54_a_reload_reads_the_plain_files_of_the_authorities_again(lab):
+    web, certificate = serve_tls(lab)
+    private = folder(lab)
+    shutil.copy(make_certificate(lab)[0], os.path.join(private, "old.pem"))
+    with open(os.path.join(private, "damaged.pem"), "w", encoding="ascii") as file:
+        file.write("-----BEGIN CERTIFICATE-----\nMIIBAAAA\n-----END CERTIFICATE-----\n")
+    os.environ.update(SSL_CERT_FILE="", SSL_CERT_DIR="/no/such/folder:" + private)
+    node = Node(lab)
+    expect_results(node, ({"http": web.url, "tls_server_name": "web.test"}, "critical", "certificate"))
+    os.replace(certificate, os.path.join(private, "old.pem"))
+    node.process.send_signal(signal.SIGHUP)
+    becomes(lambda: node.read("agent/checks")["0"]["Status"], "passing")
+
+
+@discovery()
+def test_http_55_scripts_inherit_neither_sockets_nor_the_service_manager(lab):
+    web = WebServer(lab.block.address(10))
+    os.environ.update(NOTIFY_SOCKET=os.path.join(folder(lab), "notify"), WATCHDOG_USEC="60000000")
+    node = Node(lab, flags=["-enable-script-checks"])
+    expect_results(node, ({"http": web.url}, "passing", "200 OK"))
+    script = 'echo "<$NOTIFY_SOCKET$WATCHDOG_USEC$(ls -l /proc/$$/fd | grep socket)>"'
+    expect_results(node, ({"args": ["sh", "-c", script]}, "passing", "<>"))
 
 
 @discovery()

@@ -97,6 +97,7 @@ packages_and_ports() {
 long_steps() {
     step "grown structs, mixed releases" python3 tests/release/run.py build/release --long
     step "plain memberlist" sh tests/memberlist/run.sh build/release
+    step "newest libcurl and libmicrohttpd" sh tools/test-newest-libraries build/release/bruit build/dev
     packages_and_ports
     step "go package" sh tools/test-go build/release
     if build asan; then

@@ -25,8 +25,6 @@ int br_curl_load(char why[BR_WHY_MAX])
         problem = "is older than 7.62";
     else if (br_curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         problem = "fails to start";
-    else if ((br_curl.version_info(CURLVERSION_NOW)->features & CURL_VERSION_ASYNCHDNS) == 0)
-        problem = "was built with name lookups that block";
     is_loaded = problem == NULL;
     if (is_loaded)
         return 0;
@@ -52,6 +50,11 @@ static int refuse_without_curl(const struct br_runner_config *config, char why[B
 
 const struct br_runner_methods br_runner_http = {.validate = refuse_without_curl};
 const struct br_runner_methods br_runner_grpc = {.validate = refuse_without_curl};
+
+void br_transfers_reload(struct br_transfers *transfers)
+{
+    BR_ASSERT(transfers == NULL);
+}
 
 void br_transfers_close(struct br_transfers *transfers)
 {

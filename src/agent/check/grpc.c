@@ -110,22 +110,25 @@ static void judge_grpc(struct br_transfer *transfer, const char *error)
         br_blob_printf(&runner->output, "the answer is not gRPC (HTTP status %ld)", transfer->code);
 }
 
+static void prepare_grpc(struct br_transfer *transfer)
+{
+    const struct br_runner_config *config = &transfer->runner->config;
+    long version = config->use_tls ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
+    BR_TRANSFER_SET(transfer, HTTP_VERSION, version);
+    br_transfer_default_header(transfer, "Content-Type: application/grpc");
+    br_transfer_default_header(transfer, "TE: trailers");
+    set_health_request(transfer, service_of(config->target));
+}
+
 static bool begin_grpc(struct br_runner *runner)
 {
+    static const struct br_transfer_kind kind = {prepare_grpc, judge_grpc, .follows_redirects = false};
     char url[URL_MAX], why[BR_WHY_MAX];
     if (make_grpc_url(&runner->config, url, why) != 0) {
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "%s", why);
         return true;
     }
-    struct br_transfer *transfer = br_transfer_new(runner, url, judge_grpc);
-    if (transfer == NULL)
-        return false;
-    long version = runner->config.use_tls ? CURL_HTTP_VERSION_2TLS : CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE;
-    BR_TRANSFER_SET(transfer, HTTP_VERSION, version);
-    br_transfer_default_header(transfer, "Content-Type: application/grpc");
-    br_transfer_default_header(transfer, "TE: trailers");
-    set_health_request(transfer, service_of(runner->config.target));
-    return br_transfer_start(transfer);
+    return br_transfer_begin(runner, url, &kind);
 }
 
 const struct br_runner_methods br_runner_grpc = {validate_grpc, begin_grpc, br_transfer_time_out,

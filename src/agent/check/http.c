@@ -1,4 +1,4 @@
-/* HTTP checks: 2xx is passing, 429 is a warning, and all else is critical. */
+/* HTTP checks: 2xx is passing, 429 is a warning, and all else is critical. A broken body changes nothing. */
 #include "agent/check/transfer.h"
 
 #include "text/libc.h"
@@ -46,14 +46,15 @@ static void judge_http(struct br_transfer *transfer, const char *error)
 {
     struct br_runner *runner = transfer->runner;
     enum br_runner_status status = BR_RUNNER_CRITICAL;
-    if (error == NULL && transfer->code / 100 == 2)
+    if (transfer->code / 100 == 2)
         status = BR_RUNNER_PASSING;
-    else if (error == NULL && transfer->code == 429)
+    else if (transfer->code == 429)
         status = BR_RUNNER_WARNING;
     br_runner_finish(runner, status, "HTTP %s ", runner->config.method);
     write_public_url(&runner->output, runner->config.target);
-    if (error != NULL) {
-        br_blob_printf(&runner->output, ": %s", error);
+    if (transfer->code == 0) {
+        br_blob_printf(&runner->output, ": %s",
+                       error != NULL ? error : "the response ends within its headers");
         return;
     }
     struct br_reader line;
@@ -64,23 +65,24 @@ static void judge_http(struct br_transfer *transfer, const char *error)
     br_blob_add(&runner->output, br_blob_bytes(&transfer->body));
 }
 
-static bool begin_http(struct br_runner *runner)
+static void prepare_http(struct br_transfer *transfer)
 {
-    const struct br_runner_config *config = &runner->config;
-    struct br_transfer *transfer = br_transfer_new(runner, config->target, judge_http);
-    if (transfer == NULL)
-        return false;
-    bool is_post = strcmp(config->method, "POST") == 0;
-    if (strcmp(config->method, "HEAD") == 0)
+    const struct br_runner_config *config = &transfer->runner->config;
+    if (strcmp(config->method, "HEAD") == 0) {
         BR_TRANSFER_SET(transfer, NOBODY, 1L);
-    else if (is_post || strcmp(config->method, "PUT") == 0 || config->body[0] != 0)
-        br_transfer_set_body(transfer, br_bytes_string(config->body));
-    if (!is_post) /* a redirect may turn libcurl's own POST into a GET, but no custom method */
+    } else if (!transfer->is_method_dropped) {
+        if (br_word_is_one_of(config->method, "POST|PUT|PATCH") || config->body[0] != 0)
+            br_transfer_set_body(transfer, br_bytes_string(config->body));
         BR_TRANSFER_SET(transfer, CUSTOMREQUEST, config->method);
-    BR_TRANSFER_SET(transfer, FOLLOWLOCATION, (long)!config->disable_redirects);
+    }
     br_transfer_default_header(transfer, "Accept: text/plain, text/*, */*");
     br_transfer_default_header(transfer, "Connection: close");
-    return br_transfer_start(transfer);
+}
+
+static bool begin_http(struct br_runner *runner)
+{
+    static const struct br_transfer_kind kind = {prepare_http, judge_http, .follows_redirects = true};
+    return br_transfer_begin(runner, runner->config.target, &kind);
 }
 
 const struct br_runner_methods br_runner_http = {validate_http, begin_http, br_transfer_time_out,

@@ -65,6 +65,9 @@ void br_runner_poll_free(uv_poll_t *poll);
 /* A uv_close_cb that frees the handle's `data`. */
 void br_runner_free_handle_data(uv_handle_t *handle);
 
+/* Has the next transfer read the certificate authorities again. NULL is allowed. */
+void br_transfers_reload(struct br_transfers *transfers);
+
 /* Closes what HTTP and gRPC checks share, after all runners have stopped. NULL is allowed. */
 void br_transfers_close(struct br_transfers *transfers);
 

@@ -7,7 +7,7 @@
 
 #include <bruit/types.h>
 
-#define BR_LOOKUP_ADDRS_MAX 8
+#define BR_LOOKUP_ADDRS_MAX 32
 
 struct br_lookup_result {
     int error; /* of getaddrinfo */

@@ -235,6 +235,12 @@ struct br_runners *br_runners_new(uv_loop_t *loop, const char *shell_prelude, ui
     return runners;
 }
 
+void br_runners_reload(struct br_runners *runners)
+{
+    if (runners != NULL)
+        br_transfers_reload(runners->transfers);
+}
+
 void br_runners_close(struct br_runners *runners)
 {
     if (runners == NULL)

@@ -51,6 +51,9 @@ typedef void br_runner_fn(void *context, enum br_runner_status status, struct br
  */
 struct br_runners *br_runners_new(uv_loop_t *loop, const char *shell_prelude, uint64_t seed);
 
+/* Has the next runs read the certificate authorities again. NULL is allowed. */
+void br_runners_reload(struct br_runners *runners);
+
 /* Stops the remaining runners. The memory is freed on a later turn of the loop. NULL is allowed. */
 void br_runners_close(struct br_runners *runners);
 

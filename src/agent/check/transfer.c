@@ -1,203 +1,92 @@
 /*
- * libcurl on the loop; see transfer.h.
+ * The requests of one run; see transfer.h. Each redirect is a request of its own: dial, request, response.
  *
- * libcurl resolves each name on a thread, and waits for that thread when the transfer is removed or times out. So
- * libcurl gets no timeout, and a transfer stays until its lookup has ended. If no run needs it by then, it fails
- * before it connects.
+ * libcurl gets a connected socket, and follows no redirect. Its releases differ in how they look names up, try
+ * addresses and rewrite methods, and some stop the loop when a lookup is cancelled.
  */
 #include "agent/check/transfer.h"
 
 #ifdef BR_HAS_CURL
 
-#include <fcntl.h>
+#include "agent/check/multi.h"
+#include "codec/addr.h"
+
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 /* A longer body is not read to its end, so an endless one costs little. */
 #define BODY_READ_MAX ((size_t)1024 * 1024)
 #define HEAD_MAX 16384
+#define REDIRECTS_MAX 10
 
-/* The longest time that libcurl accepts is 24 days. */
+/* The runner has the timeout. The longest time that libcurl accepts is 24 days. */
 #define NO_TIMEOUT_S (20L * 24 * 3600)
 
-struct br_transfers {
-    CURLM *multi;
-    uv_timer_t timer;
-    struct br_list list;
-};
+static bool dial_origin(struct br_transfer *transfer);
 
-static void free_transfer(struct br_transfers *transfers, struct br_transfer *transfer)
+static void end_request(struct br_transfer *transfer)
 {
-    if (transfer->runner != NULL)
-        transfer->runner->attempt = NULL;
-    (void)br_curl.multi_remove_handle(transfers->multi, transfer->easy);
-    br_curl.easy_cleanup(transfer->easy);
+    if (transfer->easy != NULL) {
+        (void)br_curl.multi_remove_handle(transfer->runner->runners->transfers->multi, transfer->easy);
+        br_curl.easy_cleanup(transfer->easy);
+    }
+    if (transfer->fd >= 0)
+        (void)close(transfer->fd);
     br_curl.slist_free_all(transfer->request_headers);
     br_curl.slist_free_all(transfer->connect_to);
     br_blob_release(&transfer->head);
     br_blob_release(&transfer->body);
-    br_list_remove(&transfer->link);
+    transfer->easy = NULL;
+    transfer->fd = -1;
+    transfer->request_headers = transfer->connect_to = NULL;
+    transfer->code = 0;
+    transfer->body_size = 0;
+    transfer->error[0] = 0;
+}
+
+void br_transfer_cancel(struct br_runner *runner)
+{
+    struct br_transfer *transfer = runner->attempt;
+    BR_ASSERT(transfer->runner == runner);
+    runner->attempt = NULL;
+    br_dial_cancel(transfer->dial);
+    end_request(transfer);
+    br_curl.url_cleanup(transfer->url);
     free(transfer);
 }
 
-static bool is_awaited(const struct br_transfer *transfer)
+static void finish_transfer(struct br_transfer *transfer, const char *error)
 {
-    return transfer->runner != NULL && transfer->runner->state == BR_RUNNER_RUNNING;
-}
-
-static void judge_transfer(struct br_transfer *transfer, CURLcode result)
-{
-    long system_error = 0;
-    (void)br_curl.easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &transfer->code);
-    (void)br_curl.easy_getinfo(transfer->easy, CURLINFO_OS_ERRNO, &system_error);
-    if (result == CURLE_OK || transfer->body_size > BODY_READ_MAX)
-        transfer->judge(transfer, NULL);
-    else if (result == CURLE_COULDNT_CONNECT && system_error != 0)
-        transfer->judge(transfer, uv_strerror(-(int)system_error)); /* libcurl's text changes with each run */
-    else
-        transfer->judge(transfer, transfer->error[0] != 0 ? transfer->error : br_curl.easy_strerror(result));
+    transfer->kind->judge(transfer, error);
     BR_ASSERT(transfer->runner->state == BR_RUNNER_FINISHED);
+    br_transfer_cancel(transfer->runner);
 }
 
-/* ------------------------------------------------------------------ the loop */
+/* ------------------------------------------------------------------ the response */
 
-static void advance_transfers(struct br_transfers *transfers, curl_socket_t fd, int events)
+static bool is_redirect(struct br_transfer *transfer)
 {
-    int count;
-    (void)br_curl.multi_socket_action(transfers->multi, fd, events, &count);
-    for (CURLMsg *message; (message = br_curl.multi_info_read(transfers->multi, &count)) != NULL;) {
-        void *transfer = NULL;
-        (void)br_curl.easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &transfer);
-        BR_ASSERT(transfer != NULL);
-        if (is_awaited(transfer))
-            judge_transfer(transfer, message->data.result);
-        free_transfer(transfers, transfer);
-    }
-}
-
-static void on_curl_socket_ready(uv_poll_t *poll, int status, int events)
-{
-    int fd = -1;
-    (void)uv_fileno((uv_handle_t *)poll, &fd);
-    if (status < 0) { /* libuv has stopped the handle, but an answer may wait in front of the error */
-        events = UV_READABLE | UV_WRITABLE;
-        (void)uv_poll_start(poll, UV_READABLE, on_curl_socket_ready);
-    }
-    advance_transfers(poll->data, fd,
-                      (events & UV_READABLE ? CURL_CSELECT_IN : 0) |
-                          (events & UV_WRITABLE ? CURL_CSELECT_OUT : 0));
-}
-
-static void on_curl_timer(uv_timer_t *timer)
-{
-    advance_transfers(timer->data, CURL_SOCKET_TIMEOUT, 0);
-}
-
-/* Without memory the socket is not watched, and its check times out. An error would end all transfers. */
-static int watch_curl_socket(CURL *easy, curl_socket_t fd, int what, void *context, void *poll)
-{
-    struct br_transfers *transfers = context;
-    (void)easy;
-    if (what == CURL_POLL_REMOVE) {
-        if (poll != NULL)
-            br_runner_poll_free(poll);
-        return 0;
-    }
-    if (poll == NULL) {
-        poll = br_runner_poll_new(transfers->timer.loop, fd, transfers);
-        (void)br_curl.multi_assign(transfers->multi, fd, poll);
-    }
-    int events = (what & CURL_POLL_IN ? UV_READABLE : 0) | (what & CURL_POLL_OUT ? UV_WRITABLE : 0);
-    if (poll != NULL)
-        (void)uv_poll_start(poll, events, on_curl_socket_ready);
-    return 0;
-}
-
-static int set_curl_timer(CURLM *multi, long ms, void *context)
-{
-    struct br_transfers *transfers = context;
-    (void)multi;
-    if (ms < 0)
-        (void)uv_timer_stop(&transfers->timer);
-    else /* the timer repeats, because it may fire early by libcurl's clock, and libcurl then sets no new one */
-        (void)uv_timer_start(&transfers->timer, on_curl_timer, ms == 0 ? 0 : (uint64_t)ms + 1, 100);
-    return 0;
-}
-
-static struct br_transfers *open_transfers(uv_loop_t *loop)
-{
-    struct br_transfers *transfers = malloc(sizeof *transfers);
-    CURLM *multi = transfers != NULL ? br_curl.multi_init() : NULL;
-    if (multi == NULL) {
-        free(transfers);
-        return NULL;
-    }
-    transfers->multi = multi;
-    br_list_init(&transfers->list);
-    (void)uv_timer_init(loop, &transfers->timer);
-    transfers->timer.data = transfers;
-    (void)br_curl.multi_setopt(multi, CURLMOPT_SOCKETFUNCTION, watch_curl_socket);
-    (void)br_curl.multi_setopt(multi, CURLMOPT_SOCKETDATA, transfers);
-    (void)br_curl.multi_setopt(multi, CURLMOPT_TIMERFUNCTION, set_curl_timer);
-    (void)br_curl.multi_setopt(multi, CURLMOPT_TIMERDATA, transfers);
-    (void)br_curl.multi_setopt(multi, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING);
-    return transfers;
-}
-
-static void close_curl_poll(uv_handle_t *handle, void *transfers)
-{
-    if (handle->type == UV_POLL && handle->data == transfers)
-        br_runner_poll_free((uv_poll_t *)handle);
-}
-
-/* Transfers whose lookups outlive the loop are left to the exit. This pointer tells leak checkers so. */
-static struct br_transfers *volatile abandoned_transfers;
-
-void br_transfers_close(struct br_transfers *transfers)
-{
-    if (transfers == NULL)
-        return;
-    if (br_list_is_empty(&transfers->list))
-        (void)br_curl.multi_cleanup(transfers->multi);
-    else
-        abandoned_transfers = transfers;
-    uv_walk(transfers->timer.loop, close_curl_poll, transfers);
-    uv_close((uv_handle_t *)&transfers->timer,
-             transfers == abandoned_transfers ? NULL : br_runner_free_handle_data);
-}
-
-/* ------------------------------------------------------------------ one transfer */
-
-static int on_lookup_start(void *resolver, void *reserved, void *context)
-{
-    struct br_transfer *transfer = context;
-    (void)resolver;
-    (void)reserved;
-    transfer->is_resolving = true;
-    return 0;
-}
-
-/* Follows each successful lookup. Scripts must not inherit the socket. */
-static curl_socket_t open_curl_socket(void *context, curlsocktype purpose, struct curl_sockaddr *addr)
-{
-    struct br_transfer *transfer = context;
-    (void)purpose;
-    transfer->is_resolving = false;
-    int fd = is_awaited(transfer) ? socket(addr->family, addr->socktype, addr->protocol) : CURL_SOCKET_BAD;
-    if (fd != CURL_SOCKET_BAD)
-        (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-    return fd;
+    long code = transfer->code;
+    return transfer->kind->follows_redirects && !transfer->runner->config.disable_redirects &&
+           ((code >= 301 && code <= 303) || code == 307 || code == 308) &&
+           br_transfer_head_line(transfer, "Location:").size > 0;
 }
 
 static size_t on_head_line(char *line, size_t one, size_t size, void *context)
 {
     struct br_transfer *transfer = context;
+    long code = 0;
     BR_ASSERT(one == 1);
     if (size > 5 && memcmp(line, "HTTP/", 5) == 0)
         transfer->head.size = 0;
     if (transfer->head.size + size <= HEAD_MAX)
         br_blob_add(&transfer->head, br_bytes(line, size));
-    return size;
+    if (size == 0 || (line[0] != '\r' && line[0] != '\n'))
+        return size;
+    (void)br_curl.easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &code);
+    transfer->code = code >= 200 ? code : 0;
+    return is_redirect(transfer) ? 0 : size; /* the body of a redirect is not awaited */
 }
 
 static size_t on_body_bytes(char *data, size_t one, size_t size, void *context)
@@ -227,6 +116,49 @@ struct bruit_bytes br_transfer_head_line(struct br_transfer *transfer, const cha
     return br_bytes(line, size);
 }
 
+/* Moves the transfer to the URL of Location. Returns false with a sentence in `why`. */
+static bool take_redirect(struct br_transfer *transfer, char why[BR_WHY_MAX])
+{
+    struct br_blob copy = BR_BLOB_EMPTY;
+    struct br_url_origin previous = transfer->origin;
+    CURLU *url = br_curl.url_dup(transfer->url);
+    br_blob_add(&copy, br_transfer_head_line(transfer, "Location:"));
+    const char *location = br_blob_string(&copy);
+    size_t scheme_size = strcspn(location, ":/?#");
+    why[0] = 0;
+    if (++transfer->redirect_count > REDIRECTS_MAX)
+        (void)snprintf(why, BR_WHY_MAX, "stopped after %d redirects", REDIRECTS_MAX);
+    else if (location[scheme_size] == ':' && !br_url_is_http(location))
+        (void)snprintf(why, BR_WHY_MAX, "a redirect to the protocol \"%.*s\" is not followed",
+                       (int)scheme_size, location);
+    else if (url == NULL || copy.failed || !br_url_set(url, location, &transfer->origin))
+        (void)snprintf(why, BR_WHY_MAX, "the Location of a redirect is not a valid URL");
+    else if (br_url_same_origin(&previous, &transfer->origin))
+        br_url_copy_login(url, transfer->url);
+    transfer->is_method_dropped |= transfer->code <= 303;
+    br_blob_release(&copy);
+    br_curl.url_cleanup(transfer->url);
+    transfer->url = url;
+    return why[0] == 0;
+}
+
+static void on_request_done(void *context, CURLcode result)
+{
+    struct br_transfer *transfer = context;
+    char why[BR_WHY_MAX];
+    if (!is_redirect(transfer)) {
+        const char *error = transfer->error[0] != 0 ? transfer->error : br_curl.easy_strerror(result);
+        finish_transfer(transfer, result == CURLE_OK ? NULL : error);
+        return;
+    }
+    bool is_taken = take_redirect(transfer, why);
+    end_request(transfer);
+    if (!is_taken || !dial_origin(transfer))
+        finish_transfer(transfer, is_taken ? "out of memory" : why);
+}
+
+/* ------------------------------------------------------------------ the request */
+
 static void append_line(struct br_transfer *transfer, struct curl_slist **list, const char *line)
 {
     struct curl_slist *longer = br_curl.slist_append(*list, line);
@@ -236,10 +168,17 @@ static void append_line(struct br_transfer *transfer, struct curl_slist **list, 
         transfer->failed = true;
 }
 
+/* Whether a header line, which libcurl may have with ';' for ':', has this name. */
+static bool has_name(const char *line, const char *name)
+{
+    size_t size = strcspn(name, ":");
+    return strcspn(line, ":;") == size && strncasecmp(line, name, size) == 0;
+}
+
 void br_transfer_default_header(struct br_transfer *transfer, const char *line)
 {
     for (const struct curl_slist *at = transfer->request_headers; at != NULL; at = at->next)
-        if (strncasecmp(at->data, line, strcspn(line, ":") + 1) == 0)
+        if (has_name(at->data, line))
             return;
     append_line(transfer, &transfer->request_headers, line);
 }
@@ -252,46 +191,85 @@ void br_transfer_set_body(struct br_transfer *transfer, struct bruit_bytes body)
     br_transfer_default_header(transfer, "Expect:");
 }
 
-/* libcurl takes the TLS name from the URL. So the URL gets that name, and the connection and Host keep the old one. */
-static void set_server_name(struct br_transfer *transfer, const char *url, const char *name)
+/* Credentials are for the check's own origin, and Host is for its host. */
+static void add_own_header(struct br_transfer *transfer, const char *line)
 {
-    char *host = NULL, *port = NULL, *renamed = NULL, line[600];
-    CURLU *parts = br_curl.url();
-    if (parts != NULL && br_curl.url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
-        br_curl.url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
-        br_curl.url_set(parts, CURLUPART_HOST, name, 0) == CURLUE_OK &&
-        br_curl.url_get(parts, CURLUPART_URL, &renamed, 0) == CURLUE_OK) {
-        bool has_port = br_curl.url_get(parts, CURLUPART_PORT, &port, 0) == CURLUE_OK;
-        (void)snprintf(line, sizeof line, "Host: %s%s%s", host, has_port ? ":" : "", has_port ? port : "");
-        br_transfer_default_header(transfer, line);
-        (void)snprintf(line, sizeof line, "%s::%s:", name, host);
-        append_line(transfer, &transfer->connect_to, line);
-        BR_TRANSFER_SET(transfer, CONNECT_TO, transfer->connect_to);
-        BR_TRANSFER_SET(transfer, URL, renamed);
-    } else {
-        transfer->failed = true;
-    }
-    br_curl.free(host);
-    br_curl.free(port);
-    br_curl.free(renamed);
-    br_curl.url_cleanup(parts);
+    size_t size = strcspn(line, ":");
+    bool is_empty = line[size + 1 + strspn(line + size + 1, " \t")] == 0;
+    if ((has_name(line, "Authorization") || has_name(line, "Cookie")) &&
+        !br_url_same_origin(&transfer->first_origin, &transfer->origin))
+        return;
+    if (has_name(line, "Host") &&
+        (is_empty || strcasecmp(transfer->first_origin.host, transfer->origin.host) != 0))
+        return;
+    if (has_name(line, "Content-Length") && transfer->is_method_dropped)
+        return;
+    struct br_blob sent = BR_BLOB_EMPTY; /* libcurl drops "Name:", and sends "Name;" as an empty header */
+    br_blob_printf(&sent, "%.*s%s", (int)size, line, is_empty ? ";" : line + size);
+    append_line(transfer, &transfer->request_headers, br_blob_string(&sent));
+    transfer->failed |= sent.failed;
+    br_blob_release(&sent);
 }
 
-/*
- * The two variables name private authorities, as they do for Consul. libcurl parses its whole file of authorities for
- * each connection unless that file is their only source. Errors do not count: not each TLS library has these options.
- */
-static void set_authorities(CURL *easy)
+/* libcurl takes the TLS name from the URL. So the URL gets that name, and Host keeps the old one. */
+static void set_url(struct br_transfer *transfer)
 {
-    const char *file = getenv("SSL_CERT_FILE"), *folder = getenv("SSL_CERT_DIR");
-    if (file != NULL || folder != NULL)
-        (void)br_curl.easy_setopt(easy, CURLOPT_CAINFO, file);
-#if LIBCURL_VERSION_NUM >= 0x075400
-    else
-        (void)br_curl.easy_getinfo(easy, CURLINFO_CAINFO, &file);
-#endif
-    if (file != NULL || folder != NULL)
-        (void)br_curl.easy_setopt(easy, CURLOPT_CAPATH, folder);
+    const struct br_url_origin *origin = &transfer->origin;
+    const char *name = transfer->runner->config.tls_server_name;
+    char *text = NULL, line[300];
+    CURLU *url = br_curl.url_dup(transfer->url);
+    if (url != NULL && origin->is_https && name[0] != 0) {
+        (void)snprintf(line, sizeof line, origin->port == 443 ? "Host: %s" : "Host: %s:%u", origin->host,
+                       origin->port);
+        br_transfer_default_header(transfer, line);
+        transfer->failed |= br_curl.url_set(url, CURLUPART_HOST, name, 0) != CURLUE_OK;
+    }
+    transfer->failed |= url == NULL || br_curl.url_get(url, CURLUPART_URL, &text, 0) != CURLUE_OK;
+    BR_TRANSFER_SET(transfer, URL, text);
+    br_curl.free(text);
+    br_curl.url_cleanup(url);
+}
+
+static curl_socket_t hand_over_socket(void *context, curlsocktype purpose, struct curl_sockaddr *addr)
+{
+    struct br_transfer *transfer = context;
+    int fd = transfer->fd;
+    (void)purpose;
+    (void)addr;
+    transfer->fd = -1;
+    return fd >= 0 ? fd : CURL_SOCKET_BAD;
+}
+
+static int say_connected(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    (void)context;
+    (void)fd;
+    (void)purpose;
+    return CURL_SOCKOPT_ALREADY_CONNECTED;
+}
+
+/* With the address of the socket, libcurl has no name to look up. */
+static void set_socket(struct br_transfer *transfer, const struct bruit_addr *addr)
+{
+    char line[2 + BRUIT_ADDR_TEXT_MAX] = "::";
+    (void)br_addr_format(addr, line + 2);
+    append_line(transfer, &transfer->connect_to, line);
+    BR_TRANSFER_SET(transfer, CONNECT_TO, transfer->connect_to);
+    BR_TRANSFER_SET(transfer, OPENSOCKETFUNCTION, hand_over_socket);
+    BR_TRANSFER_SET(transfer, SOCKOPTFUNCTION, say_connected);
+}
+
+static void set_tls_options(struct br_transfer *transfer)
+{
+    struct br_runners *runners = transfer->runner->runners;
+    /* A resumed session shows no certificate, so an expired one would go unnoticed. */
+    BR_TRANSFER_SET(transfer, SSL_SESSIONID_CACHE, 0L);
+    if (transfer->runner->config.tls_skip_verify) {
+        BR_TRANSFER_SET(transfer, SSL_VERIFYPEER, 0L);
+        BR_TRANSFER_SET(transfer, SSL_VERIFYHOST, 0L);
+    } else {
+        br_authorities_apply(&runners->transfers->authorities, transfer->easy, uv_now(runners->loop));
+    }
 }
 
 static void set_common_options(struct br_transfer *transfer)
@@ -301,8 +279,6 @@ static void set_common_options(struct br_transfer *transfer)
         long value;
     } numbers[] = {
         {CURLOPT_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
-        {CURLOPT_REDIR_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
-        {CURLOPT_MAXREDIRS, 10},
         {CURLOPT_NOSIGNAL, 1},
         {CURLOPT_CONNECTTIMEOUT, NO_TIMEOUT_S},
         /* A check tests what a new client would get. */
@@ -310,80 +286,112 @@ static void set_common_options(struct br_transfer *transfer)
         {CURLOPT_FORBID_REUSE, 1},
         {CURLOPT_DNS_CACHE_TIMEOUT, 0},
     };
-    static const CURLoption contexts[] = {CURLOPT_PRIVATE, CURLOPT_RESOLVER_START_DATA,
-                                          CURLOPT_OPENSOCKETDATA, CURLOPT_HEADERDATA, CURLOPT_WRITEDATA};
+    static const CURLoption contexts[] = {CURLOPT_PRIVATE, CURLOPT_OPENSOCKETDATA, CURLOPT_HEADERDATA,
+                                          CURLOPT_WRITEDATA};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         transfer->failed |=
             br_curl.easy_setopt(transfer->easy, numbers[i].option, numbers[i].value) != CURLE_OK;
     for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++)
         transfer->failed |= br_curl.easy_setopt(transfer->easy, contexts[i], transfer) != CURLE_OK;
-    BR_TRANSFER_SET(transfer, RESOLVER_START_FUNCTION, on_lookup_start);
-    BR_TRANSFER_SET(transfer, OPENSOCKETFUNCTION, open_curl_socket);
     BR_TRANSFER_SET(transfer, HEADERFUNCTION, on_head_line);
     BR_TRANSFER_SET(transfer, WRITEFUNCTION, on_body_bytes);
     BR_TRANSFER_SET(transfer, ERRORBUFFER, transfer->error);
     BR_TRANSFER_SET(transfer, USERAGENT, "Consul Health Check");  /* access logs are filtered by this text */
     (void)br_curl.easy_setopt(transfer->easy, CURLOPT_PROXY, ""); /* fails in a libcurl without proxies */
-    set_authorities(transfer->easy);
 }
 
-struct br_transfer *br_transfer_new(struct br_runner *runner, const char *url, br_transfer_judge_fn *judge)
+/* Without `addr`, libcurl connects by itself. Returns false without memory. */
+static bool start_request(struct br_transfer *transfer, const struct bruit_addr *addr)
+{
+    struct br_runner *runner = transfer->runner;
+    BR_ASSERT(transfer->easy == NULL);
+    transfer->easy = br_curl.easy_init();
+    if (transfer->easy == NULL)
+        return false;
+    set_common_options(transfer);
+    for (const char *const *line = runner->config.headers; *line != NULL; line++)
+        add_own_header(transfer, *line);
+    set_url(transfer);
+    if (addr != NULL)
+        set_socket(transfer, addr);
+    if (transfer->origin.is_https)
+        set_tls_options(transfer);
+    transfer->kind->prepare(transfer);
+    BR_TRANSFER_SET(transfer, HTTPHEADER, transfer->request_headers);
+    return !transfer->failed &&
+           br_curl.multi_add_handle(runner->runners->transfers->multi, transfer->easy) == CURLM_OK;
+}
+
+/* ------------------------------------------------------------------ the run */
+
+static void on_dialed(void *context, const struct br_dial_result *result)
+{
+    struct br_transfer *transfer = context;
+    char error[400];
+    transfer->dial = NULL;
+    transfer->fd = result->fd;
+    if (transfer->runner->state != BR_RUNNER_RUNNING) {
+        br_transfer_cancel(transfer->runner);
+    } else if (result->is_lookup_failure) {
+        (void)snprintf(error, sizeof error, "Could not resolve host %s: %s", transfer->origin.host,
+                       result->reason);
+        finish_transfer(transfer, error);
+    } else if (result->fd < 0 || !start_request(transfer, &result->addr)) {
+        finish_transfer(transfer, result->fd < 0 ? result->reason : "out of memory");
+    }
+}
+
+/* Our addresses have no zone, so libcurl connects to one such as [fe80::1%25eth0]. That needs no lookup. */
+static bool has_zone(const struct br_transfer *transfer)
+{
+    return strncasecmp(transfer->origin.host, "[fe80:", 6) == 0 &&
+           transfer->runner->config.tls_server_name[0] == 0;
+}
+
+/* A redirect to tls_server_name means the server that was asked by that name. Returns false without memory. */
+static bool dial_origin(struct br_transfer *transfer)
+{
+    char bare[sizeof transfer->origin.host];
+    const char *host = transfer->origin.host;
+    if (has_zone(transfer))
+        return start_request(transfer, NULL);
+    if (strcasecmp(host, transfer->runner->config.tls_server_name) == 0)
+        host = transfer->first_origin.host;
+    host += host[0] == '[';
+    (void)snprintf(bare, sizeof bare, "%.*s", (int)strcspn(host, "]"), host);
+    transfer->dial = br_dial_start(transfer->runner, bare, transfer->origin.port, on_dialed, transfer);
+    return transfer->dial != NULL;
+}
+
+bool br_transfer_begin(struct br_runner *runner, const char *url, const struct br_transfer_kind *kind)
 {
     struct br_runners *runners = runner->runners;
-    const struct br_runner_config *config = &runner->config;
     BR_ASSERT(runner->attempt == NULL);
     if (runners->transfers == NULL)
-        runners->transfers = open_transfers(runners->loop);
+        runners->transfers = br_transfers_open(runners->loop, on_request_done);
     struct br_transfer *transfer = runners->transfers != NULL ? malloc(sizeof *transfer) : NULL;
-    CURL *easy = transfer != NULL ? br_curl.easy_init() : NULL;
-    if (easy == NULL) {
-        free(transfer);
-        return NULL;
-    }
-    *transfer = (struct br_transfer){.runner = runner, .judge = judge, .easy = easy};
+    if (transfer == NULL)
+        return false;
+    *transfer = (struct br_transfer){.runner = runner, .kind = kind, .url = br_curl.url(), .fd = -1};
     runner->attempt = transfer;
-    br_list_push_back(&runners->transfers->list, &transfer->link);
-    set_common_options(transfer);
-    BR_TRANSFER_SET(transfer, URL, url);
-    for (const char *const *line = config->headers; *line != NULL; line++)
-        append_line(transfer, &transfer->request_headers, *line);
-    if (config->tls_skip_verify) {
-        BR_TRANSFER_SET(transfer, SSL_VERIFYPEER, 0L);
-        BR_TRANSFER_SET(transfer, SSL_VERIFYHOST, 0L);
-    }
-    if (config->tls_server_name[0] != 0)
-        set_server_name(transfer, url, config->tls_server_name);
-    return transfer;
-}
-
-bool br_transfer_start(struct br_transfer *transfer)
-{
-    struct br_transfers *transfers = transfer->runner->runners->transfers;
-    BR_TRANSFER_SET(transfer, HTTPHEADER, transfer->request_headers);
-    if (!transfer->failed && br_curl.multi_add_handle(transfers->multi, transfer->easy) == CURLM_OK)
+    bool is_parsed = transfer->url != NULL && br_url_set(transfer->url, url, &transfer->origin);
+    transfer->first_origin = transfer->origin;
+    if (is_parsed && dial_origin(transfer))
         return true;
-    free_transfer(transfers, transfer);
+    br_transfer_cancel(runner);
     return false;
 }
 
 void br_transfer_time_out(struct br_runner *runner, const char *timeout)
 {
     struct br_transfer *transfer = runner->attempt;
+    bool is_resolving = br_dial_is_resolving(transfer->dial);
     char error[80];
-    (void)snprintf(error, sizeof error, "%stimed out after %s",
-                   transfer->is_resolving ? "the name lookup " : "", timeout);
-    transfer->judge(transfer, error);
-    if (!transfer->is_resolving)
-        free_transfer(runner->runners->transfers, transfer);
-}
-
-void br_transfer_cancel(struct br_runner *runner)
-{
-    struct br_transfer *transfer = runner->attempt;
-    BR_ASSERT(transfer->runner == runner);
-    transfer->runner = NULL;
-    if (!transfer->is_resolving)
-        free_transfer(runner->runners->transfers, transfer);
+    (void)snprintf(error, sizeof error, "%stimed out after %s", is_resolving ? "the name lookup " : "",
+                   timeout);
+    transfer->kind->judge(transfer, error);
+    if (!is_resolving)
+        br_transfer_cancel(runner);
 }
 
 int br_transfer_validate(const struct br_runner_config *config, const char *url, char why[BR_WHY_MAX])
@@ -392,14 +400,18 @@ int br_transfer_validate(const struct br_runner_config *config, const char *url,
     if (error != 0)
         return error;
     const char *name = config->tls_server_name;
-    bool is_http = strncasecmp(url, "http://", 7) == 0 || strncasecmp(url, "https://", 8) == 0;
+    struct br_url_origin origin;
     CURLU *parts = br_curl.url();
     error = BRUIT_EINVAL;
-    if (!is_http || br_curl.url_set(parts, CURLUPART_URL, url, 0) != CURLUE_OK)
+    if (!br_url_is_http(url))
         (void)snprintf(
             why, BR_WHY_MAX,
             "'%.200s' is not a URL with http:// or https://: write it like http://localhost:8080/health",
             url);
+    else if (parts == NULL || !br_url_set(parts, url, &origin))
+        (void)snprintf(
+            why, BR_WHY_MAX,
+            "'%.200s' is not a URL: check its host and port, and percent-encode special characters", url);
     else if (name[0] != 0 && (strlen(name) > 253 || strpbrk(name, ":/@?# ") != NULL ||
                               br_curl.url_set(parts, CURLUPART_HOST, name, 0) != CURLUE_OK))
         (void)snprintf(why, BR_WHY_MAX, "tls_server_name '%.200s' is not a host name", name);

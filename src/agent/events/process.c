@@ -11,8 +11,11 @@
 
 #include "base/check.h"
 
+#include <dirent.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum trigger { SHELL_EXITED, OUTPUT_ENDED, TIMED_OUT, GIVEN_UP };
@@ -152,6 +155,25 @@ static int open_pipe(uv_pipe_t *handle, int ours)
     return ends[1 - ours];
 }
 
+/* Libraries open descriptors that a script would inherit: libcurl 7.88 has a socket pair. */
+static void close_descriptors_on_exec(void)
+{
+#ifdef SYS_close_range
+    const unsigned close_range_cloexec = 4;
+    if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0u, close_range_cloexec) == 0)
+        return;
+#endif
+    DIR *listing = opendir("/dev/fd");
+    if (listing == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (fd > STDERR_FILENO)
+            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+    }
+    (void)closedir(listing);
+}
+
 /* Starts `/bin/sh -c COMMAND` with pipes for its input and output. Returns 0 or libuv's error. */
 static int spawn_shell(struct br_process *process, uv_loop_t *loop, const struct br_script_input *input)
 {
@@ -171,6 +193,7 @@ static int spawn_shell(struct br_process *process, uv_loop_t *loop, const struct
     };
     int error = in < 0 ? in : out < 0 ? out : options.env == NULL || script.failed ? UV_ENOMEM : 0;
     if (error == 0) {
+        close_descriptors_on_exec();
         error = uv_spawn(loop, &process->shell, &options);
         process->shell.data = process; /* the handle must be closed even after an error */
     }

@@ -4,6 +4,7 @@
 #include "agent/config/tags.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "text/value.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -88,6 +89,15 @@ struct br_script_input br_script_input_format(const struct br_event *event, cons
     return out;
 }
 
+/* With these, a script could tell systemd that the agent is ready, alive or stopping (sd_notify(3)). */
+static bool is_for_agent_only(const char *variable)
+{
+    char name[20];
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(variable, "="), variable);
+    return br_word_is_one_of(name,
+                             "NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|LISTEN_FDS|LISTEN_PID|LISTEN_FDNAMES");
+}
+
 char **br_script_environment(const struct br_script_input *input)
 {
     size_t capacity = 1, own = 0;
@@ -105,7 +115,7 @@ char **br_script_environment(const struct br_script_input *input)
         size_t i = 0;
         while (i < own && strncmp(out[i], *each, strcspn(out[i], "=") + 1) != 0)
             i++;
-        if (i == own)
+        if (i == own && !is_for_agent_only(*each))
             *end++ = *each;
     }
     return out;

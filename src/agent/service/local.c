@@ -279,6 +279,7 @@ int br_local_open(struct br_local *local, char why[BR_WHY_MAX])
 int br_local_reload(struct br_local *local, const struct br_options *fresh, char why[BR_WHY_MAX])
 {
     BR_ASSERT(local->service_count > 0);
+    br_runners_reload(local->runners);
     int error = apply_options(local, fresh, why);
     br_local_publish(local);
     return error;

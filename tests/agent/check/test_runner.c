@@ -166,6 +166,36 @@ static void test_tcp_tries_each_address_of_a_name(void **state)
     EXPECT(CRITICAL, "lookup: ", TCP, .target = with_port("unknown.test"));
 }
 
+/* With a full queue the first address drops further attempts, like a dead host. The second one hangs up. */
+static void test_http_tries_the_next_address_beside_a_silent_one(void **state)
+{
+    struct bruit_addr addr;
+    union br_sockaddr name;
+    (void)state;
+    assert_int_equal(br_addr_parse(&addr, with_port("127.63.0.2"), 0), 0);
+    int full = socket(AF_INET, SOCK_STREAM, 0), filler = socket(AF_INET, SOCK_STREAM, 0);
+    socklen_t size = br_sockaddr_write(&name, &addr, AF_INET);
+    assert_int_equal(bind(full, &name.any, size), 0);
+    assert_int_equal(listen(full, 0), 0);
+    assert_int_equal(connect(filler, &name.any, size), 0);
+    struct check check = {.is_single = true};
+    start_target(&check, BR_RUNNER_HTTP, "http://two.test", 30 * BRUIT_SECOND);
+    RUN_UNTIL(check.count > 0);
+    assert_null(strstr(check.output, "timed out"));
+    (void)close(full);
+    (void)close(filler);
+}
+
+static void test_urls_that_go_accepts_are_valid(void **state)
+{
+    (void)state;
+    for (const char *const *url =
+             ARGS("http://:8080/", "http://a.test/a b?c d", "http://u:p@ss@a.test/\xc3\xa4");
+         *url != NULL; url++)
+        assert_int_equal(
+            br_runner_validate(&(struct br_runner_config){.kind = BR_RUNNER_HTTP, .target = *url}, why), 0);
+}
+
 static void test_failed_requests_name_the_reason_but_no_password(void **state)
 {
     (void)state;
@@ -261,8 +291,15 @@ static void test_hanging_lookups_take_one_thread_each_and_delay_nothing(void **s
     br_runner_stop(stopped.runner);
     EXPECT(PASSING, "Success", TCP, .target = with_port("two.test"));
 
+    struct check many[30] = {0}; /* libcurl 8.20 would have 20 threads for them */
+    for (size_t i = 0; i < 30; i++)
+        start_target(&many[i], BR_RUNNER_HTTP, "http://hang.test", 50 * MS);
+    RUN_UNTIL(hanging_count >= 33);
+    for (size_t i = 0; i < 30; i++)
+        br_runner_stop(many[i].runner);
+
     is_resolver_down = false;
-    RUN_UNTIL(tcp.status == BR_RUNNER_PASSING && strstr(http.output, "lookup") == NULL);
+    RUN_UNTIL(hanging_count == 0 && tcp.status == BR_RUNNER_PASSING && strstr(http.output, "lookup") == NULL);
     is_resolver_down = true;
     RUN_UNTIL(hanging_count >= 2);
 }
@@ -272,6 +309,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_tcp_tries_each_address_of_a_name),
+        TEST(test_http_tries_the_next_address_beside_a_silent_one),
+        TEST(test_urls_that_go_accepts_are_valid),
         TEST(test_failed_requests_name_the_reason_but_no_password),
         TEST(test_script_gets_its_arguments_unchanged),
         TEST(test_stop_kills_a_script_with_its_children),

@@ -1,0 +1,156 @@
+/*
+ * Certificate authorities; see authorities.h.
+ *
+ * libcurl finds certificates in a folder only under their hashes. And it parses all authorities for each connection,
+ * which takes tens of milliseconds, unless they come from one file alone. So they are gathered into a file in memory.
+ */
+#include "agent/check/authorities.h"
+
+#ifdef BR_HAS_CURL
+
+#include "agent/config/json.h"
+#include "text/libc.h"
+
+#include <dirent.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* CURLOPT_CA_CACHE_TIMEOUT, of libcurl 7.87. */
+#define CACHE_TIMEOUT_OPTION ((CURLoption)321)
+
+#define BUNDLE_SIZE_MAX ((size_t)16 << 20)
+#define CERTIFICATE_SIZE_MAX 16384
+
+static const char *const system_files[] = {
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/pki/tls/cacert.pem",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+};
+#define SYSTEM_FOLDERS "/etc/ssl/certs:/etc/pki/tls/certs"
+
+static const char *variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != 0 ? value : NULL;
+}
+
+/* One damaged certificate makes the TLS library refuse the whole file. So the DER must have its stated length. */
+static bool is_intact(const char *base64, const char *end)
+{
+    char digits[CERTIFICATE_SIZE_MAX], why[BR_WHY_MAX];
+    uint8_t der[CERTIFICATE_SIZE_MAX];
+    size_t count = 0, size = sizeof der;
+    for (; base64 < end && count + 1 < sizeof digits; base64++)
+        if (strchr(" \t\r\n", *base64) == NULL)
+            digits[count++] = *base64;
+    digits[count] = 0;
+    if (br_base64_decode(digits, der, &size, why) != 0 || size < 4 || size > sizeof der || der[0] != 0x30)
+        return false;
+    return der[1] == 0x82 ? size >= 4u + br_load_u16(der + 2) : der[1] == 0x81 && size >= 3u + der[2];
+}
+
+/* Appends the certificates of a PEM file that the bundle lacks. Returns false if it cannot be read. */
+static bool add_file(struct br_blob *bundle, const char *path)
+{
+    static const char label_end[] = "CERTIFICATE-----";
+    struct br_json_file file = {.root = NULL}; /* only its bounded reading is used */
+    struct stat status;
+    char why[BR_WHY_MAX];
+    bool is_read =
+        stat(path, &status) == 0 && S_ISREG(status.st_mode) && br_json_file_read(&file, path, why) == 0;
+    for (const char *at = br_blob_string(&file.text); (at = strstr(at, "-----BEGIN ")) != NULL; at++) {
+        const char *body = at + strcspn(at, "\r\n"), *end = body + strcspn(body, "-");
+        const char *label = strstr(at, label_end);
+        size_t size = (size_t)(end - at) + strcspn(end, "\r\n");
+        if (label == NULL || label > body || strncmp(end, "-----END ", 9) != 0 || !is_intact(body, end))
+            continue;
+        if (bundle->size == 0 ||
+            (bundle->size < BUNDLE_SIZE_MAX && memmem(bundle->data, bundle->size, at, size) == NULL))
+            br_blob_printf(bundle, "%.*s\n", (int)size, at);
+    }
+    br_json_file_release(&file);
+    return is_read;
+}
+
+static void add_folder(struct br_blob *bundle, struct bruit_bytes folder)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%.*s", BR_PRINT_BYTES(folder));
+    DIR *listing = opendir(path);
+    if (listing == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        (void)snprintf(path, sizeof path, "%.*s/%s", BR_PRINT_BYTES(folder), entry->d_name);
+        (void)add_file(bundle, path); /* a folder may hold other things too */
+    }
+    (void)closedir(listing);
+}
+
+static void gather_certificates(struct br_blob *bundle)
+{
+    const char *file = variable("SSL_CERT_FILE"), *folders = variable("SSL_CERT_DIR");
+    if (file != NULL)
+        (void)add_file(bundle, file); /* the check then reports an unknown authority */
+    for (size_t i = 0; file == NULL && i < sizeof system_files / sizeof system_files[0]; i++)
+        if (add_file(bundle, system_files[i]))
+            break;
+    for (const char *at = folders != NULL ? folders : SYSTEM_FOLDERS; *at != 0; at += strspn(at, ":")) {
+        size_t size = strcspn(at, ":");
+        add_folder(bundle, br_bytes(at, size));
+        at += size;
+    }
+}
+
+/* Leaves the path empty if there is no certificate, or no way to name a file in memory. */
+static void read_authorities(struct br_authorities *authorities)
+{
+    struct br_blob bundle = BR_BLOB_EMPTY;
+    int fd = -1;
+    gather_certificates(&bundle);
+#ifdef __linux__
+    fd = bundle.size > 0 && !bundle.failed ? memfd_create("authorities", MFD_CLOEXEC) : -1;
+#endif
+    authorities->fd = fd;
+    (void)snprintf(authorities->path, sizeof authorities->path, "/proc/self/fd/%d", fd);
+    if (fd < 0 || write(fd, bundle.data, bundle.size) != (ssize_t)bundle.size ||
+        access(authorities->path, R_OK) != 0) {
+        authorities->path[0] = 0;
+        if (fd >= 0)
+            (void)close(fd);
+    }
+    br_blob_release(&bundle);
+}
+
+/* Errors do not count: not each libcurl and TLS library has these options. */
+void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms)
+{
+    if (!authorities->is_read) {
+        read_authorities(authorities);
+        authorities->is_read = true;
+        authorities->read_at_ms = now_ms;
+    }
+    /* libcurl keeps what it has parsed. This outdates all that is older than our reading. */
+    (void)br_curl.easy_setopt(easy, CACHE_TIMEOUT_OPTION, (long)((now_ms - authorities->read_at_ms) / 1000));
+    bool is_gathered = authorities->path[0] != 0;
+    const char *file = is_gathered ? authorities->path : variable("SSL_CERT_FILE");
+    const char *folder = is_gathered ? NULL : variable("SSL_CERT_DIR");
+    if (file != NULL)
+        (void)br_curl.easy_setopt(easy, CURLOPT_CAINFO, file);
+    if (folder != NULL || is_gathered)
+        (void)br_curl.easy_setopt(easy, CURLOPT_CAPATH, folder);
+}
+
+void br_authorities_forget(struct br_authorities *authorities)
+{
+    if (authorities->path[0] != 0)
+        (void)close(authorities->fd);
+    *authorities = (struct br_authorities){.is_read = false};
+}
+
+#endif

@@ -1,0 +1,28 @@
+/*
+ * The certificate authorities of checks, found as a Go program such as Consul finds them: those of SSL_CERT_FILE or
+ * else of the system's file, and those of every file in the folders of SSL_CERT_DIR or else in the system's folders.
+ * An empty variable counts as unset.
+ */
+#ifndef BR_AGENT_CHECK_AUTHORITIES_H
+#define BR_AGENT_CHECK_AUTHORITIES_H
+
+#include "agent/check/curl.h"
+
+#ifdef BR_HAS_CURL
+
+/* All zero: not read yet. */
+struct br_authorities {
+    bool is_read;
+    uint64_t read_at_ms;
+    int fd;        /* a file in memory with all certificates; valid if there is a path */
+    char path[32]; /* empty: there is no such file */
+};
+
+/* Makes a transfer trust the authorities. The first call reads them. */
+void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms);
+
+/* Frees them, so that the next transfer reads them again. */
+void br_authorities_forget(struct br_authorities *authorities);
+
+#endif
+#endif
