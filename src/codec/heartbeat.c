@@ -248,6 +248,33 @@ void br_heartbeat_state_encode(struct br_writer *w, const struct br_heartbeat_he
     br_write_u32(w, header->document_size);
 }
 
+/* MessagePack never uses the byte c1. */
+#define MARK_END "\301BruitDC"
+#define MARK_END_SIZE 8
+
+uint32_t br_heartbeat_mark_size(struct bruit_bytes mark)
+{
+    return mark.size == 0 ? 0 : (uint32_t)mark.size + 1 + MARK_END_SIZE;
+}
+
+void br_heartbeat_mark_encode(struct br_writer *w, struct bruit_bytes mark)
+{
+    if (mark.size == 0)
+        return;
+    br_write_bytes(w, mark);
+    br_write_u8(w, (uint8_t)mark.size);
+    br_write_bytes(w, br_bytes(MARK_END, MARK_END_SIZE));
+}
+
+struct bruit_bytes br_heartbeat_mark_find(struct bruit_bytes document)
+{
+    if (document.size <= MARK_END_SIZE ||
+        memcmp(document.data + document.size - MARK_END_SIZE, MARK_END, MARK_END_SIZE) != 0)
+        return br_bytes(NULL, 0);
+    size_t end = document.size - MARK_END_SIZE - 1, size = document.data[end];
+    return size <= end ? br_bytes(document.data + end - size, size) : br_bytes(NULL, 0);
+}
+
 /* ---- buckets ---- */
 
 /* In the byte of the depth: residues are wide. */

@@ -18,10 +18,12 @@ struct wire_header {
     int64_t user_state_size;
     bool join;
     struct bruit_bytes capabilities;
+    struct bruit_bytes datacenter;
 };
 
 static const struct br_mp_field header_fields[] = {
     BR_MP_FIELD(struct wire_header, capabilities, "Bruit", BR_MP_BYTES, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct wire_header, datacenter, "Datacenter", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, join, "Join", BR_MP_FLAG, 2, false),
     BR_MP_FIELD(struct wire_header, nodes, "Nodes", BR_MP_I64, 0, false),
     BR_MP_FIELD(struct wire_header, user_state_size, "UserStateLen", BR_MP_I64, 1, false),
@@ -40,6 +42,7 @@ static int decode_header(struct br_pushpull_header *out, struct bruit_bytes byte
     out->user_state_size = (uint32_t)wire.user_state_size;
     out->join = wire.join;
     out->capabilities = wire.capabilities;
+    out->datacenter = wire.datacenter;
     return 0;
 }
 
@@ -48,7 +51,8 @@ void br_pushpull_header_encode(struct br_writer *w, const struct br_pushpull_hea
     struct wire_header wire = {.nodes = header->nodes,
                                .user_state_size = header->user_state_size,
                                .join = header->join,
-                               .capabilities = header->capabilities};
+                               .capabilities = header->capabilities,
+                               .datacenter = header->datacenter};
     br_write_u8(w, BR_PUSHPULL);
     br_mp_write_struct(w, header_fields, BR_MP_COUNT(header_fields), &wire);
 }

@@ -36,6 +36,8 @@ struct br_pushpull_header {
      * when all are 0. Borrowed from what was read: it is only good for as long as those bytes stay where they are.
      */
     struct bruit_bytes capabilities;
+    /* bruit's own key, "Datacenter": engine/datacenter.c; left out when empty. Borrowed likewise. */
+    struct bruit_bytes datacenter;
 };
 
 /* One member of the sender's table: what an alive says, and the state. */

@@ -176,6 +176,11 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
     BR_TRACE(&engine->core.tracer, conflict, .name = alive->node, .ours = ours, .theirs = event.addr);
     br_core_drop(&engine->core, BRUIT_DROP_NAME_CONFLICT);
     (void)br_event_push(engine, &event); /* counted already; a full queue loses the repetition */
+    /* Heartbeats report our own name only when its other holder has been heard already. */
+    if (is_self(engine, slot) && engine->detector == &br_swim_detector) {
+        br_name_claimed(engine, &event.addr);
+        return;
+    }
     engine->claimant = event.addr;
     br_hosts_told(engine, slot, BRUIT_CHANGE_CONFLICT);
 }

@@ -65,6 +65,7 @@ void bruit_config_lan(struct bruit_config *config)
         .streams_max = 128,
         .verify_incoming = true,
         .verify_outgoing = true,
+        .retry_interval = 30 * BRUIT_SECOND,
     };
 }
 
@@ -117,6 +118,10 @@ static const char *check_identity(const struct bruit_config *c)
         return "advertise must not be 0.0.0.0 or ::, since nobody can be reached there: set the host's address";
     if (c->meta.size > BRUIT_META_MAX)
         return "meta must have at most 512 bytes";
+    if (c->datacenter.size > BRUIT_DATACENTER_MAX)
+        return "datacenter must have at most 63 bytes";
+    if (c->retry_interval != 0 && c->retry_interval < 100 * BRUIT_MILLISECOND)
+        return "retry_interval must be 0, or at least 100 ms";
     if (c->protocol < 1 || c->protocol > 5)
         return "protocol must be 1 to 5";
     if (c->delegate_min > c->delegate_current || c->delegate_current > c->delegate_max)
@@ -174,10 +179,11 @@ static const char *check_heartbeat(const struct bruit_config *c)
 
 static const char *check_spans(const struct bruit_config *c)
 {
-    const bruit_time spans[] = {c->probe_interval,          c->probe_timeout,      c->gossip_interval,
-                                c->gossip_to_the_dead,      c->push_pull_interval, c->dead_reclaim,
-                                c->early_sync_delay,        c->stream_timeout,     c->heartbeat.deviation_min,
-                                c->heartbeat.first_interval};
+    const bruit_time spans[] = {
+        c->probe_interval,           c->probe_timeout,      c->gossip_interval,
+        c->gossip_to_the_dead,       c->push_pull_interval, c->dead_reclaim,
+        c->early_sync_delay,         c->stream_timeout,     c->heartbeat.deviation_min,
+        c->heartbeat.first_interval, c->retry_interval};
     for (size_t i = 0; i < sizeof spans / sizeof spans[0]; i++)
         if (spans[i] > SPAN_MAX)
             return "a time is longer than a year: times are in nanoseconds, see BRUIT_SECOND";

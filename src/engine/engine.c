@@ -37,6 +37,8 @@ static int copy_config(struct bruit_engine *engine, const struct bruit_config *c
     if (c->bind_port == 0)
         c->bind_port = c->advertise.port;
     /* Borrowed for the call only: keys go into the keyring, metadata into the view. */
+    br_datacenter_init(engine, config->datacenter);
+    c->datacenter = br_bytes(NULL, 0);
     c->keys = NULL;
     c->modules = NULL;
     c->meta = br_bytes(NULL, 0);
@@ -86,6 +88,8 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_broadcast_init(&engine->broadcast, core);
     br_sync_init(&engine->sync, core, now);
     br_join_init(&engine->join, &core->alloc);
+    br_seeds_init(engine);
+    br_name_init(engine);
     br_ring_init(&engine->user_sends, &core->alloc, sizeof(struct br_user_send), BR_USER_SENDS_MAX);
     br_ring_init(&engine->events, &core->alloc, sizeof(struct br_queued_event), UINT32_MAX / 2);
     br_ring_init(&engine->spent, &core->alloc, sizeof(struct br_queued_event), UINT32_MAX / 2);
@@ -247,6 +251,7 @@ void bruit_engine_free(struct bruit_engine *engine)
     free_queues(engine);
     br_engine_heartbeat_fini(engine);
     br_streams_fini(engine);
+    br_seeds_fini(engine);
     br_join_fini(&engine->join);
     br_broadcast_fini(&engine->broadcast);
     br_gossip_fini(&engine->gossip);

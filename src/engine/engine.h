@@ -11,6 +11,7 @@
  *      exchange.c  writes and merges the push/pull message
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
+ *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program
  *      verify.c    whole-structure checks
  *
@@ -30,6 +31,7 @@
 #include "detect/swim/probe.h"
 #include "detect/swim/suspicion.h"
 #include "engine/misuse.h"
+#include "engine/seeds.h"
 #include "engine/stream.h"
 #include "member/core.h"
 #include "module/host.h"
@@ -132,6 +134,9 @@ struct bruit_engine {
     struct br_broadcast broadcast;
     struct br_sync sync;
     struct br_join join;
+    struct br_seeds seeds;
+    struct br_datacenter datacenter;
+    struct br_name_wait name_wait;
     struct br_streams streams;
 
     struct bruit_host hosts[BR_MODULES_MAX];

@@ -19,9 +19,11 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
     if (status == 0)
         status = br_buffer_reserve(out, &engine->core.alloc, size);
     if (status == 0) {
+        uint8_t mark[BR_DATACENTER_MARK_MAX];
         struct br_writer w;
         br_writer_init(&w, out->data, size);
-        br_sync_write(&w, &engine->core, join, br_bytes(document.buffer.data, document.size));
+        br_sync_write(&w, &engine->core, join, br_datacenter_mark(engine, mark),
+                      br_bytes(document.buffer.data, document.size));
         BR_ASSERT(!w.failed);
         *message = br_writer_bytes(&w);
         engine->sync.doc_size = (uint32_t)document.size;

@@ -18,6 +18,8 @@ void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t chang
     if (changes == 0)
         return;
     br_view_note(&engine->core.view, slot, changes);
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED) && br_view_is_live(&engine->core.view, slot))
+        br_seeds_member_joined(engine, slot);
     br_hosts_told(engine, slot, changes);
 }
 
@@ -341,6 +343,12 @@ int br_host_store_buf(struct bruit_host *host, struct bruit_bytes key, struct br
 int bruit_host_reconnect(struct bruit_host *host, const struct bruit_addr *addr)
 {
     return br_stream_sync(host->engine, addr);
+}
+
+int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr)
+{
+    struct br_look look = {.expected = br_identity_of(name, addr), .reason = BR_LOOK_RECONNECT};
+    return br_stream_look(host->engine, addr, &look);
 }
 
 int bruit_host_emit(struct bruit_host *host, const struct bruit_event *event)

@@ -169,6 +169,8 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     engine->detector->tick(engine);
     br_gossip_tick(&engine->gossip, engine->core.now);
     tick_sync(engine);
+    br_seeds_tick(engine);
+    br_name_tick(engine);
     br_streams_tick(engine);
     br_hosts_tick(engine);
     br_requests_progress(engine);
@@ -184,6 +186,7 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
     bruit_time next = br_time_min(engine->detector->deadline(engine), br_gossip_deadline(&engine->gossip));
     next = br_time_min(next, br_sync_deadline(&engine->sync));
     next = br_time_min(next, br_streams_deadline(engine));
+    next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));
     next = br_time_min(next, engine->leave_deadline);
     return br_time_min(next, br_hosts_deadline(engine));
 }

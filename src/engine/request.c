@@ -28,6 +28,18 @@ static int check_targets(const struct bruit_engine *engine, const struct bruit_j
     return engine->leave_stage == BR_LEAVE_NOT ? 0 : BRUIT_ECLOSED;
 }
 
+static int contact(struct bruit_engine *engine, const struct bruit_join_target *target, uint32_t flags,
+                   uint32_t request, uint32_t index)
+{
+    if (!(flags & BRUIT_JOIN_EXPECT_NAMES) || target->name.size == 0)
+        return br_stream_join(engine, &target->addr, request, index);
+    struct br_look look = {.expected = br_identity_of(target->name, &target->addr),
+                           .request = request,
+                           .index = index,
+                           .reason = BR_LOOK_JOIN};
+    return br_stream_look(engine, &target->addr, &look);
+}
+
 int bruit_join(struct bruit_engine *engine, const struct bruit_join_target *targets, size_t count,
                uint32_t flags, uint32_t *request, bruit_time now)
 {
@@ -39,7 +51,7 @@ int bruit_join(struct bruit_engine *engine, const struct bruit_join_target *targ
     if (*request == 0)
         return status;
     for (uint32_t i = 0; i < count; i++) {
-        status = br_stream_join(engine, &targets[i].addr, *request, i);
+        status = contact(engine, &targets[i], flags, *request, i);
         if (status != 0)
             br_requests_joined(engine, *request, i, status, br_bytes(NULL, 0));
     }
@@ -68,10 +80,18 @@ static void tell_joined(struct bruit_engine *engine, const struct br_join_reques
 void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t index, int error,
                         struct bruit_bytes text)
 {
+    /* The protocol has no answer for another label, and plain text cannot explain another key. */
+    if (error == BRUIT_ERESET && text.size == 0)
+        text = br_bytes_string("check that a member listens there, with the same label and encryption key");
     struct br_join_request *request = br_join_result(&engine->join, number, index, error, text);
     if (request == NULL)
         return;
     tell_joined(engine, request);
+    if (number == engine->seeds.request) { /* the program has not asked for it */
+        engine->seeds.request = 0;
+        br_join_end(&engine->join, request);
+        return;
+    }
     struct bruit_event event = br_join_event(request);
     br_event_end(engine, &event);
 }

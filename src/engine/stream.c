@@ -116,6 +116,8 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
 {
     if (stream->purpose == BR_STREAM_JOIN)
         br_requests_joined(engine, stream->request, stream->index, error, text);
+    if (stream->purpose == BR_STREAM_LOOK)
+        br_look_ended(engine, stream, error, text);
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
     if (error != 0 && stream->purpose == BR_STREAM_PING)
@@ -296,6 +298,16 @@ int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uin
         return BRUIT_ENOMEM;
     stream->request = request;
     stream->index = index;
+    return 0;
+}
+
+int br_stream_look(struct bruit_engine *engine, const struct bruit_addr *to, const struct br_look *look)
+{
+    struct bruit_addr plain = br_addr_unmapped(to);
+    struct br_stream *stream = stream_new(engine, &plain, BR_STREAM_LOOK);
+    if (stream == NULL)
+        return BRUIT_ENOMEM;
+    stream->look = *look;
     return 0;
 }
 

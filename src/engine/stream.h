@@ -13,6 +13,7 @@
 
 #include "codec/frame.h"
 #include "codec/pushpull.h"
+#include "engine/identity.h"
 #include "spread/sync.h"
 
 #include <bruit/engine.h>
@@ -27,6 +28,7 @@ enum br_stream_purpose {
     BR_STREAM_THEIRS, /* they dialled; their first message says what for */
     BR_STREAM_SYNC,
     BR_STREAM_JOIN,
+    BR_STREAM_LOOK, /* asks for their state without telling ours: identity.h */
     BR_STREAM_PING,
     BR_STREAM_USER, /* a module's message: nothing is answered */
 };
@@ -45,6 +47,8 @@ struct br_stream {
     struct br_frame_reader reader;
     struct br_pushpull_reader pushpull;
     struct br_versions versions;
+    struct br_own_entry own; /* of a push/pull */
+    struct br_look look;     /* LOOK */
     struct br_buffer in;
     size_t in_size;
     size_t parsed;       /* of a push/pull: the bytes of its body that have been read */
@@ -80,6 +84,8 @@ void br_streams_fini(struct bruit_engine *engine);
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request,
                    uint32_t index);
+/* br_look_ended() follows a look that returned 0. */
+int br_stream_look(struct bruit_engine *engine, const struct bruit_addr *to, const struct br_look *look);
 int br_stream_ping(struct bruit_engine *engine, uint32_t slot, uint32_t seq, bruit_time until);
 
 /* A module's message, copied: 0, BRUIT_ENOMEM, or BRUIT_EFULL. */

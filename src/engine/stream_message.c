@@ -40,6 +40,15 @@ static int send_state(struct bruit_engine *engine, struct br_stream *stream, boo
     return status;
 }
 
+static int send_empty_state(struct bruit_engine *engine, struct br_stream *stream)
+{
+    uint8_t buffer[BR_EMPTY_STATE_SIZE_MAX];
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_look_write(engine, &w);
+    return send_message(engine, stream, br_writer_bytes(&w));
+}
+
 /* Type byte, map of five keys, name, address, own name: 255 twice and some 60, rounded up. */
 #define PING_SIZE_MAX 640
 
@@ -98,6 +107,7 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
     BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING);
     switch (stream->purpose) {
     case BR_STREAM_PING: return send_ping(engine, stream);
+    case BR_STREAM_LOOK: return send_empty_state(engine, stream);
     case BR_STREAM_USER: return send_user(engine, stream);
     default: return send_state(engine, stream, stream->purpose == BR_STREAM_JOIN);
     }
@@ -164,14 +174,8 @@ static void read_user(struct bruit_engine *engine, struct br_stream *stream,
 
 /* ---- reading: the whole state of a member, as a request or as the answer to ours ---- */
 
-/* A state that is all there: a push/pull, whose header the stream has, or with heartbeats one of ours. */
-struct their_state {
-    struct bruit_bytes body;
-    const struct br_heartbeat_header *heartbeats; /* NULL: a push/pull */
-    bool join;
-};
-
-static int merge_state(struct bruit_engine *engine, struct br_stream *stream, const struct their_state *state)
+static int merge_state(struct bruit_engine *engine, struct br_stream *stream,
+                       const struct br_their_state *state)
 {
     bool is_our_join = stream->purpose == BR_STREAM_JOIN;
     if (state->heartbeats != NULL)
@@ -197,7 +201,8 @@ static void report_versions(struct bruit_engine *engine, struct br_stream *strea
 }
 
 /* Asks the program about a join. After a refusal, reports it and returns true. */
-static bool veto_join(struct bruit_engine *engine, struct br_stream *stream, const struct their_state *state)
+static bool veto_join(struct bruit_engine *engine, struct br_stream *stream,
+                      const struct br_their_state *state)
 {
     /* The hook checks our own join even if the peer's answer lacks the join flag. */
     if (engine->env.check_merge == NULL || !(state->join || stream->purpose == BR_STREAM_JOIN))
@@ -215,14 +220,60 @@ static bool veto_join(struct bruit_engine *engine, struct br_stream *stream, con
     return true;
 }
 
+/* Whichever side dialled is told the reason. */
+static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
+{
+    uint8_t buffer[BR_DATACENTER_WHY_MAX + 16];
+    struct br_writer w;
+    BR_TRACE(&engine->core.tracer, datacenter_differs, .addr = stream->peer, .why = why);
+    br_core_drop(&engine->core, BRUIT_DROP_VETOED);
+    if (stream->purpose != BR_STREAM_THEIRS) {
+        br_stream_end_with(engine, stream, BRUIT_EREFUSED, why);
+        return;
+    }
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_err_encode(&w, &(struct br_err){.error = why});
+    BR_ASSERT(!w.failed);
+    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
+    if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
+        br_stream_end(engine, stream, BRUIT_ENOMEM);
+}
+
+/* An empty state ends the sync without an error in the peer's log, and tells it nothing. */
+static void refuse_misaddressed(struct bruit_engine *engine, struct br_stream *stream)
+{
+    br_engine_drop(engine, &stream->peer, true, BRUIT_DROP_NOT_FOR_US);
+    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
+    if (send_empty_state(engine, stream) != 0)
+        br_stream_end(engine, stream, BRUIT_ENOMEM);
+}
+
+/* Deals with a state that is not to be merged, and returns true for it. */
+static bool screen_state(struct bruit_engine *engine, struct br_stream *stream,
+                         const struct br_their_state *state)
+{
+    char why[BR_DATACENTER_WHY_MAX];
+    if (stream->purpose == BR_STREAM_THEIRS && br_look_is_misaddressed(engine, stream, state))
+        refuse_misaddressed(engine, stream);
+    else if (!br_datacenter_admits(engine, state, why))
+        refuse_datacenter(engine, stream, br_bytes_string(why));
+    else if (stream->purpose == BR_STREAM_LOOK)
+        br_look_read(engine, stream, state);
+    else
+        return false;
+    return true;
+}
+
 /*
  * When they dialled, our own state goes out before theirs is merged (section 5.2), so that both sides learn what the
  * other knew. When we did, theirs is the answer, and the stream has done what it was for.
  */
 static void exchange_state(struct bruit_engine *engine, struct br_stream *stream,
-                           const struct their_state *state)
+                           const struct br_their_state *state)
 {
     bool is_ours = stream->purpose != BR_STREAM_THEIRS;
+    if (screen_state(engine, stream, state))
+        return;
     warn_if_large(engine, stream, stream->reader.frame_size, BR_FRAME_SIZE_MAX);
     warn_if_large(engine, stream, state->body.size, BR_STREAM_SIZE_MAX);
     warn_if_large(engine, stream, stream->pushpull.header.user_state_size, BR_PUSHPULL_STATE_MAX);
@@ -242,6 +293,11 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
         BR_TRACE(&engine->core.tracer, merge_refused, .addr = stream->peer, .why = bruit_strerror(status));
     if (status == BRUIT_EVERSION)
         report_versions(engine, stream, state->body);
+    bool has_members = state->heartbeats != NULL || stream->pushpull.header.nodes > 0;
+    if (status == 0 && has_members)
+        br_datacenter_adopt(engine, state);
+    if (status == 0 && has_members && is_ours)
+        br_name_answered(engine, &stream->own);
     if (is_ours)
         br_stream_end(engine, stream, status);
 }
@@ -268,8 +324,10 @@ static bool is_pushpull_complete(struct bruit_engine *engine, struct br_stream *
         }
         if (step == BR_PUSHPULL_NEED_MORE || step == BR_PUSHPULL_DONE)
             return step == BR_PUSHPULL_DONE;
-        if (step == BR_PUSHPULL_ENTRY)
+        if (step == BR_PUSHPULL_ENTRY) {
             br_versions_add(&stream->versions, entry.alive.vsn, entry.state == BR_ENTRY_ALIVE);
+            br_name_note_entry(engine, &stream->own, &entry);
+        }
         stream->parsed += consumed;
     }
 }
@@ -293,7 +351,7 @@ static void read_pushpull(struct bruit_engine *engine, struct br_stream *stream,
 {
     if (!may_sync(engine, stream) || !is_pushpull_complete(engine, stream, message))
         return;
-    struct their_state state = {.body = message->body, .join = stream->pushpull.header.join};
+    struct br_their_state state = {.body = message->body, .join = stream->pushpull.header.join};
     exchange_state(engine, stream, &state);
 }
 
@@ -315,7 +373,7 @@ static void read_heartbeat_state(struct bruit_engine *engine, struct br_stream *
     }
     if (!may_sync(engine, stream))
         return;
-    struct their_state state = {.body = rest, .heartbeats = &header, .join = header.join};
+    struct br_their_state state = {.body = rest, .heartbeats = &header, .join = header.join};
     exchange_state(engine, stream, &state);
 }
 

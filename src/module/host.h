@@ -41,6 +41,9 @@ struct bruit_addr br_host_claimant(const struct bruit_host *host);
 /* Does a bruit_join() that is under way name the address of this member? */
 bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 
+/* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
+int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
+
 /* During on_ack(): whether the ack itself says that its sender carries this module. */
 bool br_host_ack_has_module(const struct bruit_host *host);
 

@@ -170,8 +170,8 @@ static uint32_t next_listed(const struct br_view *view, uint32_t slot)
     return slot;
 }
 
-/* Type byte and a map of four keys with their largest values, but without the capabilities: a byte for each member. */
-#define HEADER_SIZE_MAX 64
+/* Type byte and a map of five keys with their largest values, but without the capabilities: a byte for each member. */
+#define HEADER_SIZE_MAX 144
 
 size_t br_sync_size(const struct br_core *core, size_t user_size)
 {
@@ -201,11 +201,14 @@ static void write_pushpull_header(struct br_writer *w, const struct br_core *cor
     br_pushpull_header_encode(w, header);
 }
 
-void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes user_state)
+void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes datacenter,
+                   struct bruit_bytes user_state)
 {
     const struct br_view *view = &core->view;
-    struct br_pushpull_header header = {
-        .nodes = view->count, .user_state_size = (uint32_t)user_state.size, .join = join};
+    struct br_pushpull_header header = {.nodes = view->count,
+                                        .user_state_size = (uint32_t)user_state.size,
+                                        .join = join,
+                                        .datacenter = datacenter};
     write_pushpull_header(w, core, &header);
     for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
         br_fragment_write_entry(w, br_core_fragment(core, slot), view->incarnation[slot], view->state[slot]);

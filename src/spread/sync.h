@@ -75,7 +75,8 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now);
 size_t br_sync_size(const struct br_core *core, size_t user_size);
 
 /* Writes it: every member we know, in whatever state, in the order of their slots. */
-void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes user_state);
+void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes datacenter,
+                   struct bruit_bytes user_state);
 
 /* ---- may it be merged? ---- */
 

@@ -48,18 +48,22 @@ int br_heartbeat_state_write(struct bruit_engine *engine, bool join, struct br_b
 {
     struct bruit_document document;
     int status = br_document_export(&document, engine, join);
-    size_t size = BR_HEARTBEAT_STATE_HEADER + document.size + (join ? members_size_max(&engine->core) : 0);
+    uint8_t buffer[BR_DATACENTER_MARK_MAX];
+    struct bruit_bytes mark = br_datacenter_mark(engine, buffer);
+    uint32_t document_size = (uint32_t)document.size + br_heartbeat_mark_size(mark);
+    size_t size = BR_HEARTBEAT_STATE_HEADER + document_size + (join ? members_size_max(&engine->core) : 0);
     if (status == 0)
         status = br_buffer_reserve(out, &engine->core.alloc, size);
     if (status == 0) {
         struct br_writer w;
-        struct br_heartbeat_header header = {.join = join, .document_size = (uint32_t)document.size};
+        struct br_heartbeat_header header = {.join = join, .document_size = document_size};
         br_writer_init(&w, out->data, size);
         br_heartbeat_state_encode(&w, &header);
         if (join)
             write_members(engine, &w);
         header.blocks_size = (uint32_t)(br_writer_size(&w) - BR_HEARTBEAT_STATE_HEADER);
         br_write_bytes(&w, br_bytes(document.buffer.data, document.size));
+        br_heartbeat_mark_encode(&w, mark);
         BR_ASSERT(!w.failed);
         *message = br_writer_bytes(&w);
         br_writer_rewind(&w, 0);
@@ -91,8 +95,9 @@ int br_heartbeat_state_merge(struct bruit_engine *engine, const struct br_heartb
     while (status == 0 && (type = br_heartbeat_block_decode(&block, &r)) > 0)
         if (type == BR_HEARTBEAT_BLOCK_ENTRY)
             status = br_heartbeat_claim(&x, &block.entry);
-    if (status == 0 && header->document_size > 0)
-        br_document_merge(engine, br_bytes(rest.data + header->blocks_size, header->document_size),
-                          header->join, active);
+    struct bruit_bytes document = br_bytes(rest.data + header->blocks_size, header->document_size);
+    document.size -= br_heartbeat_mark_size(br_heartbeat_mark_find(document));
+    if (status == 0 && document.size > 0)
+        br_document_merge(engine, document, header->join, active);
     return status;
 }

@@ -515,7 +515,7 @@ static void reconnect(struct br_status *s)
     struct bruit_status_member member =
         describe_status(s, failed_at(s, bruit_host_random_below(s->host, failed)));
     BR_TRACE(s->tracer, reconnecting, .name = member.name, .addr = member.addr);
-    (void)bruit_host_reconnect(s->host, &member.addr); /* there is a next time */
+    (void)br_host_reconnect(s->host, member.name, &member.addr); /* there is a next time */
 }
 
 static bool is_due(bruit_time *timer, bruit_time now)

@@ -1,0 +1,108 @@
+/*
+ * Our name at another address; see identity.h.
+ *
+ * After a restart at a new address, the cluster holds our name for the old one until that has failed. The answers to
+ * our syncs show this, and we repeat the sync until one shows the name as ours. Modules hear of a conflict only if the
+ * member at the other address answers: a vote against a dead holder would be lost for nothing.
+ */
+#include "base/time.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+#include "member/pick.h"
+
+/* The pause between syncs is a quarter of the time waited, within these bounds. */
+#define PAUSE_MIN BRUIT_SECOND
+#define PAUSE_MAX (10 * BRUIT_SECOND)
+
+static void stop_waiting(struct br_name_wait *wait)
+{
+    wait->since = wait->retry_at = BRUIT_NEVER;
+    wait->is_logged = false;
+}
+
+static void arm_retry(struct br_name_wait *wait, bruit_time now)
+{
+    bruit_time pause = br_time_since(wait->since, now) / 4;
+    wait->retry_at = br_time_add(now, br_time_max(PAUSE_MIN, br_time_min(pause, PAUSE_MAX)));
+}
+
+void br_name_init(struct bruit_engine *engine)
+{
+    stop_waiting(&engine->name_wait);
+}
+
+void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *own,
+                        const struct br_entry *entry)
+{
+    const struct br_core *core = &engine->core;
+    if (!br_bytes_equal(entry->alive.node, core->config.name))
+        return;
+    *own = (struct br_own_entry){.is_listed = true, .state = entry->state};
+    if (entry->alive.port != 0 &&
+        !br_fragment_same_address(br_core_fragment(core, core->self), &entry->alive))
+        (void)br_addr_make(&own->holder, entry->alive.addr, entry->alive.port); /* else it has no holder */
+}
+
+void br_name_answered(struct bruit_engine *engine, const struct br_own_entry *own)
+{
+    struct br_name_wait *wait = &engine->name_wait;
+    const struct br_core *core = &engine->core;
+    if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
+        if (wait->is_logged)
+            BR_TRACE(&core->tracer, name_free, .name = core->config.name);
+        stop_waiting(wait);
+        return;
+    }
+    bool is_first = wait->since == BRUIT_NEVER;
+    if (is_first) {
+        wait->since = core->now;
+        arm_retry(wait, core->now);
+    }
+    /* An answer is written before the request is merged, so a dead holder may have just lost the name to us. */
+    if (!wait->is_logged && (!is_first || own->state != BR_ENTRY_DEAD)) {
+        BR_TRACE(&core->tracer, name_held, .name = core->config.name, .addr = own->holder);
+        wait->is_logged = true;
+    }
+}
+
+static bool is_other_live(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && br_view_is_live(&core->view, slot);
+}
+
+void br_name_tick(struct bruit_engine *engine)
+{
+    struct br_name_wait *wait = &engine->name_wait;
+    struct br_core *core = &engine->core;
+    uint32_t slot;
+    if (wait->retry_at > core->now)
+        return;
+    if (engine->leave_stage != BR_LEAVE_NOT ||
+        br_pick(&core->view, &engine->rng, 1, is_other_live, core, &slot) == 0) {
+        stop_waiting(wait);
+        return;
+    }
+    struct bruit_addr to = br_core_addr(core, slot);
+    (void)br_stream_sync(engine, &to); /* without memory: there is a next time */
+    arm_retry(wait, core->now);
+}
+
+void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival)
+{
+    struct br_look look = {.expected = br_identity_of(engine->core.config.name, rival),
+                           .reason = BR_LOOK_RIVAL};
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    /* Our own address in its other form is a former life of ours. */
+    if (!engine->name_wait.is_looking && !br_addr_equal(&look.expected.addr, &home))
+        engine->name_wait.is_looking = br_stream_look(engine, rival, &look) == 0;
+}
+
+void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives)
+{
+    engine->name_wait.is_looking = false;
+    if (!lives || engine->core.leaving)
+        return;
+    engine->claimant = *rival;
+    br_hosts_told(engine, engine->core.self, BRUIT_CHANGE_CONFLICT);
+}
