@@ -427,6 +427,9 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
     return error;
 }
 
+/* The engine takes no longer times; the option takes any. */
+#define RETRY_INTERVAL_MAX (BRUIT_SECOND * 3600 * 24 * 365)
+
 void br_options_config(const struct br_options *options, struct bruit_config *config,
                        struct bruit_bytes keys[BR_KEYRING_KEYS_MAX])
 {
@@ -441,6 +444,10 @@ void br_options_config(const struct br_options *options, struct bruit_config *co
     config->delegate_max = PROTOCOL_MAX;
     config->delegate_current = (uint8_t)options->protocol;
     config->compression = !options->disable_compression;
+    config->retry_interval =
+        options->retry_interval < RETRY_INTERVAL_MAX ? options->retry_interval : RETRY_INTERVAL_MAX;
+    if (options->has_datacenter)
+        config->datacenter = br_bytes_string(options->datacenter);
     if (options->label != NULL)
         config->label = br_bytes_string(options->label);
     if (options->key_size == 0)

@@ -50,8 +50,9 @@ static const struct br_option table[] = {
     FLAG("data-dir", BR_FLAG_TEXT, data_dir, "path", NULL, "data_dir",
          "Store replicated state in this directory, in the file state.db, so that confirmed writes "
          "survive a crash. Needs the SQLite library. Default: in memory only."),
-    FLAG("datacenter", BR_FLAG_TEXT, datacenter, "name", "dc1", "datacenter",
-         "The name of the cluster in answers over HTTP and DNS. Give all agents the same. Default: dc1."),
+    FLAG("datacenter", BR_FLAG_TEXT, datacenter, "name", NULL, "datacenter",
+         "The name of the cluster, also in answers over HTTP and DNS. Agents that were given different "
+         "ones refuse each other. Without it an agent joins any, and answers as dc1."),
     FLAG("detector", BR_FLAG_TEXT, detector, "swim|heartbeat", "swim", "detector",
          "How failed members are detected: with SWIM, as in Serf, or with heartbeats. All members of "
          "a cluster must use the same; Serf agents know only SWIM."),
@@ -99,8 +100,8 @@ static const struct br_option table[] = {
          "Bind to the address of this network interface. With -bind, check that the interface has "
          "that address."),
     FLAG("join", BR_FLAG_LIST, join, "addr", NULL, "start_join",
-         "Join the cluster through this member; may be repeated. The agent exits if it can reach "
-         "none of them."),
+         "Join the cluster through this seed: host[:port], srv://NAME, file://PATH or exec://COMMAND. May "
+         "be repeated. The agent exits if it can reach none of them."),
     FLAG("keyring-file", BR_FLAG_TEXT, keyring_file, "path", NULL, "keyring_file",
          "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
          "them decrypt. Changes of keys are written to the file."),
@@ -142,10 +143,12 @@ static const struct br_option table[] = {
     FLAG("replay", BR_FLAG_SWITCH, replay, NULL, NULL, "replay_on_join",
          "When joining, receive the recent user events that other members still have."),
     FLAG("retry-interval", BR_FLAG_SIGNED_DURATION, retry_interval, "30s", "30s", "retry_interval",
-         "The time between two attempts of -retry-join."),
+         "The time between two attempts of -retry-join, and between two lookups of its seeds."),
     FLAG("retry-join", BR_FLAG_LIST, retry_join, "addr", NULL, "retry_join",
-         "As -join, but try again until it succeeds. Names are resolved again each time. May be "
-         "repeated."),
+         "As -join, but try again until it succeeds. Then look the seeds up again at each -retry-interval, "
+         "and join those that are no members. May be repeated."),
+    FLAG("retry-join-once", BR_FLAG_SWITCH, retry_join_once, NULL, NULL, "retry_join_once",
+         "Forget the seeds of -retry-join after the first success, as Serf does."),
     FLAG("retry-max", BR_FLAG_INT, retry_max, "0", "0", "retry_max_attempts",
          "Exit after this many retries of -retry-join; 0 means never."),
     FLAG("role", BR_FLAG_TEXT, role, "text", NULL, "role", "Deprecated: the same as -tag role=text."),
@@ -413,5 +416,8 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
     if (error == 0)
         error = merge_source(options, &flags, why);
     br_options_release(&flags);
+    options->has_datacenter = options->datacenter != NULL;
+    if (!options->has_datacenter)
+        options->datacenter = "dc1";
     return error;
 }

@@ -3,6 +3,8 @@
  *
  * Servers often share one list of seeds, which includes each of them. Serf counts a join that reached only the agent
  * itself as a success. Answers and exit codes here do the same, but the agent warns and goes on trying.
+ *
+ * Once the agent has company, the driver keeps the seeds of -retry-join (<bruit/seeds.h>).
  */
 #include "agent/features/list.h"
 
@@ -204,6 +206,12 @@ static void on_attempt_done(struct bruit_uv *uv, void *context, const struct bru
     br_blob_release(&message);
 }
 
+static uint32_t driver_flags(const struct br_join *join)
+{
+    return (join->replay ? 0 : BRUIT_JOIN_IGNORE_OLD) | (join->is_trusted ? BRUIT_UV_TRUSTED : 0) |
+           (join->expects_names ? BRUIT_JOIN_EXPECT_NAMES : 0);
+}
+
 void br_join_start(struct br_agent *agent, const struct br_join *join)
 {
     struct br_blob list = BR_BLOB_EMPTY;
@@ -216,8 +224,8 @@ void br_join_start(struct br_agent *agent, const struct br_join *join)
     if (error == 0) {
         *attempt = (struct attempt){.agent = agent, .join = *join};
         (void)snprintf(attempt->targets, sizeof attempt->targets, "%s", br_blob_string(&list));
-        error = bruit_uv_join_names(agent->uv, join->names, join->count,
-                                    join->replay ? 0 : BRUIT_JOIN_IGNORE_OLD, on_attempt_done, attempt);
+        error = bruit_uv_join_names(agent->uv, join->names, join->count, driver_flags(join), on_attempt_done,
+                                    attempt);
     }
     br_blob_release(&list);
     if (error != 0) {
@@ -241,18 +249,21 @@ bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited)
     return delay;
 }
 
+static struct br_join join_of_option(const struct br_agent *agent, const struct br_values *names)
+{
+    return (struct br_join){names->items, names->count, agent->options.replay, .is_retried = true,
+                            .is_trusted = true};
+}
+
 /* Makes one attempt with the addresses of an option. */
 static void on_retry_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct joins *joins = br_feature_state(agent, &br_feature_join);
     struct retry *retry = (struct retry *)timer;
-    struct br_join join = {retry->names->items,
-                           retry->names->count,
-                           agent->options.replay,
-                           on_retry_join_done,
-                           .id = (uint64_t)(retry - joins->retries),
-                           .is_retried = true};
+    struct br_join join = join_of_option(agent, retry->names);
+    join.done = on_retry_join_done;
+    join.id = (uint64_t)(retry - joins->retries);
     if (agent->state != BR_AGENT_RUNNING)
         return;
     BR_LOG(agent, INFO, "Joining cluster...(replay: %s)", join.replay ? "true" : "false");
@@ -289,6 +300,15 @@ static bool is_join_complete(const struct br_agent *agent, const struct br_join_
     return result->has_joined || (!result->has_failures && bruit_member_alive_count(agent->engine) > 1);
 }
 
+/* Hands the seeds of -retry-join to the driver, if the agent has company. Then it needs no further attempt. */
+static bool keep_seeds(struct br_agent *agent, const struct retry *retry)
+{
+    struct br_join join = join_of_option(agent, retry->names);
+    return retry->names == &agent->options.retry_join && !agent->options.retry_join_once &&
+           bruit_member_alive_count(agent->engine) > 1 &&
+           bruit_uv_keep_seeds(agent->uv, join.names, join.count, driver_flags(&join)) == 0;
+}
+
 /* Ends or continues the attempts. A sole seed also logs Serf's line, once, because start scripts wait for it. */
 static void on_retry_join_done(struct br_agent *agent, const struct br_join_result *result)
 {
@@ -300,7 +320,7 @@ static void on_retry_join_done(struct br_agent *agent, const struct br_join_resu
     if (result->has_joined || (!result->has_failures && !retry->has_reached_itself))
         BR_LOG(agent, INFO, "Join completed. Synced with %u initial agents", result->contacted);
     br_systemd_ready(agent, result->reason);
-    if (!is_join_complete(agent, result))
+    if (!keep_seeds(agent, retry) && !is_join_complete(agent, result))
         retry_later(agent, retry, result);
 }
 
@@ -343,15 +363,14 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
 /* Joins the addresses of -join, if there are any, as the last step of the start. */
 static void join_at_startup(struct br_agent *agent)
 {
-    const struct br_values *names = &agent->options.join;
-    bool replay = agent->options.replay;
-    if (names->count == 0) {
+    struct br_join join = join_of_option(agent, &agent->options.join);
+    if (join.count == 0) {
         finish_startup(agent);
         return;
     }
-    br_log_note(&agent->log, "Joining cluster...(replay: %s)", replay ? "true" : "false");
-    br_join_start(agent, &(struct br_join){names->items, names->count, replay, on_startup_join_done,
-                                           .is_retried = true});
+    br_log_note(&agent->log, "Joining cluster...(replay: %s)", join.replay ? "true" : "false");
+    join.done = on_startup_join_done;
+    br_join_start(agent, &join);
 }
 
 /* ------------------------------------------------------------------ the command */

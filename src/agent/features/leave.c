@@ -84,8 +84,8 @@ static void on_leave_event(struct br_agent *agent, const struct bruit_event *eve
                        event->error == 0 ? NULL : "timed out broadcasting node removal", NULL);
     } else if (event->type == BRUIT_EVENT_NAME_LOST) {
         br_log_note(&agent->log,
-                    "Another address has the name '%s': choose another -node, or, if this machine has "
-                    "a new address, start again when its old one has failed",
+                    "Another address has the name '%s', and the member there lives: choose another -node, "
+                    "or stop that member",
                     agent->options.name);
         br_agent_stop(agent, 1); /* a leave would remove the member that keeps the name */
     }

@@ -3,6 +3,7 @@
 #define BR_AGENT_FEATURES_LIST_H
 
 #include "agent/core/agent.h"
+#include "driver/uv/lookup.h"
 
 extern const struct br_feature br_feature_aggregate, br_feature_coordinates, br_feature_discover,
     br_feature_events, br_feature_handlers, br_feature_heartbeat, br_feature_join, br_feature_keyring,
@@ -17,9 +18,6 @@ extern const struct br_feature br_feature_api, br_feature_live, br_feature_prome
 
 /* All features, in the order in which their hooks are called. Ends with NULL. */
 extern const struct br_feature *const br_features[];
-
-/* Maximum number of addresses in one join: the limit of bruit_uv_join_names(). */
-#define BR_JOIN_NAMES_MAX 1024
 
 struct br_join_result {
     uint64_t id;        /* from the br_join */
@@ -38,6 +36,8 @@ struct br_join {
     uint64_t id;     /* the caller's */
     bool is_retried; /* the caller tries again after a failure */
     bool is_probe;   /* `bruit doctor` only tests TCP, so a failure is not remembered */
+    bool is_trusted; /* the names are from our own options, so they may be files and commands */
+    bool expects_names; /* NAME/address is joined only if the member of that name answers */
 };
 
 /* join.c: starts a join and logs it. `done` follows unless the agent stops; after an early error, within this call. */

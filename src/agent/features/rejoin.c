@@ -12,6 +12,7 @@
 #include "agent/features/catalog.h"
 #include "codec/addr.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The next attempt starts after this time, even if the previous one has not ended: a dead host answers nothing. */
@@ -162,16 +163,19 @@ static void end_round(struct br_agent *agent, struct rejoin *rejoin)
 /* Only -snapshot restores the clock of the events, and so can replay just those that we have missed. */
 static void start_attempt(struct br_agent *agent, struct rejoin *rejoin, size_t index)
 {
-    const char *addr = rejoin->members[index].addr;
+    char text[BR_JOIN_NAME_SIZE_MAX + 1];
+    const char *target = text;
+    (void)snprintf(text, sizeof text, "%s/%s", rejoin->members[index].name, rejoin->members[index].addr);
     log_rejoin(agent, "Attempting re-join to", &rejoin->members[index]);
     rejoin->attempt_count++;
     br_agent_start_timer(agent, &rejoin->attempt_timer, on_attempt_timer, ATTEMPT_PAUSE);
-    br_join_start(agent, &(struct br_join){.names = &addr,
+    br_join_start(agent, &(struct br_join){.names = &target,
                                            .count = 1,
                                            .replay = agent->options.snapshot != NULL || agent->options.replay,
                                            .done = on_rejoin_done,
                                            .id = index,
-                                           .is_retried = true});
+                                           .is_retried = true,
+                                           .expects_names = true});
 }
 
 static void continue_round(struct br_agent *agent)

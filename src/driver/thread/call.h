@@ -24,6 +24,7 @@ struct bruit_thread {
     struct bruit_uv *uv;
     struct br_thread_call *waiting; /* a list */
     bool has_left;
+    uint32_t join_flags;
     void (*on_event)(struct bruit_thread *thread, void *context, const struct bruit_event *event);
     void *context;
     char address[BRUIT_ADDR_TEXT_MAX];

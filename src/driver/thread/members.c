@@ -16,7 +16,8 @@ struct join {
     struct br_thread_call call;
     const char *address;
     struct attempt *attempt;
-    char reason[256];
+    char reason[384];
+    bool is_alone;
 };
 
 /* The driver cannot cancel an attempt, so an attempt may outlive its call. `join` is NULL then. */
@@ -24,18 +25,27 @@ struct attempt {
     struct join *join;
 };
 
+static int keep_seed(struct bruit_uv *uv, struct join *join)
+{
+    join->is_alone = bruit_member_alive_count(bruit_uv_engine(uv)) == 1;
+    return bruit_uv_keep_seeds(uv, &join->address, 1, join->call.thread->join_flags);
+}
+
+static int note_failure(struct join *join, const struct bruit_uv_joined *joined)
+{
+    if (joined->count > 0)
+        (void)snprintf(join->reason, sizeof join->reason, "%s", joined->results[0].text); /* may be cut */
+    return joined->count > 0 && joined->results[0].error == BRUIT_EINVAL ? BRUIT_EINVAL : BRUIT_ETIMEOUT;
+}
+
 static void on_joined(struct bruit_uv *uv, void *context, const struct bruit_uv_joined *joined)
 {
     struct attempt *attempt = context;
     struct join *join = attempt->join;
-    (void)uv;
     if (join != NULL) {
         BR_ASSERT(join->attempt == attempt);
-        if (joined->count > 0)
-            (void)snprintf(join->reason, sizeof join->reason, "%s", joined->results[0].text); /* may be cut */
-        bool is_malformed = joined->count > 0 && joined->results[0].error == BRUIT_EINVAL;
-        int failure = is_malformed ? BRUIT_EINVAL : BRUIT_ETIMEOUT;
-        br_thread_call_end(&join->call, joined->contacted > 0 ? 0 : failure);
+        br_thread_call_end(&join->call,
+                           joined->contacted > 0 ? keep_seed(uv, join) : note_failure(join, joined));
     }
     free(attempt);
 }
@@ -48,7 +58,9 @@ static int start_attempt(void *context, struct bruit_engine *engine, bruit_time 
     if (join->attempt == NULL)
         return BRUIT_ENOMEM;
     join->attempt->join = join;
-    int error = bruit_uv_join_names(join->call.thread->uv, &join->address, 1, 0, on_joined, join->attempt);
+    const struct bruit_thread *thread = join->call.thread;
+    int error =
+        bruit_uv_join_names(thread->uv, &join->address, 1, thread->join_flags, on_joined, join->attempt);
     if (error == 0)
         return BR_THREAD_WAITS;
     free(join->attempt);
@@ -82,6 +94,9 @@ int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_ti
             break;
         uv_sleep((unsigned)(br_time_min(pause, left) / BRUIT_MILLISECOND) + 1);
     }
+    if (error == 0 && why != NULL)
+        (void)snprintf(why, why_size, "%s",
+                       join.is_alone ? "this member is alone: it reached only itself" : "");
     if (error != 0 && why != NULL)
         (void)snprintf(why, why_size, "%s",
                        error == BRUIT_ETIMEOUT || error == BRUIT_EINVAL ? join.reason

@@ -191,6 +191,7 @@ int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_threa
         return refuse_start(&setup, BRUIT_ENOMEM, "out of memory", "");
     thread->on_event = setup.options.on_event;
     thread->context = setup.options.context;
+    thread->join_flags = setup.options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
     *out = thread; /* before the first callback, which may read the program's variable */
     error = start_member(thread, &setup);
     if (error != 0) {

@@ -78,6 +78,22 @@ const struct br_candidate *br_advertise_choose(const struct br_candidate *candid
     return best;
 }
 
+/* Loopback and link-local addresses. */
+static const struct network unrouted_v4[] = {{{127}, 8}, {{169, 254}, 16}};
+static const struct network unrouted_v6[] = {{{0}, 127}, {{0xfe, 0x80}, 10}};
+
+const struct br_candidate *br_advertise_choose_public(const struct br_candidate *candidates, size_t count)
+{
+    const struct br_candidate *best = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct bruit_addr *addr = &candidates[i].addr;
+        bool is_unrouted = addr->size == 4 ? IS_IN(addr->ip, unrouted_v4) : IS_IN(addr->ip, unrouted_v6);
+        if (!is_unrouted && (best == NULL || is_better(&candidates[i], best)))
+            best = &candidates[i];
+    }
+    return best;
+}
+
 /* ------------------------------------------------------------------ what this host has */
 
 bool br_default_interface(FILE *routes, char *out, size_t size)
@@ -155,13 +171,15 @@ static size_t list_candidates(struct br_candidate *out, size_t max)
     return count;
 }
 
-static bool choose_here(struct bruit_addr *out, bool ipv6)
+static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed)
 {
     struct br_candidate candidates[CANDIDATES_MAX];
     size_t count = list_candidates(candidates, CANDIDATES_MAX);
     const struct br_candidate *best = br_advertise_choose(candidates, count, ipv6);
     if (best == NULL) /* the host may have IPv6 only */
         best = br_advertise_choose(candidates, count, true);
+    if (best == NULL && is_sealed)
+        best = br_advertise_choose_public(candidates, count);
     if (best == NULL)
         return false;
     *out = best->addr;
@@ -192,6 +210,12 @@ static void map(struct bruit_addr *addr)
 int bruit_uv_advertise(const struct bruit_addr *bind, const struct bruit_addr *advertise,
                        struct bruit_addr *out, char *why, size_t why_size)
 {
+    return br_advertise_find(bind, advertise, false, out, why, why_size);
+}
+
+int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *advertise, bool is_sealed,
+                      struct bruit_addr *out, char *why, size_t why_size)
+{
     struct bruit_addr result;
     bool is_given = advertise != NULL && advertise->size != 0;
     if (is_given && br_addr_is_unspecified(advertise))
@@ -202,10 +226,11 @@ int bruit_uv_advertise(const struct bruit_addr *bind, const struct bruit_addr *a
     if (is_given || !br_addr_is_unspecified(bind)) {
         result = br_addr_unmapped(is_given ? advertise : bind);
     } else {
-        if (!choose_here(&result, br_addr_unmapped(bind).size == 16))
+        if (!choose_here(&result, br_addr_unmapped(bind).size == 16, is_sealed))
             return refuse(BRUIT_ENOENT,
                           "this host has no private address to advertise: "
-                          "bind to, or advertise, one that the other members can reach",
+                          "bind to, or advertise, one that the other members can reach. "
+                          "With an encryption key, a public address is taken too",
                           why, why_size);
         map(&result);
     }

@@ -26,6 +26,13 @@ bool br_address_is_private(const struct bruit_addr *addr);
 const struct br_candidate *br_advertise_choose(const struct br_candidate *candidates, size_t count,
                                                bool ipv6);
 
+/* The best of them that is neither loopback nor link-local, or NULL. */
+const struct br_candidate *br_advertise_choose_public(const struct br_candidate *candidates, size_t count);
+
+/* As bruit_uv_advertise(). `is_sealed`: only holders of a key can join, so a public address will do. */
+int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *advertise, bool is_sealed,
+                      struct bruit_addr *out, char *why, size_t why_size);
+
 /* The interface of the first default route in a table as in /proc/net/route; false: there is none. */
 bool br_default_interface(FILE *routes, char *out, size_t size);
 

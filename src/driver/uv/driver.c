@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
+#include "driver/uv/advertise.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,7 +114,9 @@ static int system_entropy(void *context, uint8_t *out, size_t size)
 static int complete(struct bruit_config *config, struct bruit_env *env, const struct bruit_uv *uv, char *why,
                     size_t why_size)
 {
-    int error = bruit_uv_advertise(&uv->bound, &config->advertise, &config->advertise, why, why_size);
+    bool is_sealed = config->key_count > 0 && config->verify_incoming;
+    int error =
+        br_advertise_find(&uv->bound, &config->advertise, is_sealed, &config->advertise, why, why_size);
     if (error != 0)
         return error;
     if (config->bind_port == 0)
@@ -191,6 +194,7 @@ static void close_handles(struct bruit_uv *uv)
     if (uv->streams.listener.poll.data != NULL)
         br_uv_streams_close(uv);
     br_uv_store_close(uv);
+    br_uv_seeds_close(uv);
     close_if_open((uv_handle_t *)&uv->timer, on_handle_closed);
     close_if_open((uv_handle_t *)&uv->poll, on_handle_closed);
     br_udp_close(&uv->udp);
@@ -255,6 +259,7 @@ int bruit_uv_new(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_o
     uv->context = options->context;
     uv->store.write = options->store;
     uv->store.context = options->store_context;
+    uv->seeds.is_on = options->config->retry_interval != 0;
     uv->udp.fd = -1;
     int error = open_and_make(uv, options, &listener, why, why_size);
     if (error != 0) {
@@ -434,6 +439,8 @@ static void hand_over_events(struct bruit_uv *uv)
     while (!uv->closing && bruit_next_event(uv->engine, &event)) {
         uv->again = true; /* Whoever is told something may ask for something. */
         if (event.type == BRUIT_EVENT_JOIN_DONE && br_uv_joins_take(uv, &event))
+            continue;
+        if (event.type == BRUIT_EVENT_SEEDS_DUE && br_uv_seeds_look_up(uv))
             continue;
         if (uv->on_event != NULL)
             hand_over(uv, &event);

@@ -5,6 +5,7 @@
  *   udp.c        the socket and its batches           stream.c   TCP: maps the engine's numbers to handles
  *   resolve.c    joins by name                        post.c     calls from other threads
  *   advertise.c  the address to advertise             sock.c     conversion of addresses and errors
+ *   lookup.c     from seeds to addresses              seeds.c    looks up the kept seeds in each round
  *   store.c      batches for the disk                 listener.c accepts TCP connections
  *
  * In one turn the driver reads the sockets, calls the tick if the deadline has come, and pulls until there is no more
@@ -18,6 +19,7 @@
 
 #include "driver/uv/post.h"
 #include "driver/uv/resolve.h"
+#include "driver/uv/seeds.h"
 #include "driver/uv/store.h"
 #include "driver/uv/stream.h"
 #include "driver/uv/udp.h"
@@ -37,6 +39,7 @@ struct bruit_uv {
     struct br_uv_streams streams;
     struct br_uv_post post;
     struct br_uv_joins joins;
+    struct br_uv_seeds seeds;
     struct br_uv_store store;
 
     uv_poll_t poll;

@@ -293,6 +293,18 @@ int bruit_join(struct bruit_engine *engine, const struct bruit_join_target *targ
     return 0;
 }
 
+int bruit_seeds_set(struct bruit_engine *engine, const struct bruit_seed *seeds, size_t count, uint32_t flags,
+                    bruit_time now)
+{
+    (void)engine, (void)seeds, (void)count, (void)flags, (void)now;
+    return 0;
+}
+
+void bruit_seeds_lookup_failed(struct bruit_engine *engine, struct bruit_bytes seed, struct bruit_bytes why)
+{
+    (void)engine, (void)seed, (void)why;
+}
+
 bool bruit_next_event(struct bruit_engine *engine, struct bruit_event *out)
 {
     if (engine->event_first == engine->event_end)

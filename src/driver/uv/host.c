@@ -1,0 +1,192 @@
+/* Hosts: from `NAME/host:port` to addresses; see lookup.h. */
+#include "driver/uv/lookup.h"
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "codec/addr.h"
+#include "driver/uv/sock.h"
+
+#include <netdb.h>
+#include <string.h>
+
+/* ------------------------------------------------------------------ the text */
+
+static const char *parse_port(uint16_t *out, const char *text)
+{
+    static const char *const wrong = "the port is not a number from 1 to 65535";
+    unsigned long port = 0;
+    size_t digits = strspn(text, "0123456789");
+    if (digits == 0 || digits > 5 || text[digits] != '\0')
+        return wrong;
+    for (size_t i = 0; i < digits; i++)
+        port = port * 10 + (unsigned long)(text[i] - '0');
+    if (port == 0 || port > UINT16_MAX)
+        return wrong;
+    *out = (uint16_t)port;
+    return NULL;
+}
+
+static const char *parse_bracketed(struct br_uv_target *out, const char *text)
+{
+    const char *end = strchr(text, ']');
+    if (end == NULL)
+        return "the bracket is not closed";
+    out->host = br_bytes(text + 1, (size_t)(end - text - 1));
+    if (end[1] == '\0')
+        return NULL;
+    return end[1] == ':' ? parse_port(&out->port, end + 2) : "what follows the bracket is no port";
+}
+
+static const char *parse_host(struct br_uv_target *out, const char *text)
+{
+    if (text[0] == '[')
+        return parse_bracketed(out, text);
+    const char *colon = strchr(text, ':');
+    if (colon == NULL || strchr(colon + 1, ':') != NULL) {
+        out->host = br_bytes_string(text); /* No port: a name, an IPv4 address, or IPv6 without brackets. */
+        return NULL;
+    }
+    out->host = br_bytes(text, (size_t)(colon - text));
+    return parse_port(&out->port, colon + 1);
+}
+
+const char *br_uv_target_parse(struct br_uv_target *out, const char *text)
+{
+    *out = (struct br_uv_target){.name = {0}};
+    const char *slash = strrchr(text, '/'); /* a name may have slashes, and a host has none */
+    if (slash == text)
+        return "the node name before the slash is empty";
+    if (slash != NULL)
+        out->name = br_bytes(text, (size_t)(slash - text));
+    if (out->name.size > BRUIT_NAME_MAX)
+        return "the node name before the slash is longer than 255 bytes";
+    const char *wrong = parse_host(out, slash == NULL ? text : slash + 1);
+    if (wrong == NULL && out->host.size == 0)
+        wrong = "the host name is empty";
+    return wrong;
+}
+
+/* ------------------------------------------------------------------ for a lookup */
+
+static const struct addrinfo resolver_hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+
+static bool is_literal(struct bruit_addr *out, const struct br_uv_target *target,
+                       char host[BR_JOIN_NAME_SIZE_MAX + 1])
+{
+    BR_ASSERT(target->host.size <= BR_JOIN_NAME_SIZE_MAX);
+    memcpy(host, target->host.data, target->host.size);
+    host[target->host.size] = '\0';
+    return br_addr_parse_ip(out, host) == 0;
+}
+
+/* False for what is no IP address. */
+static bool read_found(struct bruit_addr *out, const struct addrinfo *found)
+{
+    union br_sockaddr address = {0};
+    if (found->ai_addrlen > sizeof address)
+        return false;
+    memcpy(&address, found->ai_addr, found->ai_addrlen);
+    return br_sockaddr_read(out, &address);
+}
+
+bool br_uv_host_needs_resolver(const char *text)
+{
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
+    struct br_uv_target target;
+    struct bruit_addr addr;
+    return br_uv_target_parse(&target, text) == NULL && !is_literal(&addr, &target, host);
+}
+
+/* In the words that Go has for it. */
+static const char *describe_status(int status)
+{
+    bool is_absent = status == EAI_NONAME;
+#ifdef EAI_NODATA
+    is_absent |= status == EAI_NODATA;
+#endif
+    return is_absent ? "no such host" : status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
+}
+
+void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
+{
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
+    struct bruit_addr addr;
+    struct addrinfo *found;
+    if (is_literal(&addr, target, host)) {
+        br_uv_lookup_add(lookup, addr, target->port);
+        return;
+    }
+    int status = getaddrinfo(host, NULL, &resolver_hints, &found);
+    if (status != 0) {
+        br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, describe_status(status));
+        return;
+    }
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
+        if (read_found(&addr, at))
+            br_uv_lookup_add(lookup, addr, target->port);
+    freeaddrinfo(found);
+}
+
+/* ------------------------------------------------------------------ at once */
+
+static void say(char *why, size_t why_size, const char *name, const char *reason)
+{
+    struct br_text t;
+    br_text_init(&t, why, why_size);
+    br_text_string(&t, "cannot resolve \"");
+    br_text_escaped(&t, br_bytes_string(name));
+    br_text_string(&t, "\": ");
+    br_text_string(&t, reason);
+    (void)br_text_end(&t); /* Cut is fine. */
+}
+
+static bool pick(struct bruit_addr *out, const struct addrinfo *found, int family)
+{
+    for (; found != NULL; found = found->ai_next) {
+        if (found->ai_family == family && read_found(out, found))
+            return true;
+    }
+    return false;
+}
+
+static int ask_resolver(struct bruit_addr *out, const char *name, const char *host, char *why,
+                        size_t why_size)
+{
+    struct addrinfo *found;
+    int status = getaddrinfo(host, NULL, &resolver_hints, &found);
+    if (status != 0) {
+        say(why, why_size, name, gai_strerror(status));
+        return BRUIT_ENOENT;
+    }
+    bool ok = pick(out, found, AF_INET) || pick(out, found, AF_INET6);
+    freeaddrinfo(found);
+    if (!ok)
+        say(why, why_size, name, "it has no address");
+    return ok ? 0 : BRUIT_ENOENT;
+}
+
+int bruit_uv_resolve(const char *name, uint16_t default_port, struct bruit_addr *out, char *why,
+                     size_t why_size)
+{
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
+    struct br_uv_target target;
+    struct bruit_addr addr;
+    if (why == NULL)
+        why_size = 0;
+    const char *wrong = "it is longer than 512 bytes";
+    if (strlen(name) <= BR_JOIN_NAME_SIZE_MAX)
+        wrong = br_uv_target_parse(&target, name);
+    if (wrong != NULL) {
+        say(why, why_size, name, wrong);
+        return BRUIT_EINVAL;
+    }
+    if (!is_literal(&addr, &target, host)) {
+        int error = ask_resolver(&addr, name, host, why, why_size);
+        if (error != 0)
+            return error;
+    }
+    addr.port = target.port != 0 ? target.port : default_port;
+    *out = addr;
+    return 0;
+}

@@ -1,0 +1,152 @@
+/* The kept seeds; see seeds.h. */
+#include "driver/uv/seeds.h"
+
+#include "base/check.h"
+#include "driver/uv/driver.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* ------------------------------------------------------------------ a round */
+
+static void cancel_lookups(struct br_uv_seeds *seeds)
+{
+    br_uv_lookups_free(seeds->lookups);
+    seeds->lookups = NULL;
+}
+
+static void report_failures(struct bruit_uv *uv)
+{
+    struct br_uv_seeds *seeds = &uv->seeds;
+    BR_ASSERT(seeds->lookups->count == seeds->count);
+    for (size_t i = 0; i < seeds->count; i++) {
+        const struct br_uv_lookup *lookup = &seeds->lookups->items[i];
+        if (lookup->error != 0 && !seeds->items[i].is_failing)
+            bruit_seeds_lookup_failed(uv->engine, bruit_text(lookup->text), bruit_text(lookup->reason));
+        seeds->items[i].is_failing = lookup->error != 0;
+    }
+}
+
+/* Newer seeds come first, since there may be more addresses than the engine takes. */
+static size_t collect_addresses(const struct br_uv_lookups *lookups, struct bruit_seed *out, size_t room)
+{
+    size_t count = 0;
+    for (size_t i = lookups->count; i-- > 0;)
+        for (size_t k = 0; k < lookups->items[i].count && count < room; k++)
+            out[count++] = (struct bruit_seed){lookups->items[i].addrs[k], lookups->items[i].is_literal};
+    return count;
+}
+
+/* Without memory this round is lost, and the next one comes. */
+static void end_lookups(struct bruit_uv *uv)
+{
+    struct br_uv_seeds *seeds = &uv->seeds;
+    size_t room = 0;
+    for (size_t i = 0; i < seeds->lookups->count; i++)
+        room += seeds->lookups->items[i].count;
+    room = room < BRUIT_SEEDS_MAX ? room : BRUIT_SEEDS_MAX;
+    struct bruit_seed *found = calloc(room + 1, sizeof *found);
+    report_failures(uv);
+    if (found != NULL)
+        (void)bruit_seeds_set(uv->engine, found, collect_addresses(seeds->lookups, found, room), seeds->flags,
+                              bruit_uv_now(uv));
+    free(found);
+    cancel_lookups(seeds);
+    br_uv_post_wake(uv);
+}
+
+static void on_looked_up(void *uv)
+{
+    end_lookups(uv);
+}
+
+bool br_uv_seeds_look_up(struct bruit_uv *uv)
+{
+    struct br_uv_seeds *seeds = &uv->seeds;
+    const char *names[BR_JOIN_NAMES_MAX];
+    if (seeds->count == 0 || seeds->lookups != NULL)
+        return seeds->count > 0;
+    for (size_t i = 0; i < seeds->count; i++)
+        names[i] = seeds->items[i].text;
+    seeds->lookups = br_uv_lookups_new(names, seeds->count, uv->bound.port);
+    if (seeds->lookups == NULL)
+        return true;
+    for (size_t i = 0; i < seeds->count; i++)
+        seeds->lookups->items[i].is_trusted = seeds->items[i].is_trusted;
+    if (!br_uv_lookups_start(seeds->lookups, uv->loop, on_looked_up, uv))
+        end_lookups(uv);
+    return true;
+}
+
+/* ------------------------------------------------------------------ the list */
+
+static void remove_seed(struct br_uv_seeds *seeds, size_t index)
+{
+    free(seeds->items[index].text);
+    seeds->count--;
+    memmove(&seeds->items[index], &seeds->items[index + 1], (seeds->count - index) * sizeof *seeds->items);
+}
+
+/* Makes items[count], which the caller has filled, the newest seed. */
+static void admit_seed(struct br_uv_seeds *seeds)
+{
+    const struct br_uv_seed *added = &seeds->items[seeds->count++];
+    size_t same = 0;
+    while (strcmp(seeds->items[same].text, added->text) != 0 ||
+           seeds->items[same].is_trusted != added->is_trusted)
+        same++;
+    if (same < seeds->count - 1)
+        remove_seed(seeds, same);
+    else if (seeds->count > BR_JOIN_NAMES_MAX)
+        remove_seed(seeds, 0);
+}
+
+/* Copies the names behind the items, where they do not count yet. False without memory. */
+static bool stage_names(struct br_uv_seeds *seeds, const char *const *names, size_t count, bool is_trusted)
+{
+    struct br_uv_seed *items = realloc(seeds->items, (seeds->count + count) * sizeof *items);
+    if (items == NULL)
+        return false;
+    seeds->items = items;
+    struct br_uv_seed *staged = items + seeds->count;
+    for (size_t i = 0; i < count; i++) {
+        staged[i] = (struct br_uv_seed){.text = strdup(names[i]), .is_trusted = is_trusted};
+        if (staged[i].text != NULL)
+            continue;
+        while (i > 0)
+            free(staged[--i].text);
+        return false;
+    }
+    return true;
+}
+
+int bruit_uv_keep_seeds(struct bruit_uv *uv, const char *const *names, size_t count, uint32_t flags)
+{
+    struct br_uv_seeds *seeds = &uv->seeds;
+    if (uv->closing)
+        return BRUIT_ECLOSED;
+    if (!br_uv_names_fit(names, count))
+        return BRUIT_EINVAL;
+    if (!seeds->is_on)
+        return 0;
+    if (!stage_names(seeds, names, count, (flags & BRUIT_UV_TRUSTED) != 0))
+        return BRUIT_ENOMEM;
+    for (size_t i = seeds->count, end = i + count; i < end; i++) {
+        seeds->items[seeds->count] = seeds->items[i];
+        admit_seed(seeds);
+    }
+    seeds->flags = flags & ~BRUIT_UV_TRUSTED;
+    cancel_lookups(seeds);
+    (void)br_uv_seeds_look_up(uv);
+    return 0;
+}
+
+void br_uv_seeds_close(struct bruit_uv *uv)
+{
+    struct br_uv_seeds *seeds = &uv->seeds;
+    cancel_lookups(seeds);
+    for (size_t i = 0; i < seeds->count; i++)
+        free(seeds->items[i].text);
+    free(seeds->items);
+    *seeds = (struct br_uv_seeds){.count = 0};
+}
