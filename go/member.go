@@ -23,15 +23,19 @@ static void on_answer(void *handle, const struct bruit_query_answer *answer) {
 }
 
 static int start_thread(struct bruit_thread **out, struct bruit_bytes name, const char *bind, const char **tags,
-		struct bruit_bytes key, struct bruit_cipher *cipher, uintptr_t handle, char *why, size_t why_size) {
+		struct bruit_bytes key, struct bruit_cipher *cipher, struct bruit_bytes datacenter, int64_t retry_interval,
+		bool trusts_seeds, uintptr_t handle, char *why, size_t why_size) {
 	struct bruit_config config;
 	bruit_config_lan(&config);
 	config.name = name;
+	config.datacenter = datacenter;
+	if (retry_interval != 0)
+		config.retry_interval = retry_interval < 0 ? 0 : (bruit_time)retry_interval;
 	config.keys = &key;
 	config.key_count = cipher != NULL;
 	struct bruit_env env = {.cipher = cipher};
 	struct bruit_thread_options options = {.bind = *bind ? bind : NULL, .tags = tags, .config = &config, .env = &env,
-		.on_event = on_event, .context = (void *)handle};
+		.on_event = on_event, .context = (void *)handle, .trusts_seeds = trusts_seeds};
 	return bruit_thread_start(out, &options, why, why_size);
 }
 static int list_members(struct bruit_thread *thread, uintptr_t handle) {
@@ -62,6 +66,10 @@ type Config struct {
 	Tags    map[string]string
 	Key     []byte // 16, 24 or 32 bytes; nil: no encryption
 	Backlog int    // the capacity of Events; by default 4,096
+
+	Datacenter    string        // members that were given different ones refuse each other; "": joins any
+	RetryInterval time.Duration // between lookups of the addresses of Join; by default 30 s. Negative: none
+	TrustSeeds    bool          // Join takes "file://PATH" and "exec://COMMAND"; no stranger may choose an address
 }
 
 // Member is one member of a cluster. Goroutines may share it.
@@ -100,6 +108,7 @@ func Start(config Config) (*Member, error) {
 		var thread *C.struct_bruit_thread
 		var why reason
 		code := C.start_thread(&thread, borrow([]byte(config.Name)), c[0], &c[1], borrow(config.Key), m.cipher,
+			borrow([]byte(config.Datacenter)), C.int64_t(config.RetryInterval), C.bool(config.TrustSeeds),
 			C.uintptr_t(m.handle), &why[0], C.size_t(len(why)))
 		m.thread = thread
 		return why.explain(errorOf(code))
@@ -174,7 +183,8 @@ func (m *Member) Events() <-chan Event { return m.events }
 // Dropped returns the number of events that found the channel full.
 func (m *Member) Dropped() uint64 { return m.dropped.Load() }
 
-// Join tries to join through "host" or "host:port" until the timeout.
+// Join tries to join through "host", "host:port" or "srv://NAME" until the timeout. After a success the address stays
+// a seed: it is looked up again until the member leaves. A join that reaches only this member succeeds; see Alone.
 func (m *Member) Join(address string, timeout time.Duration) error {
 	var why reason
 	return withStrings([]string{address}, func(c []*C.char) error {
@@ -182,6 +192,16 @@ func (m *Member) Join(address string, timeout time.Duration) error {
 			return C.bruit_thread_join(t, c[0], nanoseconds(timeout), &why[0], C.size_t(len(why)))
 		}))
 	})
+}
+
+// Alone reports whether no other member is live.
+func (m *Member) Alone() bool {
+	var live C.int
+	_ = m.call(func(t *C.struct_bruit_thread) C.int { // a closed member is alone
+		live = C.bruit_thread_members(t, nil, nil)
+		return live
+	})
+	return live <= 1
 }
 
 // Wait returns when at least count members are live, including us.

@@ -3,6 +3,8 @@ package bruit_test
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -104,4 +106,23 @@ func TestAFailedStartExplainsItself(t *testing.T) {
 			t.Errorf("got %v, want an error with %q", err, words)
 		}
 	}
+}
+
+func TestAMemberThatReachesOnlyItselfKeepsLooking(t *testing.T) {
+	a := start(t, bruit.Config{Name: "a", TrustSeeds: true, RetryInterval: 100 * time.Millisecond})
+	b := start(t, bruit.Config{Name: "b"})
+	seeds := filepath.Join(t.TempDir(), "seeds")
+	expect(t, os.WriteFile(seeds, []byte(a.Addr()), 0o600), nil)
+	expect(t, errors.Is(b.Join("file://"+seeds, patience), bruit.ErrInvalid), true)
+	expect(t, a.Join("file://"+seeds, patience), nil)
+	expect(t, a.Alone(), true)
+	expect(t, os.WriteFile(seeds, []byte(b.Addr()), 0o600), nil)
+	expect(t, a.Wait(2, patience), nil)
+	expect(t, a.Alone(), false)
+}
+
+func TestDatacentersRefuseEachOther(t *testing.T) {
+	a := start(t, bruit.Config{Name: "a", Datacenter: "prod"})
+	b := start(t, bruit.Config{Name: "b", Datacenter: "staging"})
+	expect(t, strings.Contains(b.Join(a.Addr(), time.Second).Error(), "does not merge"), true)
 }

@@ -43,7 +43,11 @@ int br_py_call(struct br_py_member *member, struct br_py_call *call);
 int br_py_execute(void *call, struct bruit_engine *engine, bruit_time now);
 
 /* Starts one attempt to join. The news ["joined", ticket, ...] ends it. Returns as bruit_uv_join_names(). */
-int br_py_join(struct br_py_member *member, const char *name, bool replay, uint32_t ticket);
+int br_py_join(struct br_py_member *member, const char *name, bool replay, bool is_trusted, uint32_t ticket);
+
+/* Returns as bruit_uv_keep_seeds(). */
+int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size_t count, bool replay,
+                     bool is_trusted);
 
 /* Moves all news to `out`, which the caller releases. Returns the number of events that were dropped after them. */
 uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out);

@@ -203,14 +203,40 @@ static int start_join(void *context, struct bruit_engine *engine, bruit_time now
     return bruit_uv_join_names(join->member->thread->uv, &join->name, 1, join->flags, on_joined, join);
 }
 
-int br_py_join(struct br_py_member *member, const char *name, bool replay, uint32_t ticket)
+static uint32_t join_flags(bool replay, bool is_trusted)
+{
+    return (replay ? 0 : BRUIT_JOIN_IGNORE_OLD) | (is_trusted ? BRUIT_UV_TRUSTED : 0);
+}
+
+int br_py_join(struct br_py_member *member, const char *name, bool replay, bool is_trusted, uint32_t ticket)
 {
     struct join *join = malloc(sizeof *join);
     if (join == NULL)
         return BRUIT_ENOMEM;
-    *join = (struct join){member, name, replay ? 0 : BRUIT_JOIN_IGNORE_OLD, ticket};
+    *join = (struct join){member, name, join_flags(replay, is_trusted), ticket};
     int error = call_unless_stopped(member, start_join, join);
     if (error != 0)
         free(join);
     return error;
+}
+
+struct seeds {
+    struct br_py_member *member;
+    const char *const *names;
+    size_t count;
+    uint32_t flags;
+};
+
+static int keep_seeds(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct seeds *seeds = context;
+    (void)engine, (void)now;
+    return bruit_uv_keep_seeds(seeds->member->thread->uv, seeds->names, seeds->count, seeds->flags);
+}
+
+int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size_t count, bool replay,
+                     bool is_trusted)
+{
+    return call_unless_stopped(member, keep_seeds,
+                               &(struct seeds){member, names, count, join_flags(replay, is_trusted)});
 }

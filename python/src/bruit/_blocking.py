@@ -97,9 +97,10 @@ class BlockingMember(LocalMember):
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
                  join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
-                 config: Settings | None = None, backlog: int = 10_000) -> None:
+                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "") -> None:
         self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout, tags=tags,
-                              key=key, label=label, profile=profile, config=config, backlog=backlog)
+                              key=key, label=label, profile=profile, config=config, backlog=backlog,
+                              datacenter=datacenter)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)
@@ -123,8 +124,9 @@ class BlockingMember(LocalMember):
     def close(self) -> None:
         background.complete(self._member.close())
 
-    def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False) -> None:
-        background.complete(self._member.join(addresses, timeout=timeout, replay=replay))
+    def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
+             trusted: bool = False) -> None:
+        background.complete(self._member.join(addresses, timeout=timeout, replay=replay, trusted=trusted))
 
     def wait(self, members: int, timeout: float | None = None) -> None:
         background.complete(self._member.wait(members, timeout))

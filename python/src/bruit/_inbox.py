@@ -40,6 +40,7 @@ class Inbox:
         self.engine = engine
         self.backlog = Backlog(backlog)
         self.responses: dict[int, dict[str, bytes]] = {}
+        self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
         self.is_stopping = False  # because the program asked for it
         self.stopped: asyncio.Future[None] | None = None
@@ -130,6 +131,7 @@ class Inbox:
             case ["name lost"]:
                 self.has_lost_name = True
             case ("joined" | "asked" | "written" | "left") as kind, request, *result:
+                self.open_joins -= kind == "joined"
                 future = self._requests.get((kind, request))
                 if future is not None and not future.done():
                     future.set_result(result)

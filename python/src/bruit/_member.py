@@ -18,6 +18,8 @@ from ._thread import EngineThread
 # The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little.
 JOIN_PAUSE_MIN = 0.05
 JOIN_PAUSE_MAX = 1.0
+# A seed that answers at all does so within this time.
+JOIN_GRACE = 0.5
 
 
 class Member(LocalMember):
@@ -26,9 +28,10 @@ class Member(LocalMember):
     name        unique in the cluster; by default the host's name
     bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one
     advertise   the address that others use, if it differs
-    join        addresses of members; one must answer within `join_timeout` seconds (None: no limit)
+    join        trusted seeds, as for join(); one must answer within `join_timeout` seconds (None: no limit)
     key         encrypts the gossip: bytes, or base64 from `bruit keygen`; in a list, all decrypt and the first encrypts
     label       keeps clusters apart that share a network
+    datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster
     config      single fields of <bruit/config.h>, with durations in seconds
     backlog     the number of events kept for events()
@@ -39,7 +42,7 @@ class Member(LocalMember):
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
                  join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
-                 config: Settings | None = None, backlog: int = 10_000) -> None:
+                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "") -> None:
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
@@ -50,6 +53,7 @@ class Member(LocalMember):
         configure(self._config, profile, config or {})
         self._config.name = arena.borrow(self.name)
         self._config.label = arena.borrow(label)
+        self._config.datacenter = arena.borrow(datacenter)
         self._config.meta = arena.borrow(encode_tags(tags or {}))
         if key is not None:
             keys = [key] if isinstance(key, (str, bytes)) else key
@@ -74,7 +78,7 @@ class Member(LocalMember):
         await self.leave()
 
     async def start(self) -> "Member":
-        """Opens the sockets and joins. After a failure, nothing remains open."""
+        """Opens the sockets and joins. After a failure or a cancellation it leaves, and nothing remains open."""
         if self._was_started:
             raise RuntimeError("a member starts only once: make a new one")
         if self._advertise is not None:
@@ -84,11 +88,24 @@ class Member(LocalMember):
             self._inbox.open(self._engine.start(self._config, self._bind, trace_level()))
             self._was_started = True
             if self._seeds:
-                await self.join(self._seeds, timeout=self._join_timeout)
-        except BaseException:
-            await self.close()
+                await self.join(self._seeds, timeout=self._join_timeout, trusted=True)
+        except BaseException as error:
+            await self._abandon_start(JOIN_GRACE if isinstance(error, asyncio.CancelledError) else 0)
             raise
         return self
+
+    async def _abandon_start(self, grace: float) -> None:
+        """Leaves, after the attempts under way: a seed knows us before its answer tells us whom to say goodbye to."""
+        async def until_answered() -> None:
+            while self._inbox.open_joins > 0:
+                await self._inbox.news()
+
+        try:
+            with contextlib.suppress(Closed, Timeout):
+                await within(grace, until_answered, str)
+            await self.leave()
+        finally:
+            await self.close()
 
     async def leave(self, timeout: float = 5) -> None:
         """Tells the cluster that we leave, within twice `timeout`, and stops."""
@@ -111,8 +128,13 @@ class Member(LocalMember):
         else:
             self._engine.stop()
 
-    async def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False) -> None:
+    async def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
+                   trusted: bool = False) -> None:
         """Tries all addresses until one answers, or raises Timeout. The default port is our own.
+
+        An address is "host", "host:port" or "srv://NAME"; if `trusted`, also "file://PATH" or "exec://COMMAND". After a
+        success all stay seeds, and are looked up again until we leave. A join that reaches only ourselves succeeds,
+        and logs a warning.
 
         With `replay`, we also receive the recent user events of the cluster.
         """
@@ -121,23 +143,25 @@ class Member(LocalMember):
             raise Invalid("join needs at least one address")
         if timeout is not None:
             to_nanoseconds("timeout", timeout)
-        attempts = [asyncio.ensure_future(self._join_one(address, replay, reasons)) for address in reasons]
+        attempts = [asyncio.ensure_future(self._join_one(address, replay, trusted, reasons)) for address in reasons]
         try:
             done, _ = await asyncio.wait(attempts, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
             if not done:
                 raise Timeout(f"could not join in {timeout} s: " + "; ".join(reasons.values()))
             for attempt in done:
                 attempt.result()
+            self._engine.keep_seeds(list(reasons), replay, trusted)
         finally:
             for attempt in attempts:
                 attempt.cancel()
             await asyncio.gather(*attempts, return_exceptions=True)
 
-    async def _join_one(self, address: str, replay: bool, reasons: dict[str, str]) -> None:
+    async def _join_one(self, address: str, replay: bool, trusted: bool, reasons: dict[str, str]) -> None:
         pause = JOIN_PAUSE_MIN
         while True:
             ticket = next(self._tickets)
-            self._engine.join(address, replay, ticket)
+            self._engine.join(address, replay, trusted, ticket)
+            self._inbox.open_joins += 1
             error, reasons[address] = await self._inbox.result("joined", ticket)
             if error == 0:
                 return

@@ -10,6 +10,8 @@ from ._convert import Engine, call_explained, take_blob, to_address, unpack
 from ._errors import Closed, check
 from ._ffi import ffi, lib
 
+SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
+
 running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
 
 
@@ -69,8 +71,12 @@ class EngineThread(Engine):
     def execute(self, call: Any) -> int:
         return int(lib.br_py_call(self.require_running(), call))
 
-    def join(self, address: str, replay: bool, ticket: int) -> None:
-        check(lib.br_py_join(self.require_running(), to_address(address), replay, ticket))
+    def join(self, address: str, replay: bool, trusted: bool, ticket: int) -> None:
+        check(lib.br_py_join(self.require_running(), to_address(address), replay, trusted, ticket))
+
+    def keep_seeds(self, addresses: list[str], replay: bool, trusted: bool) -> None:
+        texts = [ffi.new("char[]", to_address(address)) for address in addresses[-SEEDS_MAX:]]
+        check(lib.br_py_keep_seeds(self.require_running(), texts, len(texts), replay, trusted))
 
     def take_news(self) -> tuple[list[Any], int]:
         """The records of python/native/records.c, and the number of dropped events."""

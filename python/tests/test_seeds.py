@@ -1,0 +1,59 @@
+"""Seeds, datacenters, and joins that go wrong."""
+import asyncio
+import contextlib
+import logging
+from pathlib import Path
+
+import pytest
+from support import HOST, NOBODY, cluster, member, next_event, until
+
+import bruit
+
+QUICK = {"gossip_interval": 0.01, "retry_interval": 0.1}
+
+
+async def test_members_that_first_reach_only_themselves_meet(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    seeds = tmp_path / "seeds"
+    with caplog.at_level(logging.WARNING, "bruit"):
+        async with member("a", config=QUICK) as a, member("b") as b:
+            seeds.write_text(a.addr)
+            await a.join(f"file://{seeds}", trusted=True)
+            await until(lambda: "a is alone" in caplog.text)
+            seeds.write_text(f"{a.addr}\n{b.addr} # new\n")
+            await b.wait(2)
+
+
+async def test_commands_run_only_as_trusted_seeds(tmp_path: Path) -> None:
+    async with member("a") as a:
+        command = f"exec://touch {tmp_path}/ran; echo {a.addr}"
+        async with member("b") as b:
+            with pytest.raises(bruit.Invalid, match="trusted"):
+                await b.join(command)
+        assert not (tmp_path / "ran").exists()
+        async with member("c", join=command):
+            await a.wait(2)
+
+
+async def test_datacenters_refuse_each_other() -> None:
+    async with member("a", datacenter="prod") as a, member("b", datacenter="staging") as b:
+        with pytest.raises(bruit.Timeout, match="'prod' does not merge with datacenter 'staging'"):
+            await b.join(a.addr, timeout=1)
+        assert len(a.members) == len(b.members) == 1
+
+
+async def test_a_wrong_label_is_named() -> None:
+    async with member("a", label="shop") as a, member("b", label="logs") as b:
+        with pytest.raises(bruit.Timeout, match="same label"):
+            await b.join(a.addr, timeout=1)
+
+
+async def test_a_cancelled_start_leaves() -> None:
+    async with cluster("a") as (a,):
+        address = f"{HOST}:17946"
+        start = asyncio.create_task(member("b", bind=address, join=NOBODY).start())
+        await a.join(address)
+        start.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await start
+        assert start.cancelled()
+        assert (await next_event(a, (bruit.Left, bruit.Failed))).member.state == "left"
