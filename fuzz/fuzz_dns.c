@@ -36,6 +36,8 @@ static void add_instance(struct br_catalog *catalog, const char *name, const str
     instances[count] = (struct br_catalog_instance){
         .node = node,
         .service = {.name = name, .address = address, .port = count, .tags = tags, .tag_count = count % 3},
+        .last_health = count % 2 == 0 ? BRUIT_HEALTH_PASSING
+                                      : (enum bruit_health)(service->instance_count < 5 ? 0 : count % 3),
         .health = service->instance_count < 5 ? BRUIT_HEALTH_PASSING : (enum bruit_health)(count % 3),
     };
     service->instances[service->instance_count++] = &instances[count++];

@@ -46,6 +46,7 @@ def test_a_ttl_check_keeps_its_state_when_the_agent_is(lab: Any, number: int) ->
     node.put("agent/check/fail/filed?note=broken")
     node.put("agent/check/warn/service:job?note=slow")
     await_saved(data, "slow")
+    node.put("kv/barrier", "1")     # answered when the records before it are durable
     stop(node, number)
     node.start()
     same(checks(node), {"filed": ("critical", "broken"), "service:job": ("warning", "slow")})

@@ -64,6 +64,25 @@ const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *cata
                : br_sorted_find(catalog->nodes, catalog->node_count, order_node_in_any_case, name, NULL);
 }
 
+const struct bruit_check br_catalog_alive_check = {.id = BR_CHECK_SERF,
+                                                   .name = "Serf Health Status",
+                                                   .type = "",
+                                                   .interval = "",
+                                                   .timeout = "",
+                                                   .notes = "",
+                                                   .output = "Agent alive and reachable"};
+
+bool br_catalog_is_cut_from(const struct br_catalog_service *service)
+{
+    bool was_healthy = false;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        if (service->instances[i]->health != BRUIT_HEALTH_CRITICAL)
+            return false;
+        was_healthy |= service->instances[i]->last_health != BRUIT_HEALTH_CRITICAL;
+    }
+    return was_healthy;
+}
+
 bool br_service_has_tag(const struct bruit_service *service, const char *tag)
 {
     for (size_t i = 0; i < service->tag_count; i++)
@@ -88,6 +107,14 @@ static struct br_catalog_instance *copy_instance(const struct br_catalog_node *n
     BR_ASSERT(is_valid);
     instance->node = node;
     return instance;
+}
+
+static void derive_instance_health(struct br_catalog_instance *instance)
+{
+    const struct bruit_service *service = &instance->service;
+    instance->health = br_checks_health(service->checks, service->check_count, instance->node->health);
+    instance->last_health =
+        br_checks_health(service->checks, service->check_count, instance->node->last_health);
 }
 
 /* The encoded definition of an instance, or its encoded checks. */
@@ -206,7 +233,7 @@ static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *
         return false;
     }
     node->instances[index] = fresh;
-    fresh->health = br_checks_health(record->checks, record->check_count, node->health);
+    derive_instance_health(fresh);
     fresh->checks_index = ++catalog->index;
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
     fresh->modify_index = old == NULL || changes & CHANGED_DEFINITION ? catalog->index : old->modify_index;
@@ -258,11 +285,11 @@ static struct br_catalog_instance *copy_node_record(const struct br_catalog_node
     struct bruit_check *checks = malloc(own.check_count * sizeof *checks);
     if (checks == NULL)
         return NULL;
-    checks[0] = (struct bruit_check){.id = BR_CHECK_SERF,
-                                     .name = "Serf Health Status",
-                                     .output = is_failed ? "Agent not live or unreachable"
-                                                         : "Agent alive and reachable",
-                                     .health = is_failed ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING};
+    checks[0] = br_catalog_alive_check;
+    if (is_failed) {
+        checks[0].output = "Agent not live or unreachable";
+        checks[0].health = BRUIT_HEALTH_CRITICAL;
+    }
     for (size_t i = 1; i < own.check_count; i++)
         checks[i] = own.checks[i - 1];
     own.checks = checks;
@@ -280,33 +307,39 @@ static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node,
         node->modify_index = node->catalog_index = catalog->nodes_index = catalog->index;
     for (size_t i = 0; i < node->instance_count; i++) {
         const struct bruit_service *service = &node->instances[i]->service;
-        node->instances[i]->health = br_checks_health(service->checks, service->check_count, node->health);
+        derive_instance_health(node->instances[i]);
         touch_results(catalog, node, locate_service(catalog, service->name, NULL), changes);
     }
 }
 
 static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node,
-                        const struct bruit_status_member *member, const struct bruit_service *record)
+                        const struct bruit_status_member *member, enum bruit_presence presence,
+                        const struct bruit_service *record)
 {
     char address[BRUIT_ADDR_TEXT_MAX];
-    struct br_catalog_instance *own = copy_node_record(node, record, member->status == BRUIT_STATUS_FAILED);
+    bool is_out_of_reach = presence == BRUIT_OUT_OF_REACH;
+    struct br_catalog_instance *own = copy_node_record(node, record, presence != BRUIT_PRESENT);
     if (own == NULL)
         return false;
     node->addr = br_addr_unmapped(&member->addr);
     br_addr_format_ip(&node->addr, address);
     unsigned changes =
         compare_instances(node->own, own) | (strcmp(address, node->address) != 0 ? CHANGED_DEFINITION : 0);
+    changes |= is_out_of_reach != node->is_out_of_reach ? CHANGED_CHECKS : 0;
     free(changes == 0 ? own : node->own);
     if (changes == 0)
         return true;
     (void)snprintf(node->address, sizeof node->address, "%.45s", address);
     node->own = own;
-    node->is_failed = member->status == BRUIT_STATUS_FAILED;
+    node->is_failed = presence != BRUIT_PRESENT;
+    node->is_out_of_reach = is_out_of_reach;
     node->meta = own->service.meta;
     node->meta_count = own->service.meta_count;
     node->checks = own->service.checks;
     node->check_count = own->service.check_count;
     node->health = br_checks_health(node->checks, node->check_count, BRUIT_HEALTH_PASSING);
+    node->last_health = br_checks_health(node->checks + is_out_of_reach, node->check_count - is_out_of_reach,
+                                         BRUIT_HEALTH_PASSING);
     if (member->is_self)
         catalog->self = node;
     touch_node(catalog, node, changes);
@@ -337,7 +370,7 @@ static bool update_member(struct br_catalog *catalog, struct bruit_engine *engin
     if (node == NULL && (node = add_node(catalog, index, name)) == NULL)
         return false;
     const struct bruit_instance *next = bruit_service_next(engine, name, NULL);
-    if (!update_node(catalog, node, &member,
+    if (!update_node(catalog, node, &member, bruit_service_presence(engine, name),
                      next != NULL && next->service->id[0] == 0 ? next->service : NULL)) {
         if (node->own == NULL)
             remove_node(catalog, index);

@@ -21,6 +21,7 @@ struct br_catalog_instance {
     const struct br_catalog_node *node;
     struct bruit_service service; /* with its own checks only */
     enum bruit_health health;     /* the worst of its checks and its node's */
+    enum bruit_health last_health; /* the same, if a node that is out of reach counts as alive */
     uint64_t create_index;
     uint64_t modify_index; /* of the definition */
     uint64_t checks_index; /* of the definition and its own checks */
@@ -32,8 +33,10 @@ struct br_catalog_node {
     char id[37];            /* a UUID derived from the name, so all agents agree on it */
     char address[46];       /* the IP address as text */
     struct bruit_addr addr; /* of gossip; IPv4 has size 4 */
-    bool is_failed;
-    enum bruit_health health; /* the worst of `checks` */
+    bool is_failed;         /* serfHealth is critical */
+    bool is_out_of_reach;   /* only because this agent is cut off */
+    enum bruit_health health;      /* the worst of `checks` */
+    enum bruit_health last_health; /* the same, if it counts as alive when out of reach */
     const struct bruit_service_pair *meta;
     const struct bruit_check *checks;       /* serfHealth, and then the checks without a service */
     struct br_catalog_instance **instances; /* sorted by ID */
@@ -57,6 +60,7 @@ struct br_catalog_service {
 
 struct br_catalog {
     const char *datacenter;
+    bool is_unsynced;                     /* anything may be missing */
     const struct br_catalog_node *self;   /* NULL once this agent has left */
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */
@@ -71,6 +75,12 @@ struct br_catalog {
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name);
+
+/* serfHealth of a live node. */
+extern const struct bruit_check br_catalog_alive_check;
+
+/* Whether only a cut leaves the service without an instance that is passing or has a warning. */
+bool br_catalog_is_cut_from(const struct br_catalog_service *service);
 
 /* Whether the service has the tag, without regard to case. */
 bool br_service_has_tag(const struct bruit_service *service, const char *tag);

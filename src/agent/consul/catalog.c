@@ -1,6 +1,8 @@
 /* The endpoints below /v1/catalog and /v1/health: views of the catalogue. */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
+
 #include <stdlib.h>
 
 /* A view that is being rendered. */
@@ -10,6 +12,7 @@ struct view {
     const struct br_field *schema;
     struct br_filter *filter;
     bool only_passing;
+    bool is_last_known;  /* of new rows */
     struct br_blob rows; /* of struct ranked_row, for views that are an array */
 };
 
@@ -49,7 +52,8 @@ static bool has_wanted_tags(const struct view *view, const struct bruit_service 
 
 static struct br_row node_row(const struct view *view, const struct br_catalog_node *node)
 {
-    return (struct br_row){.datacenter = view->catalog->datacenter, .node = node};
+    return (struct br_row){
+        .datacenter = view->catalog->datacenter, .node = node, .is_last_known = view->is_last_known};
 }
 
 static struct br_row instance_row(const struct view *view, const struct br_catalog_instance *instance)
@@ -72,7 +76,7 @@ static void offer_checks(struct view *view, struct br_row row, const char *state
 {
     size_t count = row.service != NULL ? row.service->check_count : row.node->check_count;
     for (size_t i = 0; i < count; i++) {
-        row.check = row.service != NULL ? &row.service->checks[i] : &row.node->checks[i];
+        row.check = row.service != NULL ? &row.service->checks[i] : br_row_node_check(&row, i);
         if (strcmp(state, "any") == 0 || strcmp(state, bruit_health_text(row.check->health)) == 0)
             offer_row(view, row);
     }
@@ -168,23 +172,57 @@ static void write_services(struct view *view)
         write_service_tags(view, view->catalog->services[i]);
 }
 
-static void write_instances(struct view *view)
+/* Returns whether one of the rows is healthy. */
+static bool offer_instances(struct view *view)
 {
     const struct br_catalog_service *service = br_catalog_find_service(view->catalog, view->request->rest);
+    bool has_healthy = false;
+    view->rows.size = 0;
     const char *peer = br_http_param(view->request, "peer"); /* names another cluster */
     for (size_t i = 0; service != NULL && (peer == NULL || *peer == 0) && i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
-        if ((!view->only_passing || instance->health == BRUIT_HEALTH_PASSING) &&
+        enum bruit_health health = view->is_last_known ? instance->last_health : instance->health;
+        size_t size = view->rows.size;
+        if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) &&
             has_wanted_tags(view, &instance->service))
             offer_row(view, instance_row(view, instance));
+        has_healthy |= view->rows.size > size && health != BRUIT_HEALTH_CRITICAL;
     }
+    return has_healthy;
+}
+
+static void write_instances(struct view *view)
+{
+    (void)offer_instances(view); /* definitions do not depend on health */
     write_rows(view);
+}
+
+/* Only ?stale may see the last known state. Other clients get an error, and so keep their list. */
+static bool allows_last_known(struct view *view, const char *service)
+{
+    if (br_http_param(view->request, "stale") != NULL)
+        return true;
+    br_blob_release(&view->rows);
+    br_http_fail(
+        view->request, 500,
+        "No cluster leader: this agent is cut off from all healthy instances of %s; ?stale gives their last "
+        "known state",
+        service);
+    return false;
 }
 
 static void write_health_of_instances(struct view *view)
 {
-    if (br_consul_read_flag(view->request, "passing", &view->only_passing))
-        write_instances(view);
+    if (!br_consul_read_flag(view->request, "passing", &view->only_passing))
+        return;
+    if (!offer_instances(view) && bruit_service_cut_since(view->request->agent->engine) != BRUIT_NEVER) {
+        view->is_last_known = true;
+        view->is_last_known = offer_instances(view);
+        if (!view->is_last_known)
+            (void)offer_instances(view); /* none is healthy either way */
+    }
+    if (!view->is_last_known || allows_last_known(view, view->request->rest))
+        write_rows(view);
 }
 
 static void write_nodes(struct view *view)
@@ -230,10 +268,27 @@ static void write_node_checks(struct view *view)
     write_rows(view);
 }
 
+/* A service of this node that has no healthy instance only because of a cut, or NULL. */
+static const char *find_cut_service(const struct br_catalog *catalog, const struct br_catalog_node *node)
+{
+    for (size_t i = 0; node->is_out_of_reach && i < node->instance_count; i++)
+        if (br_catalog_is_cut_from(br_catalog_find_service(catalog, node->instances[i]->service.name)))
+            return node->instances[i]->service.name;
+    return NULL;
+}
+
+/* Some load balancers take their healthy instances from the states "any" and "passing". */
 static void write_checks_in_state(struct view *view)
 {
-    for (size_t i = 0; i < view->catalog->node_count; i++)
-        offer_all_checks(view, view->catalog->nodes[i], view->request->rest);
+    const char *state = view->request->rest;
+    bool lists_healthy = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0;
+    for (size_t i = 0; i < view->catalog->node_count; i++) {
+        const char *service = lists_healthy ? find_cut_service(view->catalog, view->catalog->nodes[i]) : NULL;
+        view->is_last_known = service != NULL;
+        if (service != NULL && !allows_last_known(view, service))
+            return;
+        offer_all_checks(view, view->catalog->nodes[i], state);
+    }
     write_rows(view);
 }
 
@@ -302,6 +357,6 @@ void br_consul_get_view(struct br_http_request *request)
     const char *argument = views[request->route->variant].argument;
     if (argument != NULL && request->rest[0] == 0)
         br_http_fail(request, 400, "Missing %s", argument);
-    else
+    else if (request->route->variant == BR_VIEW_EMPTY || br_gate_http(request))
         br_consul_query(request, &source);
 }

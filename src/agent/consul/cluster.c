@@ -2,6 +2,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/config/tags.h"
+#include "agent/core/gate.h"
 #include "codec/addr.h"
 
 /* Clients choose features by this version, so it names the API that the agent follows. */
@@ -93,20 +94,21 @@ void br_consul_get_members(struct br_http_request *request)
         write_member(&request->json, NULL, &member);
 }
 
-/* Each agent answers for itself. Scripts wait until the leader is not "". */
+/* Each agent answers for itself, once it is synced. Scripts wait until the leader is not "". */
 void br_consul_get_leader(struct br_http_request *request)
 {
     char address[BRUIT_ADDR_TEXT_MAX];
     struct bruit_member self = br_agent_self(request->agent);
     br_addr_format(&self.addr, address);
     if (br_consul_check_scope(request))
-        br_json_string(&request->json, NULL, address);
+        br_json_string(&request->json, NULL, br_agent_is_synced(request->agent) ? address : "");
 }
 
 void br_consul_get_peers(struct br_http_request *request)
 {
     br_json_array(&request->json, NULL);
-    br_consul_get_leader(request);
+    if (br_agent_is_synced(request->agent))
+        br_consul_get_leader(request);
 }
 
 void br_consul_get_datacenters(struct br_http_request *request)
@@ -144,5 +146,6 @@ static void render_coordinates(struct br_http_request *request, struct br_source
 void br_consul_get_coordinates(struct br_http_request *request)
 {
     static const struct br_source source = {update_coordinates_mark, render_coordinates};
-    br_consul_query(request, &source);
+    if (br_gate_http(request))
+        br_consul_query(request, &source);
 }

@@ -7,6 +7,8 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -208,10 +210,22 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
     return false;
 }
 
+/* Whether the answer needs no other member: it is one key that we hold, or a listing that only our disk can give. */
+static bool has_answer_here(const struct br_http_request *request)
+{
+    const struct br_agent *agent = request->agent;
+    struct bruit_bytes key = br_bytes_string(request->rest);
+    struct bruit_kv_entry entry;
+    if (!is_listing(request))
+        return bruit_kv_get(agent->engine, key, 0, &entry) == 0;
+    return agent->has_only_disk && bruit_kv_list(agent->engine, key, br_bytes_text(""), &entry);
+}
+
 void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {update_kv_mark, render_kv};
-    if (check_key(request, is_listing(request), BRUIT_KV_KEY_MAX))
+    if (check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) &&
+        (has_answer_here(request) || br_gate_http(request)))
         br_consul_query(request, &source);
 }
 
@@ -339,6 +353,9 @@ void br_consul_write_kv(struct br_http_request *request)
     if (!read_write_params(request, &flags) ||
         (request->method == BR_HTTP_DELETE && !br_consul_read_flag(request, "recurse", &is_recursive)) ||
         !check_key(request, is_recursive, BRUIT_KV_KEY_MAX - (flags == 0 ? 0 : FLAGS_PREFIX_SIZE)))
+        return;
+    /* A delete removes only what we hold. */
+    if (request->method == BR_HTTP_DELETE && !has_answer_here(request) && !br_gate_http(request))
         return;
     request->context = calloc(1, sizeof(struct kv_write));
     if (request->context == NULL) {

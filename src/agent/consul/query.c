@@ -9,7 +9,9 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
 #include "base/siphash.h"
+#include "base/time.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,8 +25,8 @@
 /* One sweep ends after this time, so that the agent keeps answering probes. */
 #define SWEEP_TIME_MAX (10 * BRUIT_MILLISECOND)
 
-/* Distances have no index, so a new request renders an older result with ?near again. */
-#define NEAR_LIFETIME BRUIT_SECOND
+/* Distances and the duration of a cut have no index, so a request renders an older result that shows them again. */
+#define DRIFT_LIFETIME BRUIT_SECOND
 
 struct result {
     struct result *next; /* in its bucket */
@@ -36,6 +38,7 @@ struct result {
     struct br_http_answer *answer; /* or NULL */
     uint64_t index;                /* 0 before the first answer and for an error */
     bruit_time rendered_at;
+    bool knew_leader; /* what the headers of `answer` say */
     uint64_t body_hash;
     size_t body_size;
     struct br_blob key;
@@ -92,7 +95,7 @@ static struct br_results *create_results(void)
 static struct result *acquire_result(struct br_results *results, const struct br_http_request *request)
 {
     struct br_blob key = BR_BLOB_EMPTY;
-    br_http_describe(request, "index|wait|token|stale|consistent|dc", &key);
+    br_http_describe(request, "index|wait|token|consistent|dc", &key);
     struct result **place = key.failed ? NULL : find_place(results, &key);
     struct result *result = place == NULL ? NULL : *place;
     if (place != NULL && result == NULL && (result = *place = calloc(1, sizeof *result)) != NULL) {
@@ -155,12 +158,26 @@ uint64_t br_consul_next_index(uint64_t previous)
     return microseconds > previous ? microseconds : previous + 1;
 }
 
+/* There is no leader. Clients take these two headers for "the answer is current", and for its age. */
+static bool knows_leader(const struct br_agent *agent)
+{
+    return br_agent_is_synced(agent) && bruit_service_cut_since(agent->engine) == BRUIT_NEVER;
+}
+
+static void add_contact_headers(struct br_http_request *request)
+{
+    bruit_time age =
+        br_time_since(bruit_service_cut_since(request->agent->engine), br_agent_now(request->agent));
+    br_http_add_header(request, "X-Consul-KnownLeader", "%s",
+                       knows_leader(request->agent) ? "true" : "false");
+    br_http_add_header(request, "X-Consul-LastContact", "%" PRIu64,
+                       (age + BRUIT_MILLISECOND - 1) / BRUIT_MILLISECOND);
+}
+
 static void add_index_headers(struct br_http_request *request, uint64_t index)
 {
     BR_ASSERT(index > 0);
     br_http_add_header(request, "X-Consul-Index", "%" PRIu64, index);
-    br_http_add_header(request, "X-Consul-KnownLeader", "true");
-    br_http_add_header(request, "X-Consul-LastContact", "0");
     br_http_add_header(request, "X-Consul-Effective-Consistency", "stale");
     if (br_http_param(request, "cached") != NULL) {
         br_http_add_header(request, "X-Cache", "HIT");
@@ -181,6 +198,9 @@ static void render_result(const struct br_results *results, struct result *resul
         result->index = result->mark.index;
     if (result->index != 0)
         add_index_headers(request, result->index);
+    if (result->index != 0 || !knows_leader(request->agent))
+        add_contact_headers(request);
+    result->knew_leader = knows_leader(request->agent);
     result->rendered_at = uv_hrtime();
     result->body_hash = hash;
     result->body_size = request->json.out.size;
@@ -214,6 +234,21 @@ static void refresh_result(const struct br_results *results, struct br_http_requ
     watch_expiry(request);
 }
 
+static bool has_drifted(const struct result *result, const struct br_http_request *request)
+{
+    bool drifts = !result->knew_leader || br_http_param(request, "near") != NULL;
+    return result->knew_leader != knows_leader(request->agent) ||
+           (drifts && uv_hrtime() - result->rendered_at > DRIFT_LIFETIME);
+}
+
+static void on_wait_over(struct br_http_request *request)
+{
+    if (has_drifted(request->context, request))
+        refresh_result(((struct br_consul *)request->state)->results, request, true);
+    if (!br_list_is_empty(&request->link)) /* else the result has changed, and it has its answer */
+        answer_from_result(request);
+}
+
 static bool read_query_params(struct br_http_request *request, uint64_t *index, bruit_time *wait)
 {
     const char *text = br_http_param(request, "index");
@@ -243,12 +278,10 @@ void br_consul_query(struct br_http_request *request, const struct br_source *so
     }
     result->source = source;
     request->context = result;
-    refresh_result(consul->results, request,
-                   br_http_param(request, "near") != NULL &&
-                       uv_hrtime() - result->rendered_at > NEAR_LIFETIME);
+    refresh_result(consul->results, request, has_drifted(result, request));
     if (result->index != 0 && (index == result->index || index == result->mark.index)) {
         request->on_close = release_result;
-        br_http_suspend(request, &result->waiters, wait, answer_from_result);
+        br_http_suspend(request, &result->waiters, wait, on_wait_over);
         watch_expiry(request);
     } else {
         answer_from_result(request);

@@ -239,6 +239,13 @@ static bool select_service_address(struct br_row *row, size_t index)
     return false;
 }
 
+const struct bruit_check *br_row_node_check(const struct br_row *row, size_t index)
+{
+    BR_ASSERT(index < row->node->check_count);
+    return index == 0 && row->is_last_known && row->node->is_out_of_reach ? &br_catalog_alive_check
+                                                                          : &row->node->checks[index];
+}
+
 /* The checks of an instance: its node's, then its own. */
 static bool select_check(struct br_row *row, size_t index)
 {
@@ -247,7 +254,7 @@ static bool select_check(struct br_row *row, size_t index)
     if (index >= row->node->check_count)
         row->check = &row->service->checks[index - row->node->check_count];
     else
-        *row = (struct br_row){.node = row->node, .check = &row->node->checks[index]};
+        *row = (struct br_row){.node = row->node, .check = br_row_node_check(row, index)};
     return true;
 }
 

@@ -15,6 +15,7 @@ struct br_row {
     const struct bruit_service *service;        /* NULL for a check of the node */
     const struct br_catalog_instance *instance; /* gives the indexes; without it they are the node's */
     const struct bruit_check *check;
+    bool is_last_known;                /* a node that is out of reach is shown as alive */
     struct bruit_service_address item; /* an item of a list or map: its key, text and port */
 };
 
@@ -37,6 +38,8 @@ struct br_field {
 
 extern const struct br_field br_schema_node[], br_schema_service[], br_schema_local_service[],
     br_schema_check[], br_schema_catalog_entry[], br_schema_health_entry[];
+
+const struct bruit_check *br_row_node_check(const struct br_row *row, size_t index);
 
 const char *br_field_text(const struct br_field *field, const struct br_row *row);
 uint64_t br_field_number(const struct br_field *field, const struct br_row *row); /* also a bool */

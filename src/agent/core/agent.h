@@ -65,6 +65,8 @@ enum br_agent_state {
 struct br_agent {
     enum br_agent_state state;
     int exit_code;
+    bool
+        has_only_disk; /* it has no seeds, and no remembered member answers: -data-dir is all that it can know */
     int argc; /* a reload parses the command line again */
     char **argv;
     char shell_prelude[64]; /* shell commands that give a child the settings which the agent inherited */

@@ -245,6 +245,9 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     const struct br_dns_request *request = reply->request;
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
+    bool was_healthy = false;
+    if (request->catalog->is_unsynced)
+        return BR_DNS_SERVFAIL;
     if (service == NULL)
         return BR_DNS_NXDOMAIN;
     out->instances = malloc(service->instance_count * sizeof(void *));
@@ -253,11 +256,15 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     reply->visited_count += service->instance_count;
     for (size_t i = 0; i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
-        if (instance->health <= worst &&
-            (subject->tag == NULL || br_service_has_tag(&instance->service, subject->tag)))
+        if (instance->last_health > worst ||
+            (subject->tag != NULL && !br_service_has_tag(&instance->service, subject->tag)))
+            continue;
+        was_healthy = true;
+        if (instance->health <= worst)
             out->instances[out->count++] = instance;
     }
-    return out->count > 0 ? BR_DNS_NOERROR : BR_DNS_NXDOMAIN;
+    /* If only a cut hides them, clients should keep their last answer. */
+    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
 }
 
 static const struct br_catalog_instance *take_instance(struct br_dns_reply *reply,
@@ -359,7 +366,7 @@ static enum br_dns_rcode add_node(struct br_dns_reply *reply, const char *name, 
 {
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
     if (node == NULL)
-        return BR_DNS_NXDOMAIN;
+        return reply->request->catalog->is_unsynced ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     add_address(reply, owner, type, &node->addr);
     if (owner == QUESTION_NAME && (type == BR_DNS_TXT || type == BR_DNS_ANY))
         for (size_t i = 0; i < node->meta_count && !reply->is_truncated; i++)
@@ -379,8 +386,9 @@ static struct lookup add_subject(struct br_dns_reply *reply, const struct br_dns
     }
 }
 
-/* Adds a CNAME and the records of its target, until the chain ends, leaves our domains or comes back to itself. */
-static void follow_aliases(struct br_dns_reply *reply, const char *alias)
+/* Adds a CNAME and the records of its target, until the chain ends, leaves our domains or comes back to itself.
+ * Returns false if a service in the chain has no answer that we can trust. */
+static bool follow_aliases(struct br_dns_reply *reply, const char *alias)
 {
     size_t owners[ALIASES_MAX + 1] = {QUESTION_NAME};
     uint16_t type = reply->question.type;
@@ -391,17 +399,21 @@ static void follow_aliases(struct br_dns_reply *reply, const char *alias)
         BR_ASSERT(is_host);
         owners[depth] = add_record(reply, owners[depth - 1], BR_DNS_CNAME, br_dns_name_bytes(&target));
         if (owners[depth] == 0 || type == BR_DNS_CNAME)
-            return;
+            return true;
         for (size_t i = 0; i < depth; i++) {
             read_written_name(reply, owners[i], &earlier);
             if (br_dns_name_equal(&earlier, &target))
-                return;
+                return true;
         }
         br_dns_zone_classify(reply->request->zone, &target, type, &subject);
         if (subject.kind == BR_DNS_OUTSIDE)
             reply->foreign_name = target;
-        alias = add_subject(reply, &subject, owners[depth], type).alias;
+        struct lookup result = add_subject(reply, &subject, owners[depth], type);
+        if (result.rcode == BR_DNS_SERVFAIL)
+            return false;
+        alias = result.alias;
     }
+    return true;
 }
 
 void br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_bytes response)
@@ -460,7 +472,8 @@ static enum br_dns_rcode answer_name(struct br_dns_reply *reply, const struct br
     if (subject->kind == BR_DNS_SERVICE)
         reply->ttl_s = br_dns_zone_service_ttl(reply->request->zone, subject->name);
     struct lookup result = add_subject(reply, subject, QUESTION_NAME, reply->question.type);
-    follow_aliases(reply, result.alias);
+    if (!follow_aliases(reply, result.alias))
+        return BR_DNS_SERVFAIL;
     if (reply->question.type == BR_DNS_SRV && reply->counts[BR_DNS_ANSWER] > 0 && !reply->is_truncated)
         add_target_addresses(reply, start);
     return result.rcode;
@@ -509,8 +522,10 @@ static bool find_name_of_address(const struct br_dns_reply *reply, const struct 
 static enum br_dns_rcode answer_reverse(struct br_dns_reply *reply, const struct bruit_addr *addr)
 {
     struct br_dns_name name;
+    /* Most addresses are not ours, and must still get to the recursors. */
+    bool is_in_doubt = reply->request->catalog->is_unsynced && reply->request->zone->recursor_count == 0;
     if (addr->size == 0 || !find_name_of_address(reply, addr, &name))
-        return BR_DNS_NXDOMAIN;
+        return is_in_doubt ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     (void)add_record(reply, QUESTION_NAME, BR_DNS_PTR, br_dns_name_bytes(&name));
     return BR_DNS_NOERROR;
 }

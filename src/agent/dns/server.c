@@ -4,7 +4,7 @@
  * A TCP connection handles one query at a time, so it holds one message at most. Further queries wait in the kernel.
  *
  *     from                  to          when
- *     READING               RECURSING   a complete query needs the recursors
+ *     READING               RECURSING   a complete query needs the recursors, or a synced catalogue
  *     READING, RECURSING    WRITING     the reply is ready
  *     WRITING               READING     the reply is sent
  */
@@ -36,6 +36,9 @@
 
 /* Queries that wait for a recursor. This limit also ends a loop of servers that forward to each other. */
 #define RECURSIONS_MAX 256
+
+/* How long a query waits for a synced catalogue. Many resolvers ask again after a second. */
+#define SYNC_PATIENCE_MS 750
 
 /* Datagrams in one turn of the loop, so that a flood does not delay gossip. */
 #define BATCH_MAX 32
@@ -79,13 +82,14 @@ struct client {
         struct cmsghdr) uint8_t control[64]; /* on a wildcard socket: the address that the client has asked */
 };
 
-/* A query that waits for the recursors. */
+/* A query that waits for the recursors, or for a synced catalogue. */
 struct recursion {
     struct br_list link;
     struct br_dns_server *server;
     struct client client;
     struct br_rng rng;
     size_t tried_count;
+    uint64_t postponed_until_ms; /* 0: it waits for the recursors */
     struct br_dns_exchange *exchange;
     struct bruit_bytes query, forwarded; /* in `bytes` */
     uint8_t bytes[];
@@ -177,7 +181,7 @@ static bool start_recursion(struct br_dns_server *server, const struct recursion
         memcpy(recursion->bytes + pending->query.size, pending->forwarded.data, pending->forwarded.size);
     br_list_push_back(&server->recursions, &recursion->link);
     server->recursion_count++;
-    if (!try_next_recursor(recursion)) {
+    if (recursion->postponed_until_ms == 0 && !try_next_recursor(recursion)) {
         free_recursion(recursion);
         return false;
     }
@@ -192,12 +196,30 @@ static bool start_recursion(struct br_dns_server *server, const struct recursion
 
 /* ------------------------------------------------------------------ queries and replies */
 
+static bool is_unsynced(const struct br_dns_server *server)
+{
+    return server->options.catalog(server->options.context)->is_unsynced;
+}
+
+static bool postpone_query(struct br_dns_server *server, const struct client *client,
+                           struct bruit_bytes query, struct bruit_bytes reply)
+{
+    if ((br_load_u16(reply.data + 2) & BR_DNS_RCODE) != BR_DNS_SERVFAIL || !is_unsynced(server))
+        return false;
+    struct recursion pending = {.client = *client,
+                                .postponed_until_ms = uv_now(server->options.loop) + SYNC_PATIENCE_MS,
+                                .query = query,
+                                .forwarded = br_bytes_text("")};
+    return start_recursion(server, &pending);
+}
+
 /* Returns false if the message gets no reply. */
-static bool serve_query(struct br_dns_server *server, struct client *client, struct bruit_bytes query)
+static bool serve_query(struct br_dns_server *server, struct client *client, struct bruit_bytes query,
+                        bool is_new)
 {
     struct br_rng rng = server->rng;
     struct br_dns_result result = answer_client(server, client, query, &server->rng, NULL);
-    server->options.stats->queries++;
+    server->options.stats->queries += is_new;
     if (result.action == BR_DNS_IGNORE) {
         server->options.stats->malformed++;
         return false;
@@ -208,9 +230,24 @@ static bool serve_query(struct br_dns_server *server, struct client *client, str
         if (start_recursion(server, &pending))
             return true;
         result = answer_client(server, client, query, &rng, &(struct bruit_bytes){0});
+    } else if (is_new && postpone_query(server, client, query, result.message)) {
+        return true;
     }
     send_reply(server, client, result.message);
     return true;
+}
+
+void br_dns_server_resume(struct br_dns_server *server)
+{
+    BR_LIST_EACH_SAFE(link, &server->recursions)
+    {
+        struct recursion *waiting = BR_LIST_OF(link, struct recursion, link);
+        if (waiting->postponed_until_ms == 0 ||
+            (uv_now(server->options.loop) < waiting->postponed_until_ms && is_unsynced(server)))
+            continue;
+        (void)serve_query(server, &waiting->client, waiting->query, false); /* it had a reply before */
+        free_recursion(waiting);
+    }
 }
 
 static struct msghdr describe_datagram(struct client *client, struct iovec *data)
@@ -285,7 +322,7 @@ static void on_udp_readable(uv_poll_t *poll, int status, int events)
         client.addr_size = datagram.msg_namelen;
         client.control_size = (socklen_t)datagram.msg_controllen;
         client.transport = is_public(&client.addr) ? BR_DNS_UDP_PUBLIC : BR_DNS_UDP;
-        (void)serve_query(server, &client, br_bytes(query, (size_t)size));
+        (void)serve_query(server, &client, br_bytes(query, (size_t)size), true);
     }
 }
 
@@ -344,8 +381,8 @@ static enum br_dns_progress read_connection(struct connection *connection)
     if (progress != BR_DNS_COMPLETE)
         return progress;
     renew_deadline(connection);
-    return serve_query(connection->server, &client, br_blob_bytes(&connection->buffer)) ? progress
-                                                                                        : BR_DNS_BROKEN;
+    return serve_query(connection->server, &client, br_blob_bytes(&connection->buffer), true) ? progress
+                                                                                              : BR_DNS_BROKEN;
 }
 
 static enum br_dns_progress write_connection(struct connection *connection)

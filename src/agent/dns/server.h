@@ -28,6 +28,9 @@ struct br_dns_server;
 /* Returns 0 or libuv's error. */
 int br_dns_server_open(struct br_dns_server **out, const struct br_dns_server_options *options);
 
+/* Answers the queries that wait for a synced catalogue, if they can be answered or have waited long enough. */
+void br_dns_server_resume(struct br_dns_server *server);
+
 /* The memory is freed on a later turn of the loop. NULL is allowed. */
 void br_dns_server_close(struct br_dns_server *server);
 

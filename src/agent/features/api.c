@@ -3,6 +3,7 @@
 
 #include "agent/api/cluster.h"
 #include "agent/api/files.h"
+#include "agent/core/gate.h"
 #include "agent/features/catalog.h"
 
 enum variant {
@@ -63,13 +64,19 @@ static const struct br_api_command commands[VARIANTS] = {
 };
 /* clang-format on */
 
+static bool needs_sync(const struct br_http_request *request)
+{
+    unsigned variant = request->route->variant;
+    return variant == OWNERS || variant == KEYS || variant == KEY;
+}
+
 static void serve_command(struct br_http_request *request)
 {
     BR_ASSERT(request->route->variant < VARIANTS);
     const char *until = request->route->variant == QUERY ? br_http_param(request, "until") : NULL;
     if (until != NULL && !br_word_is_one_of(until, "responded|acked|timeout"))
         br_http_fail(request, 400, "The parameter 'until' must be responded, acked or timeout");
-    else
+    else if (!needs_sync(request) || br_gate_http(request))
         br_api_serve_command(request, &commands[request->route->variant], request->state);
 }
 

@@ -1,13 +1,17 @@
 /*
  * Keeps the catalogue current from its first use on, and shows it to RPC clients.
  *
- *     service-list   -> {Services: [{Critical, Name, Passing, Warning}, ...]}         the numbers of instances
- *     service-show   {Name} -> {Instances: [{Address, Checks, ID, Meta, Node, Port, Status, Tags}, ...]}
- *                    Checks: [{ID, Notes, Output, Status, Type}, ...], those of the node first
+ *     service-list   -> {Services: [{Critical, Name, Passing, Warning}, ...]}         the numbers of instances;
+ *                    also CutOff: bool, if those out of reach count as critical
+ *     service-show   {Name, Passing: bool, Stale: bool, Tags} ->
+ *                    {Instances: [{Address, Checks, ID, Meta, Node, Port, Status, Tags}, ...]}
+ *                    Checks: [{ID, Notes, Output, Status, Type}, ...], those of the node first.
+ *                    It fails if a cut hides all healthy instances with Passing and Tags; Stale shows their last state
  *     service-local  -> {Services: [{Checks, ID, Name, Status}, ...]}     of this agent; the first is the node
  */
 #include "agent/features/catalog.h"
 
+#include "agent/core/gate.h"
 #include "agent/features/list.h"
 #include "codec/service.h"
 
@@ -55,6 +59,7 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     for (struct bruit_bytes member;
          agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
         update_catalog(agent, catalog, member);
+    catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
     return &catalog->model;
 }
 
@@ -94,14 +99,27 @@ static void free_catalog(struct br_agent *agent)
 
 struct show_args {
     struct bruit_bytes name;
+    struct br_mp_list tags;
+    bool only_passing, allows_stale;
 };
 
-static const struct br_mp_field show_fields[] = {BR_RPC_FIELD(show_args, name, "Name", BYTES, 0)};
+static const struct br_mp_field show_fields[] = {
+    BR_RPC_FIELD(show_args, name, "Name", BYTES, 0),
+    BR_RPC_FIELD(show_args, only_passing, "Passing", FLAG, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(show_args, allows_stale, "Stale", FLAG, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(show_args, tags, "Tags", LIST, BR_MP_NO_PLACE),
+};
 
 static const char *execute_service_list(struct br_request *request)
 {
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
-    br_pack_map(request->out, NULL, 1);
+    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
+    if (unsynced != NULL)
+        return unsynced;
+    br_pack_map(request->out, NULL, 1u + is_cut_off);
+    if (is_cut_off)
+        br_pack_bool(request->out, "CutOff", true);
     br_pack_array(request->out, "Services", catalog->service_count);
     for (size_t i = 0; i < catalog->service_count; i++) {
         const struct br_catalog_service *service = catalog->services[i];
@@ -129,13 +147,15 @@ static void pack_checks(struct br_blob *out, const struct bruit_check *checks, s
     }
 }
 
-static void pack_instance(struct br_blob *out, const struct br_catalog_instance *instance)
+static void pack_instance(struct br_blob *out, const struct br_catalog_instance *instance, bool is_last_known)
 {
     const struct bruit_service *service = &instance->service;
+    size_t replaced = is_last_known && instance->node->is_out_of_reach;
     br_pack_map(out, NULL, 8);
     br_pack_string(out, "Address", service->address[0] != 0 ? service->address : instance->node->address);
     br_pack_array(out, "Checks", instance->node->check_count + service->check_count);
-    pack_checks(out, instance->node->checks, instance->node->check_count);
+    pack_checks(out, &br_catalog_alive_check, replaced);
+    pack_checks(out, instance->node->checks + replaced, instance->node->check_count - replaced);
     pack_checks(out, service->checks, service->check_count);
     br_pack_string(out, "ID", service->id);
     br_pack_map(out, "Meta", service->meta_count);
@@ -143,8 +163,35 @@ static void pack_instance(struct br_blob *out, const struct br_catalog_instance 
         br_pack_string(out, service->meta[i].key, service->meta[i].value);
     br_pack_string(out, "Node", instance->node->name);
     br_pack_uint(out, "Port", service->port);
-    br_pack_string(out, "Status", bruit_health_text(instance->health));
+    br_pack_string(out, "Status",
+                   bruit_health_text(is_last_known ? instance->last_health : instance->health));
     br_pack_strings(out, "Tags", service->tags, service->tag_count);
+}
+
+static bool has_all_tags(const struct bruit_service *service, struct br_mp_list tags)
+{
+    char text[BR_WHY_MAX];
+    for (struct bruit_bytes tag; br_rpc_next_text(&tags, &tag);) {
+        (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(tag));
+        if (!br_service_has_tag(service, text))
+            return false;
+    }
+    return true;
+}
+
+static bool is_hidden_by_cut(const struct br_catalog_service *service, const struct show_args *args)
+{
+    enum bruit_health worst = args->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
+    bool was_healthy = false;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct br_catalog_instance *instance = service->instances[i];
+        if (instance->last_health > worst || !has_all_tags(&instance->service, args->tags))
+            continue;
+        if (instance->health <= worst)
+            return false;
+        was_healthy = true;
+    }
+    return was_healthy;
 }
 
 static const char *execute_service_show(struct br_request *request)
@@ -152,6 +199,9 @@ static const char *execute_service_show(struct br_request *request)
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
     const struct show_args *args = request->args;
     char name[BRUIT_SERVICE_ID_MAX + 2];
+    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    if (unsynced != NULL)
+        return unsynced;
     (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(args->name));
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
     if (service == NULL) {
@@ -166,10 +216,13 @@ static const char *execute_service_show(struct br_request *request)
                    : br_request_error(request, "there is no service '%s': did you mean '%s'?", name,
                                       BR_ESCAPED(br_bytes_string(nearest)));
     }
+    bool is_hidden = is_hidden_by_cut(service, args);
+    if (is_hidden && !args->allows_stale)
+        return "this agent is cut off from all healthy instances: -stale shows their last known state";
     br_pack_map(request->out, NULL, 1);
     br_pack_array(request->out, "Instances", service->instance_count);
     for (size_t i = 0; i < service->instance_count; i++)
-        pack_instance(request->out, service->instances[i]);
+        pack_instance(request->out, service->instances[i], is_hidden);
     return NULL;
 }
 

@@ -116,6 +116,13 @@ static void stop_dns(struct br_agent *agent)
     *dns = (struct dns){0};
 }
 
+void br_agent_resume_dns(struct br_agent *agent)
+{
+    const struct dns *dns = br_feature_state(agent, &br_feature_dns);
+    if (dns->server != NULL)
+        br_dns_server_resume(dns->server);
+}
+
 const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);

@@ -320,6 +320,8 @@ static void on_retry_join_done(struct br_agent *agent, const struct br_join_resu
     if (result->has_joined || (!result->has_failures && !retry->has_reached_itself))
         BR_LOG(agent, INFO, "Join completed. Synced with %u initial agents", result->contacted);
     br_systemd_ready(agent, result->reason);
+    if (!result->has_joined && !result->has_failures)
+        br_readiness_drop_lead(agent, result->id == JOIN_OPTION ? BR_LEAD_JOIN : BR_LEAD_RETRY_JOIN);
     if (!keep_seeds(agent, retry) && !is_join_complete(agent, result))
         retry_later(agent, retry, result);
 }
@@ -356,6 +358,8 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
     }
     br_log_detail(&agent->log, "Join completed. Synced with %u initial agents", result->contacted);
     finish_startup(agent);
+    if (!result->has_joined && !result->has_failures)
+        br_readiness_drop_lead(agent, BR_LEAD_JOIN);
     if (!is_join_complete(agent, result))
         retry_later(agent, &joins->retries[JOIN_OPTION], result);
 }

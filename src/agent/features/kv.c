@@ -19,10 +19,15 @@
  * key has the version Version; 0: only if it has no value) or "seen" (replaces exactly the values named by Seen of an
  * earlier ENTRY).
  *
+ * Until the agent is synced, these wait and then fail: a get or delete of a key that it lacks, a list, and a write with
+ * the Mode "compare", which waits for its Timeout.
+ *
  * A client may have several open writes; each gets its own answer. A watch sends only as fast as its client reads,
  * and stores only its cursor. If a client falls too far behind, it gets a gap.
  */
 #include "agent/features/list.h"
+
+#include "agent/core/gate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -140,19 +145,26 @@ static const char *execute_kv_get(struct br_request *request)
 {
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
-    if (write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) == 0)
-        return "there is no such key";
-    return NULL;
+    if (write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
+        return NULL;
+    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    return unsynced != NULL ? unsynced : "there is no such key";
 }
 
 /* `kv-list`: answers with one page of the keys that have a prefix. */
 static const char *execute_kv_list(struct br_request *request)
 {
     const struct read_args *args = request->args;
-    struct bruit_kv_entry entry = {.key = args->after};
+    struct bruit_kv_entry entry;
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false;
+    bool is_from_disk = request->agent->has_only_disk &&
+                        bruit_kv_list(request->agent->engine, args->prefix, br_bytes_text(""), &entry);
+    const char *unsynced = is_from_disk ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
+    if (unsynced != NULL)
+        return unsynced;
+    entry.key = args->after;
     br_pack_map(out, NULL, 2);
     size_t list = br_rpc_begin(out, "Entries");
     for (size_t i = 0; i < limit && out->size - list < PAGE_BYTES && !is_last; i++) {
@@ -263,6 +275,10 @@ static const char *execute_kv_write(struct br_request *request)
         return "there is no such mode: it is empty, \"compare\" or \"seen\"";
     if (lifetime < 0)
         return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
+    bool needs_state = mode == BRUIT_KV_COMPARE || (is_delete && key_version(engine, args->key) == 0);
+    if (needs_state && br_gate_command(request, args->how.ack_timeout != 0 ? args->how.ack_timeout
+                                                                           : BR_GATE_PATIENCE) != NULL)
+        return "nothing was written, because " BR_GATE_UNSYNCED;
     if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX))
         return br_request_error(request,
                                 "too many writes are under way (%d for a client, %d in all): try again later",

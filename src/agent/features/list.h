@@ -56,6 +56,9 @@ bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited)
 extern const struct br_feature br_feature_dns;
 const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent);
 
+/* dns.c: br_dns_server_resume() for each server. */
+void br_agent_resume_dns(struct br_agent *agent);
+
 /* http.c: the HTTP server; NULL without -http-addr, and once the agent stops. */
 extern const struct br_feature br_feature_http, br_feature_consul;
 struct br_http *br_agent_http(const struct br_agent *agent);
@@ -76,6 +79,17 @@ const char *br_respond_to_query(struct br_agent *agent, uint64_t handle, struct 
 /* snapshot.c: the remembered members; NULL without -snapshot and -data-dir. */
 extern const struct br_feature br_feature_rejoin;
 struct br_snapshot *br_agent_snapshot(const struct br_agent *agent);
+
+/* rejoin.c: whether the snapshot has other members. */
+bool br_rejoin_has_members(const struct br_agent *agent);
+
+/* readiness.c: the ways in which a starting agent may find its cluster. Once all are dropped, it is synced alone. */
+extern const struct br_feature br_feature_readiness;
+enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4, BR_LEAD_REJOIN = 8 };
+void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead);
+
+/* readiness.c: no remembered member has answered. Without other leads, keys are then listed from -data-dir. */
+void br_readiness_note_silence(struct br_agent *agent);
 
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;

@@ -10,6 +10,8 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/core/gate.h"
+
 #include "codec/addr.h"
 
 /* Maximum number of keys in a request. At 10,000 members they take about 10 ms of the loop
@@ -56,6 +58,9 @@ static const char *execute_owner(struct br_request *request)
     bruit_node owners[BRUIT_OWNERS_MAX];
     if (args->count == 0 || args->count > BRUIT_OWNERS_MAX || args->keys.count > KEYS_MAX)
         return "A key has 1 to 32 owners, and a request 256 keys at most";
+    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE); /* or we would own every key */
+    if (unsynced != NULL)
+        return unsynced;
     br_pack_map(request->out, NULL, 2);
     br_pack_array(request->out, "Owners", args->keys.count);
     for (struct bruit_bytes key; br_rpc_next_text(&args->keys, &key);) {

@@ -77,6 +77,11 @@ static int open_rejoin(struct br_agent *agent)
     return error != 0 ? error : copy_previous_members(agent, rejoin, true);
 }
 
+bool br_rejoin_has_members(const struct br_agent *agent)
+{
+    return ((const struct rejoin *)br_feature_state(agent, &br_feature_rejoin))->count > 0;
+}
+
 static enum bruit_status status_of_previous(const struct br_agent *agent,
                                             const struct previous_member *member)
 {
@@ -153,6 +158,9 @@ static void end_round(struct br_agent *agent, struct rejoin *rejoin)
     if (rejoin->has_joined)
         return;
     br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "Failed to re-join any previously known node");
+    if (rejoin->members[0].failed_at_s != 0) /* all had failed, so this is what we knew before */
+        br_readiness_drop_lead(agent, BR_LEAD_REJOIN);
+    br_readiness_note_silence(agent);
     if (bruit_member_alive_count(agent->engine) > 1 || rejoin->waited >= agent->options.reconnect_timeout)
         return;
     rejoin->tried_count = 0;

@@ -140,6 +140,13 @@ static int open_services(struct br_agent *agent)
     return br_local_open(&services->local, agent->why);
 }
 
+/* Aliases wait until we know their targets. */
+static void on_services_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    if (event->type == BRUIT_EVENT_KV_SYNCED)
+        br_local_review_aliases(br_agent_local(agent));
+}
+
 static void reload_services(struct br_agent *agent, struct br_options *fresh)
 {
     char why[BR_WHY_MAX];
@@ -170,6 +177,7 @@ const struct br_feature br_feature_services = {
     .commands = commands,
     .open = open_services,
     .error_prefix = "Failed to load services: ",
+    .engine_event = on_services_event,
     .reload = reload_services,
     .stop = stop_services,
     .fini = free_services,

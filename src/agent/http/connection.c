@@ -6,6 +6,7 @@
  *     IDLE, RECEIVING      REFUSING    it is not; the body is discarded, since most clients read only after sending
  *     RECEIVING            HANDLING    the body is complete
  *     HANDLING             WAITING     the handler suspends the request
+ *     WAITING              RECEIVING   the request was postponed, and its handler is called again
  *     HANDLING             STREAMING   the handler begins a stream
  *     HANDLING, REFUSING   ANSWERING   the handler returns; the refused body has ended
  *     WAITING, STREAMING   ANSWERING   the feature or the timeout finishes the request
@@ -35,7 +36,7 @@ static const unsigned transitions[BR_HTTP_ABORTED + 1] = {
     [BR_HTTP_RECEIVING] = TO(REFUSING) | TO(HANDLING),
     [BR_HTTP_REFUSING] = TO(ANSWERING),
     [BR_HTTP_HANDLING] = TO(WAITING) | TO(STREAMING) | TO(ANSWERING),
-    [BR_HTTP_WAITING] = TO(ANSWERING),
+    [BR_HTTP_WAITING] = TO(RECEIVING) | TO(ANSWERING),
     [BR_HTTP_STREAMING] = TO(ANSWERING),
 };
 
@@ -118,6 +119,7 @@ static void reset_request(struct br_http_connection *connection)
     br_blob_release(&connection->request.json.out);
     br_http_answer_release(connection->answer);
     connection->answer = NULL;
+    connection->was_postponed = false;
     connection->http->held -= connection->held;
     connection->held = connection->discarded = connection->backlog_sent = connection->static_body.size = 0;
     connection->request = (struct br_http_request){.agent = connection->http->options.agent,
@@ -347,6 +349,29 @@ void br_http_suspend(struct br_http_request *request, struct br_list *list, brui
     /* The loop's clock stands still during a turn, and has millisecond resolution. */
     uv_update_time(connection->timer.loop);
     (void)uv_timer_start(&connection->timer, on_request_timeout, timeout / BRUIT_MILLISECOND + 2, 0);
+}
+
+static void resume_request(struct br_http_request *request)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    set_state(connection, BR_HTTP_RECEIVING);
+    unpark_connection(connection);
+}
+
+bool br_http_postpone(struct br_http_request *request, bruit_time timeout)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    if (connection->was_postponed)
+        return false;
+    connection->was_postponed = true;
+    br_http_suspend(request, &connection->http->postponed, timeout, resume_request);
+    return true;
+}
+
+void br_http_resume_postponed(struct br_http *http)
+{
+    while (!br_list_is_empty(&http->postponed))
+        resume_request(BR_LIST_OF(http->postponed.next, struct br_http_request, link));
 }
 
 void br_http_finish(struct br_http_request *request)

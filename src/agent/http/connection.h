@@ -34,6 +34,7 @@ struct br_http {
     bruit_time turn_spent;    /* in handlers, during this turn of the library */
     unsigned closing_handles; /* above 0 after br_http_close() */
     struct br_list connections;
+    struct br_list postponed; /* requests */
     struct br_list surplus; /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count;
     size_t held;
@@ -70,6 +71,7 @@ struct br_http_connection {
     size_t discarded; /* bytes of a refused body */
     size_t held;      /* the body's part of the server's `held` */
     br_http_fn *on_timeout;
+    bool was_postponed;
     struct br_blob headers; /* of the answer: names and values as C strings */
     struct bruit_bytes static_body;
     struct br_blob backlog; /* of a stream */

@@ -113,6 +113,12 @@ void br_http_answer_release(struct br_http_answer *answer); /* NULL is fine; at 
 void br_http_suspend(struct br_http_request *request, struct br_list *list, bruit_time timeout,
                      br_http_fn *on_timeout);
 
+/*
+ * In a handler that has changed nothing and needs no body: the server calls the handler again after `timeout`, or
+ * after br_http_resume_postponed(). Returns false, without an effect, in that second call.
+ */
+bool br_http_postpone(struct br_http_request *request, bruit_time timeout);
+
 /* In a handler: answers with a stream of server-sent events, and appends the request to `list`. */
 void br_http_stream(struct br_http_request *request, struct br_list *list);
 

@@ -42,6 +42,9 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
 /* Takes over the result of br_http_tokens_parse(), and ends the open requests whose token is no longer valid. */
 void br_http_set_tokens(struct br_http *http, struct br_blob *tokens);
 
+/* Ends the waits of br_http_postpone(). */
+void br_http_resume_postponed(struct br_http *http);
+
 /* Ends all requests. No function of a feature is called afterwards. The loop frees the server. */
 void br_http_close(struct br_http *http);
 

@@ -2,7 +2,7 @@
  * The connection of one RPC client: its state, its input, and its share of the loop's time.
  *
  *     from       to         when
- *     READING    BLOCKED    a command opened a blocking call, or the output is full
+ *     READING    BLOCKED    a command opened a blocking call or is postponed, or the output is full
  *     READING    QUEUED     the commands of all clients have used up this turn of the loop
  *     READING    DRAINING   a request was refused for good
  *     BLOCKED    QUEUED     the obstacle is gone, and input is buffered
@@ -168,13 +168,32 @@ void br_client_drain(struct br_client *client)
 /* Whether the client's next command must wait for an answer, or for the client to read. */
 static bool must_block(const struct br_client *client)
 {
-    return client->blocking_call != NULL || br_client_is_output_full(client);
+    return client->blocking_call != NULL || client->is_postponed || br_client_is_output_full(client);
 }
 
 void br_client_unblock(struct br_client *client)
 {
     if (client->state == BR_CLIENT_BLOCKED && !must_block(client))
         set_client_state(client, client->input.size > 0 ? BR_CLIENT_QUEUED : BR_CLIENT_READING);
+}
+
+void br_request_postpone(struct br_request *request, bruit_time patience)
+{
+    struct br_client *client = request->client;
+    bruit_time now = uv_hrtime();
+    if (client->postponed_at == 0)
+        client->postponed_at = now;
+    client->is_postponed = request->is_postponed = now - client->postponed_at < patience;
+}
+
+void br_rpc_resume_postponed(struct br_rpc *rpc)
+{
+    BR_LIST_EACH(link, &rpc->clients)
+    {
+        struct br_client *client = BR_LIST_OF(link, struct br_client, link);
+        client->is_postponed = false;
+        br_client_unblock(client);
+    }
 }
 
 /* Whether this turn of the loop has time for another command. The loop's clock advances only between turns. */
@@ -193,8 +212,9 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
     struct br_request request;
     size_t consumed;
     struct bruit_bytes unread = br_bytes(client->input.data + *offset, client->input.size - *offset);
+    struct br_rpc_decoder before = client->decoder;
     int result = br_rpc_decode(&client->decoder, unread, &consumed, &request);
-    *offset += consumed;
+    request.is_postponed = false;
     if (result != 0 || request.command == NULL || !request.command->is_batched)
         br_rpc_end_batch(client->rpc);
     if (client->state != BR_CLIENT_READING) /* an answer of that batch has closed it */
@@ -211,6 +231,12 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
                                                  client->decoder.command->name)
                               : "failed to decode a request");
     br_blob_release(&request.converted);
+    if (request.is_postponed) { /* it stays in the input */
+        client->decoder = before;
+    } else {
+        *offset += consumed;
+        client->postponed_at = 0;
+    }
     return result == 0;
 }
 

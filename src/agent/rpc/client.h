@@ -46,6 +46,8 @@ struct br_client {
     enum br_client_state state;
     bool is_surplus; /* its first request is answered with the limit of clients */
     bool is_authenticated;
+    bool is_postponed;       /* its next command waits for br_rpc_resume_postponed() */
+    bruit_time postponed_at; /* when that command began to wait, or 0 */
     char peer[BRUIT_ADDR_TEXT_MAX];
     struct br_rpc_decoder decoder;
     struct br_blob input;

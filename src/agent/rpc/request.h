@@ -66,6 +66,7 @@ struct br_request {
     struct br_client *client;
     struct br_blob *out;  /* the body of the answer */
     bool has_call;        /* a call answers instead of the server */
+    bool is_postponed;    /* br_request_postpone() */
     char why[BR_WHY_MAX]; /* room for an error message */
     uint64_t args_storage[32];
     struct br_blob

@@ -55,6 +55,13 @@ struct bruit_addr br_rpc_bound(const struct br_rpc *rpc);
 
 void br_rpc_stats_get(const struct br_rpc *rpc, struct br_rpc_stats *out);
 
+/*
+ * In a command that has changed nothing: the server discards its answer, and executes it again after each
+ * br_rpc_resume_postponed(). The client's later commands wait. Does nothing once the command has waited `patience`.
+ */
+void br_request_postpone(struct br_request *request, bruit_time patience);
+void br_rpc_resume_postponed(struct br_rpc *rpc);
+
 /* Closes a connection without an answer. The client and its calls stay valid until the loop turns. */
 void br_client_close(struct br_client *client);
 

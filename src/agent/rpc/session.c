@@ -70,9 +70,10 @@ static void dispatch_request(struct br_client *client, struct br_request *reques
     request->has_call = false;
     const char *error = request->command->execute(request);
     BR_ASSERT(!request->has_call || error == NULL);
+    BR_ASSERT(!request->is_postponed || error != NULL);
     if (error != NULL || request->has_call)
         br_blob_release(&body);
-    if (!request->has_call)
+    if (!request->has_call && !request->is_postponed)
         br_client_answer(client, request->command, request->seq, error, &body);
     if (++client->rpc->batched == BATCHED_MAX || !request->command->is_batched)
         br_rpc_end_batch(client->rpc);

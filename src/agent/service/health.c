@@ -262,6 +262,8 @@ static void review_alias(struct br_local_check *check, const struct br_catalog *
     const struct bruit_service *service = NULL;
     char output[BR_LOCAL_GOSSIPED_OUTPUT_MAX] = "All checks passing.";
     BR_ASSERT(check->is_alias);
+    if (name[0] != 0 && node != catalog->self && !bruit_kv_is_synced(check->local->agent->engine))
+        return;
     for (size_t i = 0; node != NULL && i < node->instance_count; i++)
         if (strcmp(node->instances[i]->service.id, id) == 0)
             service = &node->instances[i]->service;

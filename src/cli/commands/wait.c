@@ -41,7 +41,7 @@
 #define STREAM_COUNT 2
 
 struct options {
-    bool converged;
+    bool converged, synced;
     const char *node, *status;
     int64_t members; /* -1: not given */
     bruit_time timeout;
@@ -57,6 +57,8 @@ static const struct br_flag flags[] = {
      "Wait until this member has the status."},
     {"status", BR_FLAG_TEXT, offsetof(struct options, status), "alive|leaving|left|failed|absent", "alive",
      "The status that -members and -node wait for; absent means not in the list. Default: alive."},
+    {"synced", BR_FLAG_SWITCH, offsetof(struct options, synced), NULL, NULL,
+     "Wait until the agent has the services and keys of its cluster, or knows that there is none."},
     {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "30s", "30s",
      "Give up after this time; 0s checks only once. Default: 30s."},
 };
@@ -177,6 +179,24 @@ static bool check_node_status(struct waiter *w)
     return false;
 }
 
+/* The condition of -synced. Serf and earlier releases end the connection after a command that they do not know. */
+static bool check_synced(struct waiter *w)
+{
+    struct br_session *session = &w->cli->session;
+    struct br_reply reply;
+    int error = br_session_request(session, "readiness", NULL, &reply);
+    bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
+    if (error == BRUIT_EREMOTE) {
+        br_blob_text(&w->seen, "; the agent cannot tell whether it is synced: that needs bruit 0.3");
+        w->deadline = 0;
+    } else if (error != 0) {
+        br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
+    } else {
+        br_blob_text(&w->seen, is_synced ? "; the agent is synced" : "; the agent is not synced yet");
+    }
+    return is_synced;
+}
+
 /* Whether exactly the alive members acknowledge the ping. After the last of them, it listens until `stable_at`. */
 static bool check_acks(struct waiter *w, struct br_session *ping, bruit_time stable_at)
 {
@@ -248,7 +268,7 @@ static bool check_converged(struct waiter *w)
 static bool check_conditions(struct waiter *w)
 {
     return (w->options->members == -1 || check_member_count(w)) &&
-           (w->options->node == NULL || check_node_status(w)) &&
+           (w->options->node == NULL || check_node_status(w)) && (!w->options->synced || check_synced(w)) &&
            (!w->options->converged || check_converged(w));
 }
 
@@ -300,8 +320,9 @@ static int check_until_deadline(struct waiter *w)
 static int wait_for_cluster(struct br_cli *cli)
 {
     const struct options *options = cli->options;
-    if (options->members == -1 && options->node == NULL && !options->converged)
-        return br_cli_usage_error(cli, "What to wait for must be specified: -members, -node or -converged.");
+    if (options->members == -1 && options->node == NULL && !options->converged && !options->synced)
+        return br_cli_usage_error(
+            cli, "What to wait for must be specified: -members, -node, -synced or -converged.");
     if (options->members < -1)
         return br_cli_error(cli, "Invalid number of members: write -members=0 or more");
     if (!br_word_is_one_of(options->status, "alive|leaving|left|failed|absent"))
@@ -323,10 +344,10 @@ const struct br_command br_command_wait = {
     .name = "wait",
     .synopsis = "Waits until the cluster is in the given state",
     .usage = "Usage: bruit wait [options]\n\n"
-             "  Waits until a running agent sees the cluster as -members, -node or -converged\n"
-             "  describes it; if several are given, all must be true at once. It also waits\n"
-             "  for an agent that does not answer yet. Exit code 0: it is so; 1: the time is\n"
-             "  up, and a sentence says what was seen instead.\n",
+             "  Waits until a running agent sees the cluster as -members, -node, -synced or\n"
+             "  -converged describes it; if several are given, all must be true at once. It\n"
+             "  also waits for an agent that does not answer yet. Exit code 0: it is so; 1:\n"
+             "  the time is up, and a sentence says what was seen instead.\n",
     .traits = BR_COMMAND_RPC,
     BR_COMMAND_FLAGS(flags),
     .arity = {.too_many = "Too many command line arguments: wait takes flags only."},

@@ -2,7 +2,7 @@
 #include "cli/service/commands.h"
 
 struct options {
-    bool is_local, only_passing;
+    bool is_local, only_passing, allows_stale;
     struct br_values tags;
 };
 
@@ -14,6 +14,8 @@ static const struct br_flag list_flags[] = {
 static const struct br_flag show_flags[] = {
     {"passing", BR_FLAG_SWITCH, offsetof(struct options, only_passing), NULL, NULL,
      "Only instances whose checks all pass."},
+    {"stale", BR_FLAG_SWITCH, offsetof(struct options, allows_stale), NULL, NULL,
+     "If the agent is cut off from all healthy instances, show their last known state instead of failing."},
     {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "text", NULL,
      "Only instances with this tag; may be repeated."},
 };
@@ -43,6 +45,8 @@ static int list_services(struct br_cli *cli)
     struct br_reply reply;
     if (!br_cli_call(cli, options->is_local ? "service-local" : "service-list", &reply))
         return 1;
+    if (br_reply_bool(reply, "CutOff"))
+        br_cli_warn(cli, "this agent is cut off: the instances that it cannot reach count as critical");
     struct br_replies services = br_reply_list(reply, "Services");
     br_json_array(&cli->json, "services");
     for (size_t i = options->is_local; i < services.count; i++) { /* the first local one is the node */
@@ -122,8 +126,11 @@ static int show_service(struct br_cli *cli)
     const struct options *options = cli->options;
     struct br_reply reply;
     BR_ASSERT(cli->word_count == 1);
-    br_pack_map(&cli->request, NULL, 1);
+    br_pack_map(&cli->request, NULL, 4);
     br_pack_string(&cli->request, "Name", cli->words[0]);
+    br_pack_bool(&cli->request, "Passing", options->only_passing);
+    br_pack_bool(&cli->request, "Stale", options->allows_stale);
+    br_pack_strings(&cli->request, "Tags", options->tags.items, options->tags.count);
     if (!br_cli_call(cli, "service-show", &reply))
         return 1;
     struct br_replies instances = br_reply_list(reply, "Instances");

@@ -9,6 +9,7 @@
  *
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
+ *     presence.c whether the services of a member count: failures, restarts, and cuts
  *     module.c   hooks, and the removal of records whose member is gone
  */
 #ifndef BR_MODULE_SERVICE_CORE_H
@@ -37,12 +38,23 @@ struct br_service_reader {
     struct br_service_key key;
     struct bruit_instance instance;
     struct bruit_service service;
-    enum bruit_health member_health;
+    enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
     struct br_buf *changed[BR_SERVICE_CHANGES_MAX]; /* owned; names of members */
     uint32_t changed_count;
     struct br_buf *taken; /* owned; the name that the program holds */
+};
+
+/* presence.c has the transitions. Only a sweep ends the last two. */
+enum br_absence_phase { BR_ABSENCE_GRACE, BR_ABSENCE_RENEWING, BR_ABSENCE_DOWN, BR_ABSENCE_UNKNOWN };
+
+struct br_absence {
+    struct br_buf *name; /* owned */
+    bruit_time until;    /* the end of the phase, or BRUIT_NEVER */
+    uint64_t horizon;    /* the stamp of its newest record when it failed */
+    uint32_t life;       /* then; 0: unknown */
+    uint8_t phase;       /* enum br_absence_phase */
 };
 
 struct br_services {
@@ -51,10 +63,14 @@ struct br_services {
     struct br_buf **own; /* owned; the values that our records should have, sorted by ID */
     uint32_t own_count, own_capacity;
     struct br_service_reader *reader; /* owned, or NULL */
-    bruit_time repair_at, repair_allowed_at, sweep_at;
+    struct br_absence *absences;      /* owned; sorted by name */
+    uint32_t absence_count, absence_capacity;
+    bruit_time grace;
+    bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
+    bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
+    bruit_time returned_at; /* when a member last joined */
+    bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
     bruit_time hold_until;  /* of bruit_service_hold(), or 0 */
-    bruit_time joined_at;   /* since when we have known another member */
-    bruit_time catch_up_at; /* the next extra comparison of a member that has just joined */
     bool is_unannounced;    /* we wrote while no peer could hear it */
     bool is_unhealthy;      /* a check in the member's own record does not pass */
     bool is_withdrawn;      /* that record does not fit either, so our services stay unpublished */
@@ -80,6 +96,9 @@ bool br_service_key_next(const struct br_services *services, struct bruit_bytes 
 /* The encoded service in the newest sealed value of a key; empty if there is none. */
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key);
 
+/* Orders the writes of one member. The record must exist. */
+uint64_t br_service_record_stamp(const struct br_services *services, struct bruit_bytes key);
+
 /* Deletes a record, if it exists. Returns whether it is gone. */
 bool br_service_delete(struct br_services *services, struct bruit_bytes key);
 
@@ -88,7 +107,22 @@ void br_service_repair(struct br_services *services);
 void br_service_repair_soon(struct br_services *services);
 
 void br_service_note_change(struct br_services *services, struct bruit_bytes member);
+void br_service_note_all_changed(struct br_services *services);
 
+/* presence.c: what the hooks report, and its timer `review_at`. */
+void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);
+void br_service_follow_record(struct br_services *services, struct bruit_bytes name);
+void br_service_review_presence(struct br_services *services);
+
+/* The member has not left. */
+enum bruit_presence br_service_presence(const struct br_services *services,
+                                        const struct bruit_status_member *member);
+
+/* For a sweep: whether the records of a failed or unknown member may go. An unknown one's time begins now. */
+bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status);
+void br_service_prune_absences(struct br_services *services);
+
+void br_service_absences_fini(struct br_services *services);
 void br_service_own_fini(struct br_services *services);
 void br_service_reader_fini(struct br_services *services);
 

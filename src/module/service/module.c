@@ -3,9 +3,10 @@
  *
  *     the member                        its records are    and are deleted
  *     is alive                          shown              only by itself
- *     has failed                        critical           no
+ *     has failed                        see presence.c     no
  *     has left                          hidden             by itself, or else by a sweep
- *     is unknown, or was reaped         hidden             by a sweep of a member that has been here for an hour
+ *     was reaped                        hidden             by a sweep
+ *     is unknown                        hidden             by a sweep, once it has been unknown for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
  *
  * A wrong deletion heals, because a live member restores its records (own.c). In a settled cluster the module has no
@@ -16,13 +17,6 @@
 /* A sweep waits this long, and up to SWEEP_SPREAD more for each member. So the first one usually does all the work. */
 #define SWEEP_DELAY (60 * BRUIT_SECOND)
 #define SWEEP_SPREAD (10 * BRUIT_SECOND)
-
-/* A newcomer never hears of the members that failed before it came, while the others still list their services. */
-#define NEWCOMER_TIME (3600 * BRUIT_SECOND)
-
-/* Members that join together may compare only with each other, and find no service. So they soon try others. */
-#define CATCH_UP_INTERVAL (1200 * BRUIT_MILLISECOND)
-#define CATCH_UP_TIME (3 * CATCH_UP_INTERVAL)
 
 /* Far from the low bits, which the modules of programs are likely to use. */
 #define SERVICE_CAPABILITY 64
@@ -56,21 +50,22 @@ static bool beats_without_module(const struct br_services *services, struct brui
 static void sweep_service_records(struct br_services *services)
 {
     struct br_service_key key = {.size = 0};
-    bool is_newcomer = br_time_since(services->joined_at, bruit_host_now(services->host)) < NEWCOMER_TIME;
-    /* A member that was cut off until it reaped all others must not take their services away when it returns. */
-    bool is_alone = bruit_member_alive_count(bruit_host_engine(services->host)) <= 1;
+    /* A member that was cut off until it reaped the others must not take their services away when it returns. */
+    bool is_alone = bruit_member_alive_count(bruit_host_engine(services->host)) <= 1 ||
+                    services->cut_since != BRUIT_NEVER;
     services->sweep_at = BRUIT_NEVER;
     while (br_service_key_next(services, br_bytes(NULL, 0), &key)) {
         struct bruit_bytes id, name = br_service_key_split(br_service_key_bytes(&key), &id);
         enum bruit_status status = status_of_name(services, name);
         if (status == BRUIT_STATUS_ALIVE && !beats_without_module(services, name))
             continue;
-        bool is_orphan = status == BRUIT_STATUS_NONE
-                             ? !is_newcomer && !is_alone
+        bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
+                             ? br_service_is_given_up(services, name, status) && !is_alone
                              : status == BRUIT_STATUS_LEFT || status == BRUIT_STATUS_ALIVE;
         if (!is_orphan || !br_service_delete(services, br_service_key_bytes(&key)))
             schedule_service_sweep(services);
     }
+    br_service_prune_absences(services);
 }
 
 static void on_service_record(void *self, struct bruit_bytes key)
@@ -78,6 +73,7 @@ static void on_service_record(void *self, struct bruit_bytes key)
     struct br_services *services = self;
     struct bruit_bytes id, name = br_service_key_split(key, &id);
     br_service_note_change(services, name);
+    br_service_follow_record(services, name);
     if (services->is_writing)
         return;
     if (br_bytes_equal(name, br_kv_own_name(services->kv)))
@@ -89,15 +85,9 @@ static void on_service_record(void *self, struct bruit_bytes key)
 static void on_service_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_services *services = self;
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    if (services->joined_at == BRUIT_NEVER && node != bruit_member_self(engine)) {
-        services->joined_at = bruit_host_now(services->host);
-        services->catch_up_at = br_time_add(services->joined_at, CATCH_UP_INTERVAL);
-    }
     if (services->is_unannounced && (changes & BRUIT_CHANGE_PEER))
         services->repair_at = 0;
-    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
-        br_service_note_change(services, bruit_member_name(engine, node));
+    br_service_follow_member(services, node, changes);
     if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_PEER))
         schedule_service_sweep(services);
 }
@@ -119,23 +109,10 @@ static void on_service_ack(void *self, bruit_node node, bruit_time rtt, struct b
 static bruit_time service_deadline(const void *self)
 {
     const struct br_services *services = self;
-    bruit_time next =
-        br_time_min(services->catch_up_at, br_time_min(services->repair_at, services->sweep_at));
+    bruit_time next = br_time_min(services->review_at, br_time_min(services->repair_at, services->sweep_at));
     if (services->hold_until != 0)
         next = br_time_min(next, services->hold_until);
     return next <= bruit_host_now(services->host) ? 0 : next;
-}
-
-static void catch_up_after_join(struct br_services *services)
-{
-    bruit_time now = bruit_host_now(services->host);
-    bool is_last = br_time_since(services->joined_at, now) >= CATCH_UP_TIME;
-    services->catch_up_at = is_last ? BRUIT_NEVER : br_time_add(now, CATCH_UP_INTERVAL);
-    /* A loaded store has services already. After a failed comparison kv plans the next itself. */
-    if (!services->kv->is_loaded && services->kv->sync.failures == 0 &&
-        services->kv->sync.state == BR_KV_SYNC_IDLE &&
-        bruit_member_alive_count(bruit_host_engine(services->host)) > 2)
-        br_kv_sync_soon(services->kv, 0, 0);
 }
 
 static void on_service_time(void *self)
@@ -147,8 +124,8 @@ static void on_service_time(void *self)
         br_service_repair(services);
     if (services->sweep_at <= bruit_host_now(services->host))
         sweep_service_records(services);
-    if (services->catch_up_at <= bruit_host_now(services->host))
-        catch_up_after_join(services);
+    if (services->review_at <= bruit_host_now(services->host))
+        br_service_review_presence(services);
 }
 
 static bool on_service_leave(void *self)
@@ -167,7 +144,8 @@ static int init_services(void *self, struct bruit_host *host)
     if (services->kv == NULL || bruit_engine_module(bruit_host_engine(host), &bruit_status_module) == NULL)
         return BRUIT_ENOENT;
     BR_ASSERT(services->kv->store.reserved.on_change == NULL);
-    services->repair_at = services->sweep_at = services->joined_at = services->catch_up_at = BRUIT_NEVER;
+    services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
+    services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     services->kv->store.reserved.on_change = on_service_record;
     services->kv->store.reserved.context = services;
     return 0;
@@ -181,6 +159,7 @@ static void fini_services(void *self)
     services->kv->store.reserved.on_change = NULL;
     br_service_own_fini(services);
     br_service_reader_fini(services);
+    br_service_absences_fini(services);
 }
 
 const struct bruit_module bruit_service_module = {

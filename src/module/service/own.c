@@ -192,7 +192,8 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
         return BRUIT_ENOMEM;
     value->data[0] = BR_SERVICE_VERSION;
     (void)br_service_encode(service, value->data + BR_SERVICE_HEAD_SIZE);
-    if (!find_own_service(services, br_bytes_string(own_id(value)), &index))
+    bool is_new = !find_own_service(services, br_bytes_string(own_id(value)), &index);
+    if (is_new)
         error = insert_own_place(services, index, value);
     br_buf_drop(services->kv->alloc, error != 0 ? value : services->own[index]);
     if (error != 0)
@@ -201,8 +202,11 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     if (own_id(value)[0] == 0)
         services->is_unhealthy = br_checks_health(service->checks, service->check_count,
                                                   BRUIT_HEALTH_PASSING) != BRUIT_HEALTH_PASSING;
-    if (!publish_own_service(services, value, false))
+    /* An equal record of an earlier life is written too: members that saw us fail wait for that (presence.c). */
+    if (!publish_own_service(services, value, is_new)) {
+        services->is_unannounced |= is_new;
         br_service_repair_soon(services);
+    }
     return 0;
 }
 

@@ -74,6 +74,14 @@ struct bruit_bytes br_service_record(const struct br_services *services, struct 
     return br_bytes(NULL, 0);
 }
 
+uint64_t br_service_record_stamp(const struct br_services *services, struct bruit_bytes key)
+{
+    const struct br_kv_store *store = &services->kv->store;
+    uint32_t slot = br_kv_store_find(store, key);
+    BR_ASSERT(slot != BR_KV_NONE);
+    return br_kv_store_sibling(store, br_kv_store_first(store, slot))->hlc;
+}
+
 /* ------------------------------------------------------------------ instances */
 
 static struct br_service_reader *open_service_reader(struct br_services *services)
@@ -110,14 +118,20 @@ static bool read_current_instance(struct br_services *services)
     if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0 ||
         member.status == BRUIT_STATUS_LEFT || !decode_current_record(services, id))
         return false;
-    if (!br_bytes_equal(reader->instance.member, member.name))
-        reader->member_health =
-            member.status == BRUIT_STATUS_FAILED ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
-    enum bruit_health health =
-        br_checks_health(reader->service.checks, reader->service.check_count, reader->member_health);
-    if (id.size == 0) /* the member's own record precedes its services */
-        reader->member_health = health;
-    reader->instance = (struct bruit_instance){member.name, member.addr, &reader->service, health};
+    if (!br_bytes_equal(reader->instance.member, member.name)) {
+        enum bruit_presence presence = br_service_presence(services, &member);
+        reader->member_health = presence == BRUIT_PRESENT ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL;
+        reader->member_last_health = presence == BRUIT_ABSENT ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
+    }
+    const struct bruit_service *service = &reader->service;
+    reader->instance = (struct bruit_instance){
+        member.name, member.addr, service,
+        br_checks_health(service->checks, service->check_count, reader->member_health),
+        br_checks_health(service->checks, service->check_count, reader->member_last_health)};
+    if (id.size == 0) { /* the member's own record precedes its services */
+        reader->member_health = reader->instance.health;
+        reader->member_last_health = reader->instance.last_health;
+    }
     return true;
 }
 
@@ -135,6 +149,34 @@ const struct bruit_instance *bruit_service_next(struct bruit_engine *engine, str
         if (read_current_instance(services))
             return &reader->instance;
     return NULL;
+}
+
+bool bruit_service_is_synced(const struct bruit_engine *engine)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    return bruit_kv_is_synced(engine) &&
+           (services == NULL || services->hold_until <= bruit_host_now(services->host));
+}
+
+int bruit_service_count(struct bruit_engine *engine, const char *name, enum bruit_health worst)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    bool was_healthy = false;
+    int count = 0;
+    if (services == NULL)
+        return br_module_missing(engine, &bruit_service_module);
+    if (!bruit_service_is_synced(engine))
+        return BRUIT_EBUSY;
+    if (open_service_reader(services) == NULL)
+        return BRUIT_ENOMEM;
+    for (const struct bruit_instance *i = NULL;
+         (i = bruit_service_next(engine, br_bytes(NULL, 0), i)) != NULL;) {
+        if (i->service->id[0] == 0 || strcmp(i->service->name, name) != 0)
+            continue;
+        count += i->health <= worst;
+        was_healthy |= i->last_health <= worst;
+    }
+    return count == 0 && was_healthy ? BRUIT_EUNREACHABLE : count;
 }
 
 /* ------------------------------------------------------------------ changes */
@@ -163,6 +205,12 @@ void br_service_note_change(struct br_services *services, struct bruit_bytes mem
         stop_tracking_changes(services);
     else
         reader->changed[reader->changed_count++] = name;
+}
+
+void br_service_note_all_changed(struct br_services *services)
+{
+    stop_tracking_changes(services);
+    br_service_note_change(services, br_bytes(NULL, 0));
 }
 
 bool bruit_service_next_change(struct bruit_engine *engine, struct bruit_bytes *member)

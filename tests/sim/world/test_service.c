@@ -85,16 +85,39 @@ static void test_reaped_member_loses_its_records_and_restores_them(void **state)
     assert_int_equal(offer(2, 1, 82, BRUIT_HEALTH_PASSING), 0);
     pass_seconds(1);
     assert_int_equal(bruit_sim_partition(w.sim, &(uint32_t){1}, 1, NULL), 0);
-    pass_seconds(3500);
-    assert_string_equal(view_of(0), "n2/1:82=p ");
+    pass_seconds(60);
     assert_int_equal(records_at(0), 2);
-    pass_seconds(200);
+    pass_seconds(3600);
+    assert_string_equal(view_of(0), "n2/1:82=p ");
     assert_int_equal(records_at(0), 1);
     assert_int_equal(records_at(1), 2); /* a lone member deletes nothing */
     bruit_sim_heal(w.sim);
     assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){0}, 1, NULL), 0);
     pass_seconds(30);
     assert_string_equal(view_of(0), "n1/1:80=p n2/1:82=p ");
+}
+
+/* Nodes 1 and 3 restart on an island, with the records of node 0 on their disks. They never hear of node 0. */
+static void test_records_of_unknown_members_stay_for_reconnect_timeout(void **state)
+{
+    struct bruit_status_options options;
+    (void)end_world(state);
+    start_world(4, 1, 0);
+    assert_int_equal(offer(0, 1, 80, BRUIT_HEALTH_PASSING), 0);
+    pass_seconds(1);
+    assert_int_equal(bruit_sim_partition(w.sim, (uint32_t[]){1, 3}, 2, NULL), 0);
+    bruit_status_options_default(&options);
+    options.reconnect_timeout = 4000 * BRUIT_SECOND;
+    for (uint32_t node = 1; node < 4; node += 2) {
+        assert_int_equal(bruit_sim_restart(w.sim, node, true), 0);
+        assert_int_equal(bruit_status_configure(engine_of(node), &options), 0);
+    }
+    assert_int_equal(bruit_sim_join(w.sim, 3, &(uint32_t){1}, 1, NULL), 0);
+    pass_seconds(4000);
+    assert_string_equal(view_of(1), "");
+    assert_int_equal(records_at(1), 1);
+    pass_seconds(200);
+    assert_int_equal(records_at(1), 0);
 }
 
 static void test_restart_leaves_only_what_is_put_again(void **state)
@@ -354,6 +377,7 @@ int main(void)
         TEST(test_leave_takes_the_records_along),
         TEST(test_forced_leave_hides_records_and_a_sweep_deletes_them),
         TEST(test_reaped_member_loses_its_records_and_restores_them),
+        TEST(test_records_of_unknown_members_stay_for_reconnect_timeout),
         TEST(test_restart_leaves_only_what_is_put_again),
         TEST(test_member_that_returns_without_the_module_loses_its_records),
         TEST(test_member_with_two_addresses_keeps_its_records),

@@ -27,6 +27,12 @@ int bruit_status_configure(struct bruit_engine *engine, const struct bruit_statu
     return 0;
 }
 
+bruit_time bruit_status_reconnect_timeout(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s == NULL ? 0 : s->options.reconnect_timeout;
+}
+
 int bruit_status_get(const struct bruit_engine *engine, bruit_node node, struct bruit_status_info *out)
 {
     const struct br_status *s = br_status_of(engine);

@@ -1,0 +1,28 @@
+/*
+ * Keeps reads from telling "I do not know yet" as "there is nothing".
+ *
+ * Until the agent is synced, a request that needs the state of the cluster is postponed: the server executes it again
+ * when features/readiness.c says so. After its patience the request fails.
+ */
+#ifndef BR_AGENT_CORE_GATE_H
+#define BR_AGENT_CORE_GATE_H
+
+#include "agent/core/agent.h"
+#include "agent/http/request.h"
+
+/* Enough for a slow seed, and below the 5 s after which many clients give up. */
+#define BR_GATE_PATIENCE (3 * BRUIT_SECOND)
+
+#define BR_GATE_UNSYNCED                                                                                              \
+    "this agent has not got the state of the cluster yet: \"bruit wait -synced\" waits for it, and \"bruit doctor\" " \
+    "checks its seeds"
+
+bool br_agent_is_synced(const struct br_agent *agent);
+
+/* Returns NULL if the command may go on. Otherwise the command returns this error, and may be executed again. */
+const char *br_gate_command(struct br_request *request, bruit_time patience);
+
+/* Returns whether the handler may go on. Otherwise the request is postponed or has failed. It must have no body. */
+bool br_gate_http(struct br_http_request *request);
+
+#endif

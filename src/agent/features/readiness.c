@@ -1,0 +1,116 @@
+/*
+ * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
+ *
+ *     readiness               -> {CutOff: bool, Synced: bool}
+ *     GET /v1/bruit/ready     the same; status 503 until the agent is synced
+ */
+#include "agent/features/list.h"
+
+#include "agent/core/gate.h"
+#include "agent/http/server.h"
+
+#include <bruit/service.h>
+
+/* Postponed requests are executed again this often, so that they can give up. */
+#define RETRY_INTERVAL (100 * BRUIT_MILLISECOND)
+
+/* Agents that -discover can find answer within a second. */
+#define DISCOVERY_TIME (3 * BRUIT_SECOND)
+
+struct readiness {
+    uv_timer_t retry_timer, discovery_timer;
+    unsigned leads; /* enum br_lead: those that may still find a member */
+};
+
+static void on_retry_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    br_rpc_resume_postponed(agent->rpc);
+    if (br_agent_http(agent) != NULL && br_agent_is_synced(agent))
+        br_http_resume_postponed(br_agent_http(agent));
+    br_agent_resume_dns(agent);
+    if (!br_agent_is_synced(agent))
+        br_agent_start_timer(agent, timer, on_retry_timer, RETRY_INTERVAL);
+}
+
+static void on_readiness_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    if (event->type != BRUIT_EVENT_KV_SYNCED)
+        return;
+    BR_LOG(agent, INFO, "Synced: reads are answered now");
+    br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, 0);
+}
+
+void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    if (!(readiness->leads & lead))
+        return;
+    readiness->leads &= ~(unsigned)lead;
+    if (readiness->leads == 0)
+        (void)bruit_kv_expect_join(agent->engine, false, br_agent_now(agent)); /* the agent has the module */
+    br_agent_kick(agent);
+}
+
+void br_readiness_note_silence(struct br_agent *agent)
+{
+    const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    agent->has_only_disk = readiness->leads == BR_LEAD_REJOIN && br_options_has_data(&agent->options);
+}
+
+static void on_discovery_timer(uv_timer_t *timer)
+{
+    br_readiness_drop_lead(timer->data, BR_LEAD_DISCOVER);
+}
+
+static void start_readiness(struct br_agent *agent)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    const struct br_options *options = &agent->options;
+    readiness->leads = (options->join.count > 0 ? BR_LEAD_JOIN : 0) |
+                       (options->retry_join.count > 0 ? BR_LEAD_RETRY_JOIN : 0) |
+                       (options->discover != NULL ? BR_LEAD_DISCOVER : 0) |
+                       (br_rejoin_has_members(agent) ? BR_LEAD_REJOIN : 0);
+    if (readiness->leads != 0)
+        (void)bruit_kv_expect_join(agent->engine, true, br_agent_now(agent)); /* the agent has the module */
+    if (options->discover != NULL)
+        br_agent_start_timer(agent, &readiness->discovery_timer, on_discovery_timer, DISCOVERY_TIME);
+    if (!br_agent_is_synced(agent))
+        br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, RETRY_INTERVAL);
+}
+
+static const char *execute_readiness(struct br_request *request)
+{
+    br_pack_map(request->out, NULL, 2);
+    br_pack_bool(request->out, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
+    br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
+    return NULL;
+}
+
+static void serve_readiness(struct br_http_request *request)
+{
+    request->status = br_agent_is_synced(request->agent) ? 200 : 503;
+    br_json_object(&request->json, NULL);
+    br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
+    br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
+}
+
+static const struct br_rpc_command commands[] = {{"readiness", execute_readiness, BR_RPC_NO_BODY}, {0}};
+
+/* Probes have no token. */
+static const struct br_http_route routes[] = {
+    {.path = "/v1/bruit/ready",
+     .handle = serve_readiness,
+     .methods = BR_HTTP_GET | BR_HTTP_HEAD,
+     .is_public = true},
+    {0},
+};
+
+const struct br_feature br_feature_readiness = {
+    .state_size = sizeof(struct readiness),
+    .commands = commands,
+    .routes = routes,
+    .start = start_readiness,
+    .engine_event = on_readiness_event,
+};

@@ -1,0 +1,290 @@
+/*
+ * Whether the services of a member count. That follows from its status, from a cut, and from its *absence*: an entry
+ * that we keep for a member with records, from its failure until its records can be trusted again.
+ *
+ *     from        to          when
+ *     (none)      GRACE       its process has ended, but its host runs: the services keep their state
+ *     (none)      DOWN        any other failure, or a leave
+ *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
+ *     GRACE       DOWN        the grace is over
+ *     DOWN        RENEWING    it returns in a new life: its services stay critical
+ *     RENEWING    (none)      it has rewritten or deleted all its records
+ *     any other   (none)      it returns, or its records are gone
+ */
+#include "base/num.h"
+#include "module/service/core.h"
+
+/* A new life rewrites its records at once. If we took the new ones for old, they count after this time. */
+#define RENEWAL_TIME_MAX (30 * BRUIT_SECOND)
+
+/* Members return one by one. So a cut still counts for this time after half of them are back. */
+#define HEALING_TIME (5 * BRUIT_SECOND)
+
+/* ------------------------------------------------------------------ the table */
+
+/* Sets `index`, which may be NULL, to the place that the name has or would have. */
+static struct br_absence *find_absence(const struct br_services *services, struct bruit_bytes name,
+                                       uint32_t *index)
+{
+    uint32_t low = 0, high = services->absence_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (br_bytes_compare(br_buf_bytes(services->absences[middle].name), name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    if (index != NULL)
+        *index = low;
+    bool is_found =
+        low < services->absence_count && br_bytes_equal(br_buf_bytes(services->absences[low].name), name);
+    return is_found ? &services->absences[low] : NULL;
+}
+
+/* NULL without memory: the member's status alone then decides, and its records stay. */
+static struct br_absence *add_absence(struct br_services *services, struct bruit_bytes name, uint32_t index)
+{
+    const size_t item = sizeof *services->absences;
+    if (services->absence_count == services->absence_capacity) {
+        uint32_t capacity = 2 * services->absence_capacity + 4;
+        void *more = bruit_host_resize(services->host, services->absences, services->absence_capacity * item,
+                                       capacity * item);
+        if (more == NULL)
+            return NULL;
+        services->absences = more;
+        services->absence_capacity = capacity;
+    }
+    struct br_buf *copy = br_buf_new(br_host_alloc(services->host), name);
+    if (copy == NULL)
+        return NULL;
+    struct br_absence *absence = &services->absences[index];
+    memmove(absence + 1, absence, (services->absence_count++ - index) * item);
+    *absence = (struct br_absence){.name = copy, .until = BRUIT_NEVER, .phase = BR_ABSENCE_DOWN};
+    return absence;
+}
+
+static void remove_absence(struct br_services *services, struct br_absence *absence)
+{
+    br_buf_drop(br_host_alloc(services->host), absence->name);
+    services->absence_count--;
+    memmove(absence, absence + 1,
+            (size_t)(services->absences + services->absence_count - absence) * sizeof *absence);
+}
+
+void br_service_absences_fini(struct br_services *services)
+{
+    while (services->absence_count > 0)
+        remove_absence(services, &services->absences[services->absence_count - 1]);
+    br_alloc_free(br_host_alloc(services->host), services->absences,
+                  services->absence_capacity * sizeof *services->absences);
+}
+
+static bool has_records(const struct br_services *services, struct bruit_bytes name)
+{
+    struct br_service_key key;
+    key.size = 0;
+    return name.size > 0 && br_service_key_next(services, name, &key);
+}
+
+/* The stamps of a member's oldest and newest record. Without records, `oldest` is the greater. */
+struct stamps {
+    uint64_t oldest, newest;
+};
+
+static struct stamps read_stamps(const struct br_services *services, struct bruit_bytes name)
+{
+    struct br_service_key key = {.size = 0};
+    struct stamps stamps = {UINT64_MAX, 0};
+    while (br_service_key_next(services, name, &key)) {
+        uint64_t stamp = br_service_record_stamp(services, br_service_key_bytes(&key));
+        stamps.oldest = stamp < stamps.oldest ? stamp : stamps.oldest;
+        stamps.newest = stamp > stamps.newest ? stamp : stamps.newest;
+    }
+    return stamps;
+}
+
+/* ------------------------------------------------------------------ members go and return */
+
+static void enter_phase(struct br_services *services, struct br_absence *absence, enum br_absence_phase phase,
+                        bruit_time duration)
+{
+    absence->phase = (uint8_t)phase;
+    absence->until = br_time_add(bruit_host_now(services->host), duration);
+    services->review_at = br_time_min(services->review_at, absence->until);
+}
+
+static bruit_time grace_of(const struct br_services *services)
+{
+    const struct bruit_config *config = bruit_host_config(services->host);
+    size_t count = bruit_member_count(bruit_host_engine(services->host));
+    if (services->grace != BRUIT_SERVICE_GRACE_DEFAULT)
+        return services->grace;
+    return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
+}
+
+static void on_member_gone(struct br_services *services, const struct bruit_member *member)
+{
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, member->name, &index);
+    bool was_critical = absence != NULL;
+    bool is_host_up = false;
+    if (absence == NULL && has_records(services, member->name))
+        absence = add_absence(services, member->name, index);
+    if (absence == NULL)
+        return;
+    if (!was_critical ||
+        absence->phase != BR_ABSENCE_RENEWING) /* else an earlier life wrote the old records */
+        absence->life = 0;
+    absence->horizon = read_stamps(services, member->name).newest;
+    bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
+    enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
+                grace > 0 ? grace : BRUIT_NEVER);
+}
+
+static void on_member_back(struct br_services *services, const struct bruit_member *member)
+{
+    struct br_absence *absence = find_absence(services, member->name, NULL);
+    services->returned_at = bruit_host_now(services->host);
+    if (absence == NULL)
+        return;
+    /* Only members that have a life know that they must rewrite equal records. */
+    bool is_new_life = absence->life != 0;
+    if (absence->phase == BR_ABSENCE_DOWN && is_new_life &&
+        read_stamps(services, member->name).oldest <= absence->horizon)
+        enter_phase(services, absence, BR_ABSENCE_RENEWING, RENEWAL_TIME_MAX);
+    else
+        remove_absence(services, absence);
+}
+
+static void follow_cut(struct br_services *services)
+{
+    bruit_time now = bruit_host_now(services->host);
+    bool is_cut_off = false;
+    if (is_cut_off == (services->cut_until == BRUIT_NEVER))
+        return;
+    bool is_healing = br_time_since(services->returned_at, now) < BRUIT_SECOND;
+    services->cut_since = br_time_min(services->cut_since, now);
+    services->cut_until = is_cut_off ? BRUIT_NEVER : now + (is_healing ? HEALING_TIME : 0);
+    services->review_at = br_time_min(services->review_at, services->cut_until);
+    br_service_note_all_changed(services);
+}
+
+void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes)
+{
+    struct bruit_member member;
+    if (bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
+        return;
+    if (member.is_self)
+        follow_cut(services);
+    else if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+        on_member_gone(services, &member);
+    else if (changes & BRUIT_CHANGE_JOINED)
+        on_member_back(services, &member);
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+        br_service_note_change(services, member.name);
+}
+
+void br_service_follow_record(struct br_services *services, struct bruit_bytes name)
+{
+    const struct br_absence *absence = find_absence(services, name, NULL);
+    if (absence != NULL && absence->phase == BR_ABSENCE_RENEWING)
+        services->review_at = 0; /* one review for all records of a message */
+}
+
+void br_service_review_presence(struct br_services *services)
+{
+    bruit_time now = bruit_host_now(services->host);
+    if (services->cut_since != BRUIT_NEVER && services->cut_until <= now) {
+        services->cut_since = BRUIT_NEVER;
+        br_service_note_all_changed(services);
+    }
+    services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
+    for (uint32_t i = services->absence_count; i-- > 0;) {
+        struct br_absence *absence = &services->absences[i];
+        struct bruit_bytes name = br_buf_bytes(absence->name);
+        bool is_due = absence->until <= now;
+        if (absence->phase == BR_ABSENCE_GRACE && is_due) {
+            br_service_note_change(services, name);
+            enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
+        } else if (absence->phase == BR_ABSENCE_RENEWING &&
+                   (is_due || read_stamps(services, name).oldest > absence->horizon)) {
+            br_service_note_change(services, name);
+            remove_absence(services, absence);
+        } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
+            services->review_at = br_time_min(services->review_at, absence->until);
+        }
+    }
+}
+
+/* ------------------------------------------------------------------ sweeps */
+
+bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
+{
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, name, &index);
+    bruit_time now = bruit_host_now(services->host);
+    BR_ASSERT(status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
+    if (absence != NULL) /* one that we knew has been removed, after reconnect_timeout or by force */
+        return status == BRUIT_STATUS_NONE && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until <= now);
+    absence = add_absence(services, name, index);
+    if (absence != NULL && status == BRUIT_STATUS_NONE) {
+        absence->phase = BR_ABSENCE_UNKNOWN;
+        absence->until = br_time_add(now, bruit_status_reconnect_timeout(bruit_host_engine(services->host)));
+    }
+    return false;
+}
+
+void br_service_prune_absences(struct br_services *services)
+{
+    for (uint32_t i = services->absence_count; i-- > 0;)
+        if (services->absences[i].phase >= BR_ABSENCE_DOWN &&
+            !has_records(services, br_buf_bytes(services->absences[i].name)))
+            remove_absence(services, &services->absences[i]);
+}
+
+/* ------------------------------------------------------------------ reading */
+
+/* A member that witnesses had found dead before the cut is not merely out of reach. */
+static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
+{
+    bool was_dead = member->status == BRUIT_STATUS_FAILED &&
+                    br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
+    return services->cut_since != BRUIT_NEVER && !was_dead &&
+           member->status == BRUIT_STATUS_FAILED;
+}
+
+enum bruit_presence br_service_presence(const struct br_services *services,
+                                        const struct bruit_status_member *member)
+{
+    const struct br_absence *absence = find_absence(services, member->name, NULL);
+    if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
+        return absence->phase == BR_ABSENCE_GRACE ? BRUIT_PRESENT : BRUIT_ABSENT;
+    if (is_hidden_by_cut(services, member))
+        return BRUIT_OUT_OF_REACH;
+    return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
+}
+
+enum bruit_presence bruit_service_presence(const struct bruit_engine *engine, struct bruit_bytes member)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    struct bruit_status_member found;
+    if (services == NULL || bruit_status_find(engine, member, &found) != 0 ||
+        found.status == BRUIT_STATUS_LEFT)
+        return BRUIT_ABSENT;
+    return br_service_presence(services, &found);
+}
+
+bruit_time bruit_service_cut_since(const struct bruit_engine *engine)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    return services == NULL ? BRUIT_NEVER : services->cut_since;
+}
+
+int bruit_service_set_grace(struct bruit_engine *engine, bruit_time grace)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    if (services == NULL)
+        return br_module_missing(engine, &bruit_service_module);
+    services->grace = grace;
+    return 0;
+}

@@ -1,0 +1,93 @@
+"""An agent that does not know never says that there is nothing: before its first sync, and while it is cut off."""
+from typing import Any
+
+from dns_client import Message, connect, make_query, resolve
+from harness import Node, becomes, discovery, folder, same
+from support import Failure, Rpc, until
+
+DB = "db.service.consul"
+
+
+def run(node: Node, command: str, *words: str) -> tuple[int, str]:
+    code, out, error = node.lab.command("ours", *command.split(), "-rpc-addr=" + node.rpc_text, *words)
+    return code, out + error
+
+
+def fails(outcome: tuple[int, str], words: str) -> None:
+    if outcome[0] != 1 or words not in outcome[1]:
+        raise Failure(f"got {outcome!r}, wanted exit code 1 and {words!r}")
+
+
+def newcomer_of_a_frozen_seed(lab: Any) -> tuple[Node, Node]:
+    seed = Node(lab, "seed")
+    seed.register("db")
+    seed.put("kv/limit", "500")
+    seed.pause()
+    return seed, Node(lab, dns=True, flags=["-retry-join=" + seed.gossip_address, "-retry-interval=1s"])
+
+
+@discovery()
+def test_reads_fail_before_the_first_sync(lab: Any) -> None:
+    _, node = newcomer_of_a_frozen_seed(lab)
+    paths = ("health/service/db?passing", "health/service/db?stale", "catalog/services", "catalog/nodes", "kv/limit",
+             "kv/?keys", "health/state/any", "bruit/keys")
+    requests = [node.send("GET", path) for path in paths] + [node.send("DELETE", "kv/limit")]
+    calls = [Rpc(node.rpc_address) for _ in range(3)]
+    calls[0].send("kv-get", {"Key": "limit"})
+    calls[1].send("kv-list", {})
+    calls[2].send("service-show", {"Name": "db"})
+    same([resolve(node, DB).rcode, resolve(node, "seed.node.consul", tcp=True).rcode], ["SERVFAIL"] * 2)
+    same(resolve(node, "alpha.node.consul").data, [node.address])
+    same((node.get("bruit/ready").status, node.read("status/leader"), node.read("status/peers")), (503, "", []))
+    fails(run(node, "wait", "-synced", "-timeout=0s"), "not synced yet")
+    fails(run(node, "kv cas", "-version=0", "-timeout=1ms", "limit", "default"), "nothing was written")
+    node.register("own")
+    node.put("kv/mine", "1")
+    same(node.get("kv/mine?raw").text, "1")
+    for request in requests:
+        same(request.answer().expect(500, "No cluster leader").headers["X-Consul-KnownLeader"], "false")
+    for call in calls:
+        same(call.read()["Error"][:28], "this agent has not got the s")
+
+
+@discovery()
+def test_requests_wait_for_the_first_sync(lab: Any) -> None:
+    seed, node = newcomer_of_a_frozen_seed(lab)
+    rpc = Rpc(node.rpc_address)
+    rpc.send("kv-put", {"Key": "limit", "Value": "default", "Mode": "compare", "Version": 0, "Timeout": 60 * 10**9})
+    behind = rpc.send("kv-get", {"Key": "limit"})
+    request = node.send("GET", "health/service/db?passing")
+    with connect(node.dns_address) as client:
+        client.send(make_query(DB))
+        node.read("status/leader")      # the agent has taken the requests when it answers a later one
+        seed.resume()
+        answers = request.answer(), Message(client.recv(4096))
+    same("read it again" in rpc.read()["Error"], True)
+    same((rpc.read()["Seq"], rpc.read()["Entries"][0]["Value"]), (behind, b"500"))
+    # A busy machine may outlast the patience of a read.
+    same(answers[0].status == 500 or len(answers[0].json) == 1, True)
+    same(answers[1].rcode == "SERVFAIL" or answers[1].data == [seed.address], True)
+    same((run(node, "wait", "-synced")[0], node.read("bruit/ready")), (0, {"CutOff": False, "Synced": True}))
+
+
+@discovery({flag: {"flag": flag} for flag in ("join", "retry-join")})
+def test_an_agent_is_synced_at_once_if_it_is_its_own(lab: Any, flag: str) -> None:
+    node = Node(lab, flags=[f"-{flag}={lab.block.address(0)}"])
+    same(run(node, "wait", "-synced", "-timeout=20s")[0], 0)
+    same(node.instances("db"), [])
+
+
+@discovery()
+def test_a_sole_survivor_lists_the_keys_of_its_disk(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    other = Node(lab, "other", join=node)
+    node.put("kv/color", "red")
+    lab.agree()
+    for each in (node, other):
+        each.process.terminate()
+        each.process.wait()
+    node.start()
+    until(lambda: node.log_since(0, "Failed to re-join"), 30, "the attempt to join")
+    same((node.read("kv/?keys"), node.get("bruit/ready").status), (["color"], 503))
+    same(run(node, "kv list"), (0, "color\n"))
+    becomes(lambda: node.members()["other"].status, "failed")
