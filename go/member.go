@@ -185,6 +185,7 @@ func (m *Member) Dropped() uint64 { return m.dropped.Load() }
 
 // Join tries to join through "host", "host:port" or "srv://NAME" until the timeout. After a success the address stays
 // a seed: it is looked up again until the member leaves. A join that reaches only this member succeeds; see Alone.
+// Within the timeout, Join also waits until this member has the replicated state.
 func (m *Member) Join(address string, timeout time.Duration) error {
 	var why reason
 	return withStrings([]string{address}, func(c []*C.char) error {

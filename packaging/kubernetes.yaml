@@ -71,7 +71,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 60
           readinessProbe:
-            exec: {command: [/bin/bruit, info]}
+            exec: {command: [/bin/bruit, wait, -synced, -timeout=3s]}
             timeoutSeconds: 5
             failureThreshold: 1
           livenessProbe:

@@ -49,6 +49,15 @@ static int count_live(struct context *c)
     return 0;
 }
 
+/* With `number`, a member that has company begins to wait for its state. */
+static int check_synced(struct context *c)
+{
+    if (c->call->number != 0 && bruit_member_alive_count(c->engine) > 1)
+        (void)bruit_kv_expect_join(c->engine, true, c->now); /* without the module it is synced */
+    br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
+    return 0;
+}
+
 static int find_owners(struct context *c)
 {
     bruit_node owners[BRUIT_OWNERS_MAX];
@@ -264,6 +273,7 @@ static const struct operation {
     {"members", list_members},          /* -> members */
     {"self", find_self},                /* -> member */
     {"count live", count_live},         /* -> number */
+    {"synced", check_synced},           /* number: expects state -> bool */
     {"owners", find_owners},            /* name, number: count -> members */
     {"set meta", set_meta},             /* value */
     {"leave", start_leave},             /* number: timeout */

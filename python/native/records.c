@@ -116,6 +116,7 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_event *event)
     case BRUIT_EVENT_QUERY_DONE: pack_done(out, "asked", event->request); break;
     case BRUIT_EVENT_LEAVE_DONE: pack_done(out, "left", 0); break;
     case BRUIT_EVENT_KV_DONE: pack_written(out, event); break;
+    case BRUIT_EVENT_KV_SYNCED:
     case BRUIT_EVENT_KV_CHANGED: br_py_pack_head(out, "changed", 0); break;
     case BRUIT_EVENT_NAME_LOST: br_py_pack_head(out, "name lost", 0); break;
     default: break;

@@ -72,3 +72,12 @@ async def test_a_watch_that_fell_behind_misses_no_delete():
         for number in range(4100):
             await a.kv.put(str(number % 2), "x")
         assert await anext(watch) == ("gone", None)
+
+
+async def test_a_newcomer_has_the_state_when_its_join_returns():
+    async with member("old") as old:
+        await old.kv.put("limit", "500")
+        async with member("new", join=old.addr) as new:
+            assert (new.kv.synced, new.kv.get("limit")) == (True, b"500")
+            with pytest.raises(bruit.Changed):
+                await new.kv.put("limit", "default", version=0)

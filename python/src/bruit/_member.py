@@ -134,7 +134,7 @@ class Member(LocalMember):
 
         An address is "host", "host:port" or "srv://NAME"; if `trusted`, also "file://PATH" or "exec://COMMAND". After a
         success all stay seeds, and are looked up again until we leave. A join that reaches only ourselves succeeds,
-        and logs a warning.
+        and logs a warning. Within `timeout` it also waits for the replicated state; see `kv.synced`.
 
         With `replay`, we also receive the recent user events of the cluster.
         """
@@ -143,6 +143,7 @@ class Member(LocalMember):
             raise Invalid("join needs at least one address")
         if timeout is not None:
             to_nanoseconds("timeout", timeout)
+        started = asyncio.get_running_loop().time()
         attempts = [asyncio.ensure_future(self._join_one(address, replay, trusted, reasons)) for address in reasons]
         try:
             done, _ = await asyncio.wait(attempts, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -155,6 +156,10 @@ class Member(LocalMember):
             for attempt in attempts:
                 attempt.cancel()
             await asyncio.gather(*attempts, return_exceptions=True)
+        self._engine.call("synced", number=1)
+        left = None if timeout is None else max(0, started + timeout - asyncio.get_running_loop().time())
+        with contextlib.suppress(Timeout):
+            await within(left, self.kv._until_synced, str)
 
     async def _join_one(self, address: str, replay: bool, trusted: bool, reasons: dict[str, str]) -> None:
         pause = JOIN_PAUSE_MIN

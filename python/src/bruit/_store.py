@@ -7,7 +7,7 @@ from typing import Any
 from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
 from ._errors import Closed, Error, Invalid, Timeout, check
 from ._ffi import ffi, lib
-from ._inbox import Inbox
+from ._inbox import Inbox, within
 
 Change = tuple[str, bytes | None]
 
@@ -29,6 +29,11 @@ class LocalStore:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
+
+    @property
+    def synced(self) -> bool:
+        """False while a join has not brought the cluster's state yet: a missing key may then exist."""
+        return bool(self._engine.call("synced")[0])
 
     def get(self, key: Data, default: bytes | None = None) -> bytes | None:
         """The value; of concurrent values, the one that wins on all members."""
@@ -114,8 +119,15 @@ class Store(LocalStore):
         """
         return Watch(self, self._inbox, prefix)
 
+    async def _until_synced(self) -> None:
+        while not self.synced:
+            await self._inbox.news()
+
     async def _write(self, operation: str, key: Data, value: Data, how: Any) -> None:
         self._inbox.require_open()
+        if (how.mode == lib.BRUIT_KV_COMPARE or (operation == "delete" and key not in self)) and not self.synced:
+            await within(how.ack_timeout / 1e9, self._until_synced,
+                         lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
         [request] = self._engine.call(operation, key, value, options=how)
         if how.ack <= 1:
             return await asyncio.sleep(0)  # a loop of writes must not starve other tasks

@@ -74,6 +74,27 @@ static void abandon_attempt(void *context)
     join->attempt->join = NULL;
 }
 
+static int check_synced(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    (void)context, (void)event;
+    return bruit_kv_is_synced(engine) ? 0 : BR_THREAD_WAITS;
+}
+
+static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    if (bruit_member_alive_count(engine) > 1)
+        (void)bruit_kv_expect_join(engine, true, now); /* without the module there is nothing to wait for */
+    return check_synced(context, engine, NULL);
+}
+
+/* The join has succeeded, whatever ends this wait. */
+static void await_sync(struct bruit_thread *thread, bruit_time timeout)
+{
+    struct br_thread_call call = {
+        .start = start_sync_wait, .on_event = check_synced, .may_wait = true, .timeout = timeout};
+    (void)br_thread_call_run(thread, &call);
+}
+
 int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_time timeout, char *why,
                       size_t why_size)
 {
@@ -94,6 +115,8 @@ int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_ti
             break;
         uv_sleep((unsigned)(br_time_min(pause, left) / BRUIT_MILLISECOND) + 1);
     }
+    if (error == 0)
+        await_sync(thread, br_time_since(uv_hrtime(), deadline));
     if (error == 0 && why != NULL)
         (void)snprintf(why, why_size, "%s",
                        join.is_alone ? "this member is alone: it reached only itself" : "");

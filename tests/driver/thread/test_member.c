@@ -249,11 +249,25 @@ static void test_sigpipe_on_its_thread_does_not_end_the_program(void **state)
     bruit_thread_free(a.member);
 }
 
+static void test_a_join_returns_with_the_state(void **state)
+{
+    struct program a = {0}, b = {0};
+    (void)state;
+    start_program(&a, "a", ANY_PORT);
+    start_program(&b, "b", ANY_PORT);
+    assert_int_equal(bruit_thread_put(a.member, KEY, bruit_text("500"), 1, 0), 0);
+    assert_int_equal(bruit_thread_join(b.member, bruit_thread_address(a.member), PATIENCE, NULL, 0), 0);
+    assert_int_equal(bruit_thread_get(b.member, KEY, NULL, 0), 3);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_share_tags_events_and_queries_and_leave),
         cmocka_unit_test(test_many_threads_wait_for_their_own_writes),
+        cmocka_unit_test(test_a_join_returns_with_the_state),
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
