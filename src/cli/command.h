@@ -183,6 +183,7 @@ extern const struct br_command br_command_monitor;
 extern const struct br_command br_command_owner;
 extern const struct br_command br_command_query;
 extern const struct br_command br_command_reachability;
+extern const struct br_command br_command_reload;
 extern const struct br_command br_command_rtt;
 extern const struct br_command br_command_service;
 extern const struct br_command br_command_service_deregister;

@@ -245,5 +245,5 @@ def test_wrong_dns_settings_are_explained(lab):
         for flag, words in (("-dns-addr=%s:8601" % host, "address already in use"), ("-domain=a..b", "a..b"),
                             ("-recursor=dns.example.test", "IP address"), ("-datacenter=a.b", "datacenter")):
             code, out, error = lab.command("ours", "agent", "-bind=" + host, "-rpc-addr=%s:7373" % host,
-                                           "-dns-addr=%s:8600" % host, flag)
+                                           "-dns-addr=%s:8601" % host, flag)
             assert code == 1 and words in out + error, (flag, code, out, error)

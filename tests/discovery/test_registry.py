@@ -142,6 +142,36 @@ def test_http_52_mistake_gets_file_line_and_nearest_word(lab):
 
 
 @discovery()
+def test_a_failed_reload_is_an_error_and_changes_nothing(lab):
+    path = write_file(lab, "a.json", {})
+    node = Node(lab, flags=["-config-file=" + path])
+    same(result(node, "reload")["warnings"], [])
+    save(path, {"check": SCRIPT, "tags": {"a": "b"}})
+    node.put("agent/reload", status=500).expect(500, "Scripts are disabled")
+    refused(lab.command("ours", "reload", "-pid=%d" % node.process.pid), "Scripts are disabled")
+    same(node.read("agent/self")["Member"]["Tags"], {})
+    save(path, {"service": {"name": "new"}, "label": "x"})
+    node.put("agent/reload").expect(200, "'label' takes effect only after a restart")
+    same(list(node.read("agent/services")), ["new"])
+
+
+@discovery()
+def test_what_would_be_dropped_is_refused(lab):
+    files = folder(lab)
+    save(files + "/a.hcl", 'datacenter = "Paris"')
+    node = Node(lab, flags=["-config-dir=" + files])
+    same(node.read("catalog/datacenters"), ["paris"])
+    node.register("one", Check={"CheckID": "c", "TTL": "1h"})
+    node.put("agent/service/register", {"Name": "two", "Check": {"CheckID": "c", "TTL": "1h"}}, 400)
+    node.put("agent/service/register", {"Name": "two", "Checks": [{"TTL": "1h"}] * 300}, 400).expect(400, "255")
+    for text, phrase in (('datacenter = "a"\nserver = true', "server"), ('log_file = "/"', "is a directory"),
+                         ('encrypt = "a"\nbind_addr = "b"', "did you mean 'bind'"),
+                         ('dns_addr = ":53 :54"', "takes one address")):
+        save(files + "/a.hcl", text)
+        refused(lab.command("ours", "validate", files), phrase)
+
+
+@discovery()
 def test_reload_replaces_only_what_files_define(lab):
     kept = {"name": "kept", "check": {"ttl": "1h"}}
     path = write_file(lab, "a.json", {"services": [kept, {"name": "old"}, {"name": "back"}]})

@@ -29,6 +29,14 @@ def gauge(node, name):
 
 
 @discovery()
+def test_ambiguous_heads_are_refused(lab):
+    node = Node(lab)
+    for more, status in (("Host: localhost", " 400 "), ("Content-Length: 1", " 400 "), ("X: y", " 200 ")):
+        head = "PUT /v1/kv/a HTTP/1.0\r\nHost: localhost \r\nContent-Length: 2\r\n%s\r\n\r\nab" % more
+        same(exchange(node, head)[8:13], status)
+
+
+@discovery()
 def test_http_5_forms_of_requests(lab):
     node = Node(lab)
     connection = node.connect()
@@ -103,7 +111,7 @@ def test_tokens_and_their_rotation(lab):
             node.get("kv/a" + query, headers).expect(read)
     revoked, kept = node.watch("kv/a?token=reader"), node.watch("kv/a?token=writer")
     os.replace(write_file(lab, "tokens", ""), path)
-    node.put("agent/reload?token=writer")
+    node.put("agent/reload?token=writer", status=500)
     until(lambda: node.log_since(0, "Keeping the old HTTP tokens"), 30, "a complaint about the empty file")
     same([node.get("kv/a" + query).status for query in ("", "?token=reader")], [403, 200])
     os.replace(write_file(lab, "tokens", "writer\nread next"), path)
@@ -126,8 +134,8 @@ def test_mistakes_end_the_start_with_advice(lab):
                         ("-http-token-file=" + write_file(lab, "tokens", "#\nraed x"), "line 2 must be"),
                         ("-rpc-auth=secret", "set -http-token-file too"),
                         ("-http-token-file=/nonexistent", "no such file")):
-        code, out, err = lab.command("ours", "agent", "-bind=" + free, "-rpc-addr=%s:0" % free, "-http-addr=" + free,
-                                     flag)
+        code, out, err = lab.command("ours", "agent", "-bind=" + free, "-rpc-addr=%s:0" % free,
+                                     *([] if "-http-addr" in flag else ["-http-addr=" + free]), flag)
         assert code == 1 and words in out and not err, (code, out, err)
 
 

@@ -7,6 +7,7 @@
 #include "agent/config/options.h"
 
 #include "agent/config/heartbeat.h"
+#include "agent/config/repeats.h"
 #include "agent/config/why.h"
 #include "agent/log/syslog.h"
 #include "base/check.h"
@@ -163,6 +164,15 @@ static int check_discovery(const struct br_options *options, char *why)
     return 0;
 }
 
+/* As in Consul, whose clients compare the name with their own in lower case. */
+static void lower_datacenter(struct br_options *options)
+{
+    BR_ASSERT(strlen(options->datacenter) < sizeof options->lower_datacenter);
+    for (size_t i = 0; options->datacenter[i] != 0; i++)
+        options->lower_datacenter[i] = (char)tolower((unsigned char)options->datacenter[i]);
+    options->datacenter = options->lower_datacenter;
+}
+
 int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX])
 {
     struct bruit_bytes key, value;
@@ -188,9 +198,12 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = check_interface_names(options, why);
     if (error == 0)
         error = check_discovery(options, why);
-    if (error == 0)
-        warn_about_options(options, note, context);
-    return error;
+    if (error != 0)
+        return error;
+    lower_datacenter(options);
+    warn_about_options(options, note, context);
+    br_options_note_lost_values(options, note, context);
+    return 0;
 }
 
 int br_options_level(const struct br_options *options, char why[BR_WHY_MAX])
@@ -232,8 +245,7 @@ int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
 
 /* ------------------------------------------------------------------ addresses */
 
-/* An empty host is 0.0.0.0. Looking up a name may block for seconds. */
-static int resolve_endpoint(const char *text, uint16_t port, struct bruit_addr *out, char *why)
+int br_options_resolve(const char *text, uint16_t port, struct bruit_addr *out, char why[BR_WHY_MAX])
 {
     char host[256];
     int error = br_endpoint_parse(text, host, &port, why);
@@ -268,7 +280,7 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
 {
     char host[BRUIT_ADDR_TEXT_MAX], sentence[160];
     struct bruit_addr found;
-    int error = resolve_endpoint(options->bind, BR_GOSSIP_PORT, &options->bind_addr, why);
+    int error = br_options_resolve(options->bind, BR_GOSSIP_PORT, &options->bind_addr, why);
     if (error != 0)
         return REFUSE(options->bind, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
     if (options->iface == NULL)
@@ -290,7 +302,7 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
 
 static int check_advertise(struct br_options *options, br_options_note_fn note, void *context, char *why)
 {
-    int error = resolve_endpoint(options->advertise, BR_GOSSIP_PORT, &options->advertise_addr, why);
+    int error = br_options_resolve(options->advertise, BR_GOSSIP_PORT, &options->advertise_addr, why);
     if (error != 0)
         return REFUSE(options->advertise, error, "Invalid advertise address: %s" ADDRESS_ADVICE, why);
     if (br_addr_is_unspecified(&options->advertise_addr))
@@ -310,21 +322,9 @@ int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX])
     BR_ASSERT(options->rpc_addr != NULL);
     const char *text = options->rpc_addr, *colon = strrchr(text, ':');
     bool has_port = colon != NULL && (text[0] != '[' || colon[-1] == ']');
-    int error = has_port ? resolve_endpoint(text, 0, &options->rpc_bind, why)
+    int error = has_port ? br_options_resolve(text, 0, &options->rpc_bind, why)
                          : br_why(why, BRUIT_EINVAL, "address %.200s: missing port in address", text);
     return error == 0 ? 0 : REFUSE(text, error, "listen tcp: %s: write host:port", why);
-}
-
-int br_options_listen_addr(const struct br_options *options, const char *text, uint16_t port,
-                           struct bruit_addr *out, char why[BR_WHY_MAX])
-{
-    char endpoint[300];
-    BR_ASSERT(text != NULL);
-    bool is_port = text[strspn(text, "0123456789")] == 0, lacks_host = strrchr(text, ':') == text;
-    (void)snprintf(endpoint, sizeof endpoint, "%s%s%.280s", is_port || lacks_host ? "127.0.0.1" : "",
-                   is_port ? ":" : "", text);
-    int error = resolve_endpoint(endpoint, port, out, why);
-    return error == 0 ? 0 : REFUSE(text, error, "%s: write address:port, or :%u for loopback", why, port);
 }
 
 /* ------------------------------------------------------------------ at the start only */

@@ -8,6 +8,9 @@
 /* Room for the longest ID of a service with a prefix such as "_service_maintenance:". */
 #define CHECK_ID_MAX 512
 
+/* Above what an agent may have, so that the refusal of a huge list is quick. */
+#define LIST_MAX 8192
+
 static const struct {
     char key[14], type[7];
 } kinds[] = {{"http", "http"},       {"tcp", "tcp"}, {"args", "script"},
@@ -62,13 +65,13 @@ static void set_default(struct br_schema_reader *reader, json_t *object, const c
         br_schema_set(reader, object, key, value);
 }
 
-/* Refuses a taken ID in files. In Consul the last definition wins, and two instances silently become one. */
+/* Refuses a taken ID. In Consul the last definition wins, and two instances silently become one. */
 static void keep_definition(json_t *set, struct br_schema_reader *reader, const char *group,
                             json_t *definition)
 {
     const char *id = br_schema_text(definition, "id");
     const json_t *other = json_object_get(json_object_get(set, group), id);
-    if (reader->path != NULL && other != NULL && !json_equal(other, definition))
+    if (other != NULL && !json_equal(other, definition))
         br_schema_fail(reader,
                        "another %.*s has the ID \"%.100s\": give each service and check its own \"id\"",
                        (int)strlen(group) - 1, group, id);
@@ -91,12 +94,17 @@ static void keep_check(json_t *set, struct br_schema_reader *reader, json_t *che
 }
 
 /* Returns one item of a list, and moves the reader to its line. An object counts as a list of one. */
-static json_t *item_at(struct br_schema_reader *reader, json_t *value, size_t index)
+static json_t *item_at(struct br_schema_reader *reader, json_t *value, size_t index, size_t max)
 {
     if (reader->error != 0)
         return NULL;
     if (!json_is_array(value))
         return index == 0 ? value : NULL;
+    if (json_array_size(value) > max) {
+        br_schema_fail(reader, "A list of %zu definitions is too large: the limit is %zu",
+                       json_array_size(value), max);
+        return NULL;
+    }
     reader->line = br_json_file_line(reader->file, value, NULL, index);
     return json_array_get(value, index);
 }
@@ -115,7 +123,9 @@ static size_t walk_service_checks(json_t *set, struct br_schema_reader *reader, 
             if (item == json_object_get(service, *key))
                 reader->line = br_json_file_line(reader->file, source, typed, 0);
         }
-        for (size_t i = 0; (item = item_at(reader, json_object_get(service, *key), i)) != NULL; i++) {
+        for (size_t i = 0;
+             (item = item_at(reader, json_object_get(service, *key), i, BRUIT_SERVICE_ITEMS_MAX)) != NULL;
+             i++) {
             json_t *check = json_is_null(item) ? NULL : br_schema_read(reader, BR_SCHEMA_CHECK, item);
             count += json_object_size(check) > 0;
             if (json_object_size(check) > 0 && total > 0) {
@@ -192,7 +202,7 @@ void br_definitions_add(json_t **set, struct br_schema_reader *reader, const cha
     BR_ASSERT(br_definitions_have_key(key));
     if (*set == NULL)
         *set = json_pack("{s{}s{}s{}}", "services", "checks", "places"); /* without memory, adding fails */
-    for (size_t i = 0; (item = item_at(reader, value, i)) != NULL; i++)
+    for (size_t i = 0; (item = item_at(reader, value, i, LIST_MAX)) != NULL; i++)
         if (!json_is_null(item))
             (strncasecmp(key, "check", 5) == 0 ? add_check : add_service)(*set, reader, item);
 }

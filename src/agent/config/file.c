@@ -235,6 +235,7 @@ static void read_option(struct reader *reader, const struct field *field)
         if (expect_type(reader, field, json_is_boolean(field->value), "bool",
                         "true or false, without quotes"))
             *(bool *)member = json_is_true(field->value);
+        (void)keep_value(reader, field, br_bytes(member, sizeof(bool)));
         break;
     case BR_FLAG_INT:
         if (expect_type(reader, field, is_int, "int", "a whole number, without quotes"))
@@ -289,6 +290,12 @@ static const struct br_option *guess_option(const struct reader *reader, const c
         as_key[i] = (char)(as_key[i] == '-' ? '_' : tolower((unsigned char)as_key[i]));
         as_flag[i] = (char)(as_key[i] == '_' || as_key[i] == '.' ? '-' : as_key[i]);
     }
+    /* Consul's names, to which other keys of ours are nearer in spelling. */
+    static const char *const consuls[][2] = {
+        {"bind_addr", "bind"}, {"advertise_addr", "advertise"}, {"client_addr", "http_addr"}};
+    for (size_t i = 0; i < sizeof consuls / sizeof consuls[0]; i++)
+        if (strcmp(as_key, consuls[i][0]) == 0)
+            return find_option(reader, consuls[i][1], 0);
     unsigned best = br_word_reach(name);
     for (const struct br_option *option = reader->options; option < reader->options + reader->count;
          option++) {

@@ -3,12 +3,14 @@
 
 #include "agent/config/definition.h"
 #include "agent/config/hcl.h"
+#include "agent/config/repeats.h"
 #include "base/check.h"
 #include "text/blob.h"
 #include "text/libc.h"
 
 #include <dirent.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 _Static_assert(sizeof(ino_t) == 8, "stat() fails for large inode numbers: define _FILE_OFFSET_BITS=64");
@@ -42,7 +44,7 @@ static const struct br_option table[] = {
          "told."),
     FLAG("config-dir", BR_FLAG_LIST, config_paths, "path", NULL, NULL,
          "The same as -config-file. Of a directory, all *.json files are read in the order of their "
-         "names, and the *.hcl files that define services or checks."),
+         "names, and the *.hcl files that are not another program's."),
     FLAG("config-file", BR_FLAG_LIST, config_paths, "path", NULL, NULL,
          "A JSON or HCL file with settings, or a directory of such files; may be repeated. Later files "
          "override earlier ones, flags override files, and lists are joined. SIGHUP reads the files "
@@ -257,15 +259,20 @@ enum br_flags_result br_options_parse(struct br_options *options, int argc, char
     int rest;
     memset(options, 0, sizeof *options);
     enum br_flags_result result = br_flags_read(flags, count, options, "bruit agent", argc, argv, &rest, why);
-    if (result == BR_FLAGS_OK && rest < argc)
-        options->stray = argv[rest];
-    return result;
+    if (result != BR_FLAGS_OK)
+        return result;
+    options->stray = rest < argc ? argv[rest] : NULL;
+    options->flags = argv;
+    options->flag_count = rest;
+    return br_options_join_repeats(options) ? BR_FLAGS_OK : br_why(why, BR_FLAGS_BAD_VALUE, "out of memory");
 }
 
 void br_options_release(struct br_options *options)
 {
     for (size_t i = 0; i < TABLE_SIZE; i++)
         br_flags_release(&table[i].flag, 1, options);
+    br_blob_release(&options->joined_addrs[0]);
+    br_blob_release(&options->joined_addrs[1]);
     br_scripts_release(&options->scripts);
     br_config_release(&options->files);
     if (options->keyring != NULL)
@@ -333,51 +340,93 @@ static bool is_directory(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
-static int has_config_suffix(const struct dirent *entry)
+static bool has_config_suffix(const char *name)
 {
-    const char *dot = strrchr(entry->d_name, '.');
-    return (dot != NULL && strcmp(dot, ".json") == 0) || br_hcl_has_suffix(entry->d_name);
+    const char *dot = strrchr(name, '.');
+    return (dot != NULL && strcmp(dot, ".json") == 0) || br_hcl_has_suffix(name);
 }
 
-/* Whether the first word of any line is a key such as "service". */
-static bool has_definition_line(const char *text)
+/* Also the files that look like settings in a form that is not read. */
+static int looks_like_config(const struct dirent *entry)
 {
-    char word[16];
+    const char *dot = strrchr(entry->d_name, '.');
+    return dot != NULL && (strcasecmp(dot, ".json") == 0 || strcasecmp(dot, ".hcl") == 0 ||
+                           br_word_is_one_of(dot, ".yaml|.yml|.toml|.conf|.cfg|.jsonc|.json5"));
+}
+
+/* Whether it would do harm to ignore a file with this key. */
+static bool is_vital_key(const char *key)
+{
+    return br_definitions_have_key(key) ||
+           br_word_is_one_of(key, "encrypt|encrypt_key|keyring_file|rpc_auth|http_token_file");
+}
+
+static bool is_our_key(const char *key)
+{
+    size_t size = strlen(key);
+    for (size_t i = 0; i < TABLE_SIZE; i++)
+        if (table[i].key != NULL && strcspn(table[i].key, ".") == size &&
+            strncasecmp(table[i].key, key, size) == 0)
+            return true;
+    return false;
+}
+
+/* Whether the first word of any line is a vital key. */
+static bool has_vital_line(const char *text)
+{
+    char word[20];
     for (; *text != 0; text += strcspn(text, "\n")) {
         text += strspn(text, " \t\r\n{\"");
         (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(text, " \t\r\n{[(\"=:"), text);
-        if (br_definitions_have_key(word))
+        if (is_vital_key(word))
             return true;
     }
     return false;
 }
 
-/* A directory may also hold the HCL of other programs, which Serf ignores. A broken definition must be reported. */
+/*
+ * A directory may also hold the HCL of other programs, which Serf ignores, and which shares keys such as data_dir with
+ * ours. A file is ours if it has a vital key, or no key that we do not know.
+ */
 static bool is_foreign_hcl(const struct br_options *options, const char *path)
 {
     struct br_json_file file;
     char why[BR_WHY_MAX];
-    const char *key;
+    const char *key, *unknown = NULL;
     json_t *value;
-    if (!br_hcl_has_suffix(path))
-        return false;
     int error = br_json_file_read(&file, path, why);
     if (error == 0)
         error = br_hcl_file_parse(&file, why); /* after an error, the root has the keys up to there */
     bool fails_at_first_key = error != 0 && json_object_size(file.root) == 0;
-    bool is_foreign = !(fails_at_first_key && has_definition_line(br_blob_string(&file.text)));
+    bool is_vital = fails_at_first_key && has_vital_line(br_blob_string(&file.text)), has_ours = false;
     json_object_foreach(file.root, key, value)
     {
         bool is_misspelt =
             (json_is_object(value) || json_is_array(value)) && br_definitions_nearest_key(key) != NULL;
-        is_foreign &= !br_definitions_have_key(key) && !is_misspelt;
+        is_vital |= is_vital_key(key) || is_misspelt;
+        has_ours |= is_our_key(key);
+        unknown = unknown == NULL && !is_our_key(key) ? key : unknown;
     }
+    bool is_foreign = !is_vital && !(has_ours && (unknown == NULL || options->is_strict));
+    if (error == 0)
+        (void)br_why(why, BRUIT_EINVAL, unknown != NULL ? "'%.100s' is not a key of bruit" : "it is empty",
+                     unknown);
     br_json_file_release(&file);
-    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: %s", path,
-                 error != 0 ? why : "it defines no service or check");
+    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: %s", path, why);
     if (is_foreign)
         options->files.warn(options->files.context, why);
     return is_foreign;
+}
+
+static int merge_entry(struct br_options *options, const char *path, char *why)
+{
+    if (is_directory(path) || (br_hcl_has_suffix(path) && is_foreign_hcl(options, path)))
+        return 0;
+    if (has_config_suffix(path))
+        return merge_file(options, path, why);
+    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: only *.json and *.hcl are read", path);
+    options->files.warn(options->files.context, why);
+    return 0;
 }
 
 static int merge_directory(struct br_options *options, const char *path, char *why)
@@ -385,15 +434,14 @@ static int merge_directory(struct br_options *options, const char *path, char *w
     struct dirent **entries;
     BR_ASSERT(path[0] != 0);
     /* The agent sets no locale, so alphasort compares bytes, as Serf does. */
-    int error = 0, count = scandir(path, &entries, has_config_suffix, alphasort);
+    int error = 0, count = scandir(path, &entries, looks_like_config, alphasort);
     if (count < 0)
         return br_why(why, br_why_errno(why, "open", path), "Error reading '%.300s': %s", path, why);
     for (int i = 0; i < count; i++) {
         struct br_blob file = BR_BLOB_EMPTY;
         br_blob_printf(&file, "%s%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/", entries[i]->d_name);
-        if (error == 0 && !is_directory(br_blob_string(&file)) &&
-            !is_foreign_hcl(options, br_blob_string(&file)))
-            error = merge_file(options, br_blob_string(&file), why);
+        if (error == 0)
+            error = merge_entry(options, br_blob_string(&file), why);
         br_blob_release(&file);
         free(entries[i]);
     }
@@ -406,7 +454,13 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
     struct br_options flags = *options;
     int error = 0;
     BR_ASSERT(options->files.values == NULL); /* a second merge would free the texts of the first */
-    *options = (struct br_options){.stray = flags.stray, .files = flags.files};
+    *options = (struct br_options){.stray = flags.stray,
+                                   .flags = flags.flags,
+                                   .flag_count = flags.flag_count,
+                                   .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1]},
+                                   .is_strict = flags.is_strict,
+                                   .files = flags.files};
+    flags.joined_addrs[0] = flags.joined_addrs[1] = BR_BLOB_EMPTY;
     for (size_t i = 0; i < TABLE_SIZE; i++)
         br_flags_defaults(&table[i].flag, 1, options);
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {

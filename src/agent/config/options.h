@@ -11,6 +11,7 @@
 #include "agent/config/file.h"
 #include "agent/config/script.h"
 #include "agent/config/tags.h"
+#include "text/blob.h"
 
 #include <bruit/config.h>
 
@@ -60,7 +61,13 @@ struct br_options {
     bool ignored;      /* the target of keys without effect */
     const char *stray; /* the first word on the command line that is not a flag; or NULL */
 
+    char **flags; /* the words of the command line before `stray`; borrowed */
+    int flag_count;
+    struct br_blob joined_addrs[2]; /* the texts of a repeated -http-addr and -dns-addr */
+    bool is_strict;                 /* a file with any of our keys is never taken for another program's */
+
     /* Set by br_options_read. */
+    char lower_datacenter[64];
     struct br_scripts scripts;
     uint64_t kv_memory_bytes, kv_rate_bytes; /* 0: not given */
 
@@ -116,9 +123,15 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX]);
 /* Resolves -rpc-addr into rpc_bind. Serf checks this address last. */
 int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX]);
 
-/* Resolves -http-addr or -dns-addr. Without a host it is loopback, and without a port `port`. May block for a name. */
+/*
+ * Resolves -http-addr or -dns-addr. Without a host it is loopback, and without a port `port`. May block for a name.
+ * Refuses a second address, unless it overrides the first (listen.h).
+ */
 int br_options_listen_addr(const struct br_options *options, const char *text, uint16_t port,
                            struct bruit_addr *out, char why[BR_WHY_MAX]);
+
+/* Resolves host[:port]. An empty host is 0.0.0.0. Looking up a name may block for seconds. */
+int br_options_resolve(const char *text, uint16_t port, struct bruit_addr *out, char why[BR_WHY_MAX]);
 
 /* Whether -data-dir was given. */
 bool br_options_has_data(const struct br_options *options);

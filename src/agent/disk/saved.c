@@ -198,24 +198,35 @@ int br_keyring_file_write(const char *path, struct bruit_bytes text, char why[BR
 
 /* ------------------------------------------------------------------ both files at the start */
 
+static int check_tags_rival(const struct br_options *options, char *why)
+{
+    if (options->tags_file == NULL || (options->tags.count == 0 && options->role == NULL))
+        return 0;
+    return br_why(why, BRUIT_EINVAL,
+                  "Tags config not allowed while using tag files: move the tags into '%.300s'",
+                  options->tags_file);
+}
+
+int br_options_check_rivals(const struct br_options *options, char why[BR_WHY_MAX])
+{
+    int error = check_tags_rival(options, why);
+    if (error != 0 || options->keyring_file == NULL || options->key_size == 0)
+        return error;
+    return br_why(why, BRUIT_EINVAL,
+                  "Encryption key not allowed while using a keyring: move the key into '%.300s'",
+                  options->keyring_file);
+}
+
 int br_options_load(struct br_options *options, struct br_options_restored *restored, char why[BR_WHY_MAX])
 {
     BR_ASSERT(options->keyring == NULL);
-    int error = 0;
     *restored = (struct br_options_restored){.tags = 0};
-    if (options->tags_file != NULL && (options->tags.count > 0 || options->role != NULL))
-        return br_why(why, BRUIT_EINVAL,
-                      "Tags config not allowed while using tag files: move the tags into '%.300s'",
-                      options->tags_file);
-    if (options->tags_file != NULL)
+    int error = br_options_check_rivals(options, why);
+    if (error == 0 && options->tags_file != NULL)
         error = br_tags_file_read(options->tags_file, (unsigned)options->protocol, options->meta,
                                   &options->meta_size, &restored->tags, &restored->has_tags, why);
     if (error != 0 || options->keyring_file == NULL)
         return error;
-    if (options->key_size > 0)
-        return br_why(why, BRUIT_EINVAL,
-                      "Encryption key not allowed while using a keyring: move the key into '%.300s'",
-                      options->keyring_file);
     options->keyring = calloc(1, sizeof *options->keyring);
     if (options->keyring == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");

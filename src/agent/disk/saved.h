@@ -40,6 +40,9 @@ struct br_options_restored {
     size_t keys;
 };
 
+/* Refuses tags beside a tags file, and a key beside a keyring file. Part of br_options_load. */
+int br_options_check_rivals(const struct br_options *options, char why[BR_WHY_MAX]);
+
 /*
  * Reads the tags file and the keyring file, after br_options_check and before br_options_check_start. Returns 0, or an
  * error with a sentence in `why`.

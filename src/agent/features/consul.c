@@ -5,8 +5,6 @@
 #include "agent/features/catalog.h"
 #include "base/time.h"
 
-#include <signal.h>
-
 struct consul_feature {
     struct br_consul consul; /* first, because the handlers take the feature's state for it */
     struct br_catalog_watch watch;
@@ -96,12 +94,6 @@ static void stop_consul(struct br_agent *agent)
     br_consul_free_results(br_feature_state(agent, &br_feature_consul));
 }
 
-static void handle_reload(struct br_http_request *request)
-{
-    if (request->agent->state >= BR_AGENT_LEAVING || raise(SIGHUP) != 0)
-        br_http_fail(request, 503, "This agent is leaving the cluster");
-}
-
 static void handle_leave(struct br_http_request *request)
 {
     int error = request->agent->state >= BR_AGENT_LEAVING ? 0 : br_leave_start(request->agent);
@@ -148,7 +140,6 @@ static const struct br_http_route routes[] = {
     ROUTE(BR_HTTP_PUT, "agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
     ROUTE(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
     PUT("agent/check/update/*", br_consul_update_check),
-    PUT("agent/reload", handle_reload),
     PUT("agent/leave", handle_leave),
 
     GET("kv/*", br_consul_get_kv),

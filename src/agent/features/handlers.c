@@ -2,6 +2,7 @@
 #include "agent/features/list.h"
 
 #include "agent/events/handler.h"
+#include "agent/features/reload.h"
 
 /* Sends a script's output as the response to its query. Only the first response to a query succeeds. */
 static void respond_with_output(void *context, uint64_t query, struct bruit_bytes name,
@@ -36,7 +37,7 @@ static int open_handlers(struct br_agent *agent)
 static void reload_handlers(struct br_agent *agent, struct br_options *fresh)
 {
     if (br_handlers_set(br_feature_state(agent, &br_feature_handlers), &fresh->scripts) != 0)
-        BR_LOG(agent, ERROR, "the event handlers stay as they were: out of memory");
+        br_reload_fail(agent, "The event handlers stay as they were: out of memory");
 }
 
 /* Queues an event for the scripts, with our current tags for their environment. */

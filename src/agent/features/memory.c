@@ -1,9 +1,9 @@
 /* Keeps the process within its container's memory, and returns the memory of past bursts to the system. */
 #include "agent/features/list.h"
 
+#include "agent/config/cgroup.h"
+
 #include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -23,28 +23,11 @@ struct memory {
     uv_timer_t trim_timer;
 };
 
-/* Reads the first line of a file that begins with `prefix`, without its newline. */
-static bool read_line_of(const char *path, const char *prefix, char line[PATH_MAX])
-{
-    FILE *file = fopen(path, "re");
-    bool is_found = false;
-    if (file == NULL)
-        return false;
-    while (!is_found && fgets(line, PATH_MAX, file) != NULL)
-        is_found = strncmp(line, prefix, strlen(prefix)) == 0;
-    (void)fclose(file);
-    if (is_found)
-        line[strcspn(line, "\n")] = 0;
-    return is_found;
-}
-
 /* The limit of our control group in bytes, or 0. libuv before 1.45 knows only control groups of version 1. */
 static uint64_t container_limit(void)
 {
-    char line[PATH_MAX], path[PATH_MAX + 32];
-    (void)snprintf(path, sizeof path, "/sys/fs/cgroup%s/memory.max",
-                   read_line_of("/proc/self/cgroup", "0::", line) ? line + 3 : "");
-    return read_line_of(path, "", line) ? strtoull(line, NULL, 10) : uv_get_constrained_memory();
+    uint64_t limit = br_cgroup_memory_limit("/sys/fs/cgroup", "/proc/self/cgroup");
+    return limit != 0 ? limit : uv_get_constrained_memory();
 }
 
 /* Runs after the store has loaded, so that a state.db above the lower limits still opens. */

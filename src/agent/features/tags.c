@@ -2,6 +2,7 @@
 #include "agent/features/list.h"
 
 #include "agent/disk/saved.h"
+#include "agent/features/reload.h"
 
 /* What a call waits for; its `id`. */
 enum { AWAITS_BROADCAST, AWAITS_DISK };
@@ -114,7 +115,7 @@ static void reload_tags(struct br_agent *agent, struct br_options *fresh)
     if (error == 0)
         error = bruit_set_meta(agent->engine, br_bytes(fresh->meta, fresh->meta_size), br_agent_now(agent));
     if (error != 0)
-        br_log_note(&agent->log, "Failed to update tags: %s", why[0] != 0 ? why : br_agent_strerror(error));
+        br_reload_fail(agent, "Failed to update tags: %s", why[0] != 0 ? why : br_agent_strerror(error));
     br_agent_kick(agent);
 }
 

@@ -1,6 +1,8 @@
 /* What happens between the headers of a request and its handler: routing, rights and limits. */
 #include "agent/http/connection.h"
 
+#include <strings.h>
+
 #define PARAMS_MAX 64
 #define SMALL_BODY_MAX 8192
 
@@ -103,9 +105,47 @@ bool br_http_admit_target(const struct br_http_connection *connection, const cha
     return false;
 }
 
+struct head_survey {
+    unsigned host_count;
+    const char *length; /* the first Content-Length, or NULL */
+    bool has_other_length, has_encoding, has_blank_in_name;
+};
+
+/* Also cuts the blanks off the end of a value, which are no part of it (RFC 9110, section 5.5). */
+static int survey_header(void *context, int kind, const char *name, char *value)
+{
+    struct head_survey *survey = context;
+    (void)kind;
+    for (size_t size = value == NULL ? 0 : strlen(value); size > 0 && strchr(" \t", value[size - 1]) != NULL;)
+        value[--size] = 0;
+    survey->host_count += strcasecmp(name, "Host") == 0;
+    survey->has_encoding |= strcasecmp(name, "Transfer-Encoding") == 0;
+    survey->has_blank_in_name |= strpbrk(name, " \t") != NULL;
+    if (value != NULL && strcasecmp(name, "Content-Length") == 0) {
+        survey->has_other_length |= survey->length != NULL && strcmp(survey->length, value) != 0;
+        survey->length = value;
+    }
+    return BR_MHD_YES;
+}
+
+/* A proxy could read such a request differently (RFC 9112, sections 3.2, 5.1, 6.3). libmicrohttpd 0.9.75 takes it. */
+static const char *find_ambiguity(const struct br_http_connection *connection)
+{
+    struct head_survey survey = {.length = NULL};
+    (void)br_mhd.get_connection_values(connection->handle, BR_MHD_HEADER_KIND, survey_header, &survey);
+    if (survey.has_blank_in_name)
+        return "The name of a header must have no blank";
+    if (survey.host_count > 1)
+        return "A request may have only one Host header";
+    if (survey.has_other_length || (survey.length != NULL && survey.has_encoding))
+        return "Send either one Content-Length or Transfer-Encoding";
+    return NULL;
+}
+
 /* The checks that do not depend on the route. */
 static bool admit_head(struct br_http_connection *connection)
 {
+    const char *ambiguity = find_ambiguity(connection);
     struct br_http_request *request = &connection->request;
     const size_t *size =
         br_mhd.get_connection_info(connection->handle, BR_MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
@@ -120,6 +160,8 @@ static bool admit_head(struct br_http_connection *connection)
         br_http_fail(request, 431,
                      "The URL and the headers may have %d bytes in all: shorten them, or clear cookies",
                      BR_HTTP_HEAD_MAX);
+    else if (ambiguity != NULL)
+        br_http_fail(request, 400, "%s", ambiguity);
     else if (connection->target.size == 0)
         br_http_fail(request, 400,
                      "Invalid URL: %% needs two hexadecimal digits other than 00; write %% itself as %%25");

@@ -18,6 +18,7 @@ static const struct br_library_function functions[] = {
     FUNCTION(add_connection),
     FUNCTION(get_connection_info),
     FUNCTION(lookup_connection_value),
+    FUNCTION(get_connection_values),
     FUNCTION(suspend_connection),
     FUNCTION(resume_connection),
     FUNCTION(create_response_from_buffer),

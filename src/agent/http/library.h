@@ -44,6 +44,8 @@ struct MHD_Response;
 typedef int br_mhd_request_fn(void *server, struct MHD_Connection *handle, const char *path,
                               const char *method, const char *version, const char *data, size_t *size,
                               void **context);
+/* `value` lies in the connection's own buffer. */
+typedef int br_mhd_value_fn(void *context, int kind, const char *name, char *value);
 typedef ssize_t br_mhd_reader_fn(void *context, uint64_t position, char *buffer, size_t capacity);
 
 /* The functions for information return the address of a value whose type depends on the question. */
@@ -56,11 +58,12 @@ struct br_mhd {
     int (*add_connection)(struct MHD_Daemon *, int, const struct sockaddr *, socklen_t);
     const void *(*get_connection_info)(struct MHD_Connection *, int, ...);
     const char *(*lookup_connection_value)(struct MHD_Connection *, int, const char *);
+    int (*get_connection_values)(struct MHD_Connection *, int, br_mhd_value_fn *, void *);
     void (*suspend_connection)(struct MHD_Connection *);
     void (*resume_connection)(struct MHD_Connection *);
     struct MHD_Response *(*create_response_from_buffer)(size_t, const void *, int);
     struct MHD_Response *(*create_response_from_callback)(uint64_t, size_t, br_mhd_reader_fn *, void *,
-                                                          void *);
+                                                          void (*)(void *));
     int (*add_response_header)(struct MHD_Response *, const char *, const char *);
     int (*queue_response)(struct MHD_Connection *, unsigned, struct MHD_Response *);
     void (*destroy_response)(struct MHD_Response *);

@@ -7,6 +7,12 @@
 
 #define STREAM_BLOCK_SIZE 4096
 
+/*
+ * A larger body is sent in blocks. The library serves each connection once in a turn of the loop, and the kernel takes
+ * megabytes in one call. So a hundred readers of a large answer would otherwise hold the loop for seconds.
+ */
+#define BODY_BLOCK_SIZE ((size_t)64 * 1024)
+
 struct br_http_answer {
     struct br_http *http;
     struct MHD_Response *response;
@@ -99,6 +105,13 @@ static void indent_json(struct br_blob *json)
     *json = out;
 }
 
+/* The library asks for no more than the body has left. */
+static ssize_t read_body_block(void *body, uint64_t position, char *buffer, size_t capacity)
+{
+    memcpy(buffer, (const char *)body + position, capacity);
+    return (ssize_t)capacity;
+}
+
 /* Moves the body into a response of the library, and adds its memory to `size`. Returns NULL without memory. */
 static struct MHD_Response *create_response(struct br_http_connection *connection, size_t *size)
 {
@@ -121,7 +134,10 @@ static struct MHD_Response *create_response(struct br_http_connection *connectio
     br_blob_trim(body);
     *size += body->size;
     struct MHD_Response *response =
-        br_mhd.create_response_from_buffer(body->size, body->data, BR_MHD_RESPMEM_MUST_FREE);
+        body->size > 2 * BODY_BLOCK_SIZE
+            ? br_mhd.create_response_from_callback(body->size, BODY_BLOCK_SIZE, read_body_block, body->data,
+                                                   free)
+            : br_mhd.create_response_from_buffer(body->size, body->data, BR_MHD_RESPMEM_MUST_FREE);
     if (response != NULL)
         *body = BR_BLOB_EMPTY;
     return response;

@@ -54,18 +54,22 @@ static bool send_packet(struct br_syslog *syslog, char *packet, size_t size)
     return sent == (ssize_t)size;
 }
 
+int br_syslog_facility(const char *name, char why[BR_WHY_MAX])
+{
+    for (size_t i = 0; i < sizeof facilities / sizeof facilities[0]; i++)
+        if (strcasecmp(name, facilities[i]) == 0)
+            return (int)i;
+    (void)snprintf(why, BR_WHY_MAX, "invalid syslog facility: %.60s: write DAEMON, USER, or LOCAL0 to LOCAL7",
+                   name);
+    return BRUIT_EINVAL;
+}
+
 int br_syslog_open(struct br_syslog *out, const char *facility, const char *path, char why[BR_WHY_MAX])
 {
     static const char *const usual[] = {"/dev/log", "/var/run/syslog", "/var/run/log"};
-    *out = (struct br_syslog){.fd = -1, .facility = -1};
-    for (size_t i = 0; i < sizeof facilities / sizeof facilities[0]; i++)
-        if (strcasecmp(facility, facilities[i]) == 0)
-            out->facility = (int)i;
-    if (out->facility < 0) {
-        (void)snprintf(why, BR_WHY_MAX,
-                       "invalid syslog facility: %.60s: write DAEMON, USER, or LOCAL0 to LOCAL7", facility);
+    *out = (struct br_syslog){.fd = -1, .facility = br_syslog_facility(facility, why)};
+    if (out->facility < 0)
         return BRUIT_EINVAL;
-    }
     for (size_t i = 0; i < sizeof usual / sizeof usual[0] && out->fd < 0; i++) {
         out->path = path == NULL ? usual[i] : path;
         dial(out);

@@ -25,6 +25,9 @@ struct br_syslog {
 int br_syslog_open(struct br_syslog *out, const char *facility, const char *path, char why[BR_WHY_MAX]);
 void br_syslog_close(struct br_syslog *syslog);
 
+/* The number of a facility, or BRUIT_EINVAL with a sentence in `why`. */
+int br_syslog_facility(const char *name, char why[BR_WHY_MAX]);
+
 /* One line of the log, in the shape of br_log.sink. */
 void br_syslog_line(void *syslog, const struct br_log_line *line);
 

@@ -34,7 +34,8 @@ void br_prom_label(struct br_prom *prom, const char *label, struct bruit_bytes t
     for (size_t i = 0, size; i<text.size; i += size> 0 ? size : 1) {
         uint8_t first = text.data[i];
         size = br_rune_size(br_bytes(text.data + i, text.size - i));
-        if (size == 0 || first < ' ')
+        bool looks_escaped = first == '\\' && i + 1 < text.size && text.data[i + 1] == 'x';
+        if (size == 0 || first < ' ' || looks_escaped) /* two texts must not give one series */
             br_blob_printf(prom->out, "\\\\x%02x", first);
         else if (first == '"' || first == '\\')
             br_blob_printf(prom->out, "\\%c", first);

@@ -138,7 +138,9 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
     service->view = view;
     service->lists = lists;
     service->definition = json_incref(definition);
+    local->definitions_size -= service->size;
     service->size = json_dumpb(definition, NULL, 0, JSON_COMPACT);
+    local->definitions_size += service->size;
     service->origin = origin;
     return true;
 }
@@ -160,6 +162,7 @@ void br_local_drop_service(struct br_local *local, struct br_local_service *serv
         br_local_wake(local, 0);
     }
     note_unsaved(local, service->origin);
+    local->definitions_size -= service->size;
     json_decref(service->definition);
     free(service->lists);
     free(service->checks);
@@ -197,7 +200,9 @@ static void redefine_check(struct br_local_check *check, json_t *definition)
     struct bruit_check *view = br_local_check_view(check);
     json_decref(check->definition);
     check->definition = json_incref(definition);
+    check->local->definitions_size -= check->size;
     check->size = json_dumpb(definition, NULL, 0, JSON_COMPACT);
+    check->local->definitions_size += check->size;
     check->id = view->id = br_schema_text(definition, "id");
     view->name = br_schema_text(definition, "name");
     view->type = br_check_definition_type(definition);
@@ -246,6 +251,7 @@ void br_local_drop_check(struct br_local_check *check)
             (--service->view.check_count - place) * sizeof *service->checks);
     service->publish_at = 0;
     local->alias_count -= check->is_alias;
+    local->definitions_size -= check->size;
     note_unsaved(local, check->origin);
     br_runner_stop(check->runner);
     json_decref(check->definition);

@@ -95,26 +95,49 @@ static void add_check_to_record(struct totals *totals, const json_t *check)
     add_to_record(totals, br_schema_text(check, "service_id"), check_record_size(check));
 }
 
+/* An entry that the change replaces or drops leaves the totals. Others count for their record, if that changes. */
+static void review_service(const struct change *change, const struct br_local_service *service,
+                           struct totals *totals)
+{
+    const char *id = service->view.id;
+    if (br_schema_has(change->services, id) || drops_service(change, service)) {
+        totals->services--;
+        totals->size -= service->size;
+    } else if (br_schema_has(totals->records, id)) {
+        add_to_record(totals, id, service->size);
+    }
+}
+
+static void review_check(const struct change *change, const struct br_local_check *check,
+                         struct totals *totals)
+{
+    if (br_schema_has(change->checks, check->id) || drops_check(change, check)) {
+        totals->checks--;
+        totals->size -= check->size;
+    } else if (br_schema_has(totals->records, check->service->view.id)) {
+        add_check_to_record(totals, check->definition);
+    }
+}
+
+/* A client's change concerns only the services that it names, so its cost does not grow with the others. */
 static void count_remaining_entries(const struct br_local *local, const struct change *change,
                                     struct totals *totals)
 {
-    for (size_t i = 0; i < local->service_count; i++) {
-        const struct br_local_service *service = local->services[i];
-        if (br_schema_has(change->services, service->view.id) || drops_service(change, service))
-            continue;
-        totals->services += i > 0;
-        totals->size += service->size;
-        if (br_schema_has(totals->records, service->view.id))
-            add_to_record(totals, service->view.id, service->size);
-    }
-    for (size_t i = 0; i < local->check_count; i++) {
-        const struct br_local_check *check = local->checks[i];
-        if (br_schema_has(change->checks, check->id) || drops_check(change, check))
-            continue;
-        totals->checks++;
-        totals->size += check->size;
-        if (br_schema_has(totals->records, check->service->view.id))
-            add_check_to_record(totals, check->definition);
+    bool is_reload = change->origin == BR_FROM_FILE;
+    totals->services += local->service_count - (local->service_count > 0); /* without the node */
+    totals->checks += local->check_count;
+    totals->size += local->definitions_size;
+    for (size_t i = 0; is_reload && i < local->service_count; i++)
+        review_service(change, local->services[i], totals);
+    for (size_t i = 0; is_reload && i < local->check_count; i++)
+        review_check(change, local->checks[i], totals);
+    for (void *at = is_reload ? NULL : json_object_iter(totals->records); at != NULL;
+         at = json_object_iter_next(totals->records, at)) {
+        const struct br_local_service *service = br_local_service(local, json_object_iter_key(at));
+        if (service != NULL)
+            review_service(change, service, totals);
+        for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
+            review_check(change, br_local_check(local, service->checks[i].id), totals);
     }
 }
 
@@ -149,6 +172,20 @@ static int validate_limits(const struct br_local *local, const struct change *ch
     return 0;
 }
 
+/* A service that lost a check to another one would pass unchecked. */
+static int validate_check_owner(const struct br_local *local, const struct change *change,
+                                const json_t *check, char *why)
+{
+    const struct br_local_check *old = br_local_check(local, br_schema_text(check, "id"));
+    const char *owner = old == NULL ? NULL : old->service->view.id;
+    if (old == NULL || strcmp(owner, br_schema_text(check, "service_id")) == 0 || drops_check(change, old) ||
+        (drops_service(change, old->service) && !br_schema_has(change->services, owner)))
+        return 0;
+    return br_why(why, BRUIT_EINVAL,
+                  "The check ID \"%s\" belongs to %s%s: choose another ID, or deregister that check",
+                  SHOWN(old->id), owner[0] == 0 ? "the node" : "the service ", SHOWN(owner));
+}
+
 static int validate_change(const struct br_local *local, const struct change *change,
                            const struct br_options *options, char *why)
 {
@@ -162,6 +199,8 @@ static int validate_change(const struct br_local *local, const struct change *ch
         int error = has_service
                         ? br_local_validate_check(check, change->origin, options, why)
                         : br_why(why, BRUIT_ENOENT, "ServiceID \"%s\" does not exist", SHOWN(service));
+        if (error == 0)
+            error = validate_check_owner(local, change, check, why);
         if (error != 0 && br_schema_has(change->places, id))
             return br_why(why, error, "%s: see the check in %s", why, br_schema_text(change->places, id));
         if (error != 0)
@@ -194,16 +233,44 @@ static int define_node(const struct br_options *options, json_t **node, char *wh
     return 0;
 }
 
-int br_local_validate_options(const struct br_options *options, char why[BR_WHY_MAX])
+int br_local_validate_options(const struct br_local *local, const struct br_options *options,
+                              char why[BR_WHY_MAX])
 {
     struct change change = make_change(options->files.definitions, BR_FROM_FILE, false);
     json_t *node = NULL;
     int error = define_node(options, &node, why);
     json_decref(node);
-    return error != 0 ? error : validate_change(&(struct br_local){.agent = NULL}, &change, options, why);
+    return error != 0 ? error : validate_change(local, &change, options, why);
 }
 
 /* ------------------------------------------------------------------ applying */
+
+static void drop_unnamed_check(const struct change *change, struct br_local_check *check)
+{
+    if (drops_check(change, check) && !br_schema_has(change->checks, check->id))
+        br_local_drop_check(check);
+}
+
+static void drop_unnamed_entries(struct br_local *local, const struct change *change)
+{
+    const char *id;
+    json_t *value;
+    if (change->origin == BR_FROM_CLIENT) {
+        json_object_foreach(change->services, id, value)
+        {
+            const struct br_local_service *service = br_local_service(local, id);
+            for (size_t i = service == NULL ? 0 : service->view.check_count; i-- > 0;)
+                drop_unnamed_check(change, br_local_check(local, service->checks[i].id));
+        }
+        return;
+    }
+    for (size_t i = local->check_count; i-- > 0;)
+        drop_unnamed_check(change, local->checks[i]);
+    for (size_t i = local->service_count; i-- > 0;)
+        if (drops_service(change, local->services[i]) &&
+            !br_schema_has(change->services, local->services[i]->view.id))
+            br_local_drop_service(local, local->services[i]);
+}
 
 /* The caller publishes afterwards, so no member sees a service without its checks. */
 static int apply_change(struct br_local *local, const struct change *change, char *why)
@@ -211,13 +278,7 @@ static int apply_change(struct br_local *local, const struct change *change, cha
     const char *id;
     json_t *value;
     bool is_complete = true;
-    for (size_t i = local->check_count; i-- > 0;)
-        if (drops_check(change, local->checks[i]) && !br_schema_has(change->checks, local->checks[i]->id))
-            br_local_drop_check(local->checks[i]);
-    for (size_t i = local->service_count; i-- > 0;)
-        if (drops_service(change, local->services[i]) &&
-            !br_schema_has(change->services, local->services[i]->view.id))
-            br_local_drop_service(local, local->services[i]);
+    drop_unnamed_entries(local, change);
     json_object_foreach(change->services, id, value)
     {
         is_complete = is_complete && br_local_put_service(local, value, change->origin);

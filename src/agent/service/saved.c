@@ -140,6 +140,20 @@ void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter
 
 /* ------------------------------------------------------------------ at the start */
 
+/* A file has given the check's ID to another service meanwhile. Without its check this one would pass. */
+static bool rename_check(struct br_local *local, json_t *check, const struct br_local_service *service)
+{
+    char id[sizeof "service:" + BRUIT_SERVICE_ID_MAX + 32];
+    unsigned number = 0;
+    do
+        (void)snprintf(id, sizeof id, "service:%s:renamed-%u", service->view.id, ++number);
+    while (br_local_check(local, id) != NULL);
+    BR_LOG(local->agent, WARN,
+           "A file defines the check %s for another service, so the registered one is now %s",
+           BR_ESCAPED(br_bytes_string(br_schema_text(check, "id"))), BR_ESCAPED(br_bytes_string(id)));
+    return json_object_set_new(check, "id", json_string(id)) == 0;
+}
+
 /* Checks and maintenance of a service that the files no longer define are dropped. Returns false without memory. */
 static bool restore_entries(struct br_local *local, json_t *set, json_t *maintenance)
 {
@@ -155,9 +169,12 @@ static bool restore_entries(struct br_local *local, json_t *set, json_t *mainten
     {
         const struct br_local_service *service = br_local_service(local, br_schema_text(value, "service_id"));
         (void)json_object_del(value, "status");
-        if (service != NULL && service->view.check_count < BRUIT_SERVICE_ITEMS_MAX &&
-            br_local_check(local, id) == NULL)
-            is_complete &= br_local_put_check(local, value, BR_FROM_CLIENT);
+        const struct br_local_check *rival = br_local_check(local, id);
+        if (service == NULL || service->view.check_count >= BRUIT_SERVICE_ITEMS_MAX ||
+            (rival != NULL && rival->service == service))
+            continue;
+        is_complete &= (rival == NULL || rename_check(local, value, service)) &&
+                       br_local_put_check(local, value, BR_FROM_CLIENT);
     }
     json_object_foreach(maintenance, id, value)
     {

@@ -68,8 +68,9 @@ struct br_local {
     struct br_local_service **services;                          /* sorted by ID; the first is the node */
     struct br_local_check **checks;                              /* sorted by ID */
     size_t service_count, check_count, alias_count;
-    struct br_runners *runners;   /* NULL until a check needs them */
-    struct br_local_store *store; /* NULL without -data-dir */
+    size_t definitions_size;        /* the sum of their `size` */
+    struct br_runners *runners;     /* NULL until a check needs them */
+    struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
     bruit_time hold_until;          /* when pending checks count as critical, or BRUIT_NEVER */
     uv_timer_t timer;
@@ -79,8 +80,9 @@ struct br_local {
 
 /* ------------------------------------------------------------------ local.c */
 
-/* Checks the definitions of the configuration files as a whole, without an agent. */
-int br_local_validate_options(const struct br_options *options, char why[BR_WHY_MAX]);
+/* Checks the definitions of the configuration files as a whole, as a change of `local`, which may be all zero. */
+int br_local_validate_options(const struct br_local *local, const struct br_options *options,
+                              char why[BR_WHY_MAX]);
 
 /* Starts with the definitions of the files and of -data-dir. `agent` and `catalog` are set, and the rest is zero. */
 int br_local_open(struct br_local *local, char why[BR_WHY_MAX]);

@@ -1,0 +1,54 @@
+/* Settings that need a restart; see changes.h. */
+#include "agent/config/changes.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static bool is_reloaded(const char *key)
+{
+    return strncmp(key, "dns_config.", 11) == 0 ||
+           br_word_is_one_of(key,
+                             "log_level|event_handlers|tags|role|leave_on_terminate|skip_leave_on_interrupt|"
+                             "node_meta|enable_script_checks|enable_local_script_checks|domain|alt_domain|"
+                             "recursors");
+}
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static bool is_same_list(const struct br_values *a, const struct br_values *b)
+{
+    size_t i = 0;
+    while (i < a->count && i < b->count && is_same_text(a->items[i], b->items[i]))
+        i++;
+    return i == a->count && i == b->count;
+}
+
+static bool is_same_value(enum br_flag_kind kind, const void *a, const void *b)
+{
+    switch (kind) {
+    case BR_FLAG_TEXT: return is_same_text(*(const char *const *)a, *(const char *const *)b);
+    case BR_FLAG_SWITCH: return *(const bool *)a == *(const bool *)b;
+    case BR_FLAG_LIST: return is_same_list(a, b);
+    default: return memcmp(a, b, sizeof(uint64_t)) == 0; /* numbers and durations have 64 bits */
+    }
+}
+
+void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh,
+                              br_options_note_fn note, void *context)
+{
+    char sentence[BR_WHY_MAX];
+    const struct br_option *option;
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++) {
+        size_t offset = option->flag.offset;
+        if (option->key == NULL || is_reloaded(option->key) ||
+            offset == offsetof(struct br_options, ignored) ||
+            is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset))
+            continue;
+        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' takes effect only after a restart",
+                       option->key);
+        note(context, sentence);
+    }
+}

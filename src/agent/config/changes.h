@@ -1,0 +1,11 @@
+/* Which changed settings a reload does not apply. */
+#ifndef BR_AGENT_CONFIG_CHANGES_H
+#define BR_AGENT_CONFIG_CHANGES_H
+
+#include "agent/config/options.h"
+
+/* Warns about each key that differs between the running agent and a reload, and that only a start applies. */
+void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh,
+                              br_options_note_fn note, void *context);
+
+#endif

@@ -1,0 +1,126 @@
+/*
+ * Repeated and lost settings; see repeats.h.
+ *
+ * Scripts rely on Serf's rules: the last flag wins, and false overrides nothing. So these cases are only warnings.
+ */
+#include "agent/config/repeats.h"
+
+#include "text/blob.h"
+
+#include <stdio.h>
+
+/* A flag of the command line, with its value. */
+struct given {
+    const struct br_option *option; /* NULL at the end */
+    const char *value;
+};
+
+/* Takes the flag at `*at`. The parser has accepted all of them. */
+static struct given next_given(const struct br_options *options, int *at)
+{
+    struct given given = {.option = NULL};
+    const char *word = *at < options->flag_count ? options->flags[(*at)++] : "--";
+    word += strspn(word, "-");
+    size_t size = strcspn(word, "=");
+    for (size_t i = 0; (given.option = br_option_at(i)) != NULL; i++) {
+        const char *name = given.option->flag.name;
+        if (name != NULL && strlen(name) == size && strncmp(name, word, size) == 0)
+            break;
+    }
+    if (given.option == NULL || word[size] == '=')
+        given.value = word + size + (word[size] == '=');
+    else
+        given.value = given.option->flag.kind == BR_FLAG_SWITCH ? "true" : options->flags[(*at)++];
+    return given;
+}
+
+/* An empty value turns the earlier ones off, as it does for other flags. */
+static bool join_values(struct br_options *options, const char *name, const char **text,
+                        struct br_blob *joined)
+{
+    struct given given;
+    for (int at = 0; (given = next_given(options, &at)).option != NULL;) {
+        if (strcmp(given.option->flag.name, name) != 0)
+            continue;
+        if (given.value[0] == 0)
+            joined->size = 0;
+        br_blob_printf(joined, "%s%s", joined->size > 0 ? " " : "", given.value);
+    }
+    if (joined->size > 0)
+        *text = br_blob_string(joined);
+    return !joined->failed;
+}
+
+bool br_options_join_repeats(struct br_options *options)
+{
+    return join_values(options, "http-addr", &options->http_addr, &options->joined_addrs[0]) &&
+           join_values(options, "dns-addr", &options->dns_addr, &options->joined_addrs[1]);
+}
+
+static bool is_on(const struct br_options *options, const struct br_option *option)
+{
+    return option->flag.kind == BR_FLAG_SWITCH &&
+           option->flag.offset != offsetof(struct br_options, ignored) &&
+           *(const bool *)((const char *)options + option->flag.offset);
+}
+
+/* Values may be secrets, so the sentences have none. */
+static void note_lost_flag(const struct br_options *options, const struct br_option *option,
+                           br_options_note_fn note, void *context)
+{
+    char sentence[BR_WHY_MAX];
+    struct given given;
+    const char *last = NULL, *name = option->flag.name;
+    bool differs = false;
+    for (int at = 0; (given = next_given(options, &at)).option != NULL;) {
+        if (given.option != option)
+            continue;
+        differs |= last != NULL && strcmp(last, given.value) != 0;
+        last = given.value;
+    }
+    if (last != NULL && is_on(options, option) && strchr("0fF", last[0]) != NULL)
+        (void)snprintf(sentence, sizeof sentence, "Warning: -%s=false does not turn off what a file turns on",
+                       name);
+    else if (differs && option->flag.kind != BR_FLAG_LIST && !br_word_is_one_of(name, "http-addr|dns-addr"))
+        (void)snprintf(sentence, sizeof sentence,
+                       "Warning: -%s is given more than once: only the last value counts", name);
+    else
+        return;
+    note(context, sentence);
+}
+
+static void note_lost_key(const struct br_options *options, const struct br_option *option,
+                          br_options_note_fn note, void *context)
+{
+    char sentence[BR_WHY_MAX];
+    const struct br_config_value *last = options->files.values;
+    while (last != NULL && last->option != option)
+        last = last->next;
+    if (last == NULL || option->flag.kind != BR_FLAG_SWITCH)
+        return;
+    bool is_true = last->bytes[0] != 0, has_flag = false;
+    struct given given;
+    for (int at = 0; (given = next_given(options, &at)).option != NULL;)
+        has_flag |= given.option == option;
+    if (is_true || has_flag || !is_on(options, option))
+        return;
+    (void)snprintf(sentence, sizeof sentence,
+                   "Warning: '%s' in line %d of '%.300s' does not turn off what an earlier file turns on",
+                   option->key, last->line, last->path);
+    note(context, sentence);
+}
+
+void br_options_note_lost_values(const struct br_options *options, br_options_note_fn note, void *context)
+{
+    const struct br_option *option;
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++) {
+        if (option->flag.name != NULL)
+            note_lost_flag(options, option, note, context);
+        note_lost_key(options, option, note, context);
+    }
+    if (options->dns_addr == NULL && (options->recursors.count > 0 || options->alt_domain != NULL))
+        note(context, "Warning: -recursor and -alt-domain do nothing without -dns-addr");
+    if (options->http_addr == NULL &&
+        (options->http_token_file != NULL || options->http_allow_hosts.count > 0))
+        note(context, "Warning: -http-token-file and -http-allow-host do nothing without -http-addr");
+}

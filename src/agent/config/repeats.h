@@ -1,0 +1,16 @@
+/* Settings that are given more than once, or that have no effect. */
+#ifndef BR_AGENT_CONFIG_REPEATS_H
+#define BR_AGENT_CONFIG_REPEATS_H
+
+#include "agent/config/options.h"
+
+/*
+ * Looks at the command line once more, after it was parsed without an error. Joins the values of a repeated -http-addr
+ * or -dns-addr. Returns false without memory.
+ */
+bool br_options_join_repeats(struct br_options *options);
+
+/* Warns about each value that the merged options do not have, although it was the last word on its setting. */
+void br_options_note_lost_values(const struct br_options *options, br_options_note_fn note, void *context);
+
+#endif

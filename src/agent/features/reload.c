@@ -1,0 +1,221 @@
+/*
+ * Reloads the configuration after SIGHUP, PUT /v1/agent/reload or the RPC command (docs/internals/wire/serf-agent.md
+ * section 4.3). A job reads the files; then they are validated, and only then applied.
+ *
+ *     reload   -> {Warnings: [...]}
+ *
+ * A client gets the result of a reload that began after its request.
+ */
+#include "agent/features/reload.h"
+
+#include "agent/config/changes.h"
+#include "agent/dns/zone.h"
+#include "agent/features/catalog.h"
+#include "agent/features/list.h"
+#include "agent/http/server.h"
+#include "agent/service/state.h"
+
+#include <stdlib.h>
+
+#define HTTP_TIMEOUT (30 * BRUIT_SECOND)
+#define LEAVING "This agent is leaving the cluster"
+
+struct br_reload_attempt {
+    struct br_job job;
+    struct br_agent *agent;
+    const char *token_file; /* or NULL */
+    struct br_options fresh;
+    struct br_blob tokens;
+    struct br_blob warnings; /* each ends with a zero byte */
+    struct br_list requests;
+    char why[BR_WHY_MAX]; /* the first failure, or empty */
+};
+
+#define EACH_WARNING(text, attempt)                                                                \
+    for (const char *text = (const char *)(attempt)->warnings.data;                                \
+         text != NULL && text < (const char *)(attempt)->warnings.data + (attempt)->warnings.size; \
+         text += strlen(text) + 1)
+
+static void keep_warning(void *attempt, const char *sentence)
+{
+    br_blob_add(&((struct br_reload_attempt *)attempt)->warnings, br_bytes(sentence, strlen(sentence) + 1));
+}
+
+/* Reads the same command line and the same files again, on the job's thread. */
+static void read_fresh_options(void *context)
+{
+    struct br_reload_attempt *attempt = context;
+    char *why = attempt->why;
+    if (br_options_parse(&attempt->fresh, attempt->agent->argc, attempt->agent->argv, why) != BR_FLAGS_OK ||
+        br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
+        return;
+    if (attempt->token_file != NULL && br_read_http_tokens(attempt->token_file, &attempt->tokens, why) != 0)
+        (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", why);
+    else
+        why[0] = 0;
+}
+
+static int validate_fresh_options(struct br_agent *agent, const struct br_options *fresh,
+                                  char why[BR_WHY_MAX])
+{
+    struct br_dns_zone zone;
+    if (agent->state >= BR_AGENT_LEAVING)
+        return br_why(why, BRUIT_ECLOSED, LEAVING);
+    if (br_agent_dns_stats(agent) != NULL) {
+        int error = br_dns_zone_init(&zone, fresh, why);
+        if (error != 0)
+            return br_why(why, error, "The DNS settings stay as they were: %s", why);
+        br_dns_zone_fini(&zone);
+    }
+    int error = br_local_validate_options(br_agent_local(agent), fresh, why);
+    return error == 0 ? 0 : br_why(why, error, "Failed to reload services: %s", why);
+}
+
+void br_reload_fail(struct br_agent *agent, const char *format, ...)
+{
+    struct br_reload_attempt *attempt =
+        ((struct br_reload *)br_feature_state(agent, &br_feature_signals))->attempt;
+    struct br_blob text = BR_BLOB_EMPTY;
+    BR_ASSERT(attempt != NULL);
+    BR_BLOB_FORMAT(&text, format);
+    br_log_note(&agent->log, "%s", br_blob_string(&text));
+    if (attempt->why[0] == 0)
+        (void)br_why(attempt->why, BRUIT_EINVAL, "%s (the other settings were reloaded)",
+                     br_blob_string(&text));
+    br_blob_release(&text);
+}
+
+/* As in Serf, a wrong log level or too long tags do not keep the other settings from changing. */
+static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt *attempt)
+{
+    struct br_options *fresh = &attempt->fresh;
+    char why[BR_WHY_MAX];
+    int level = br_options_level(fresh, why);
+    if (level < 0)
+        br_reload_fail(agent, "%s", why);
+    else
+        agent->log.level = level;
+    agent->options.leave_on_terminate = fresh->leave_on_terminate;
+    agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
+    if (attempt->token_file != NULL)
+        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
+    BR_CALL_FEATURES(agent, reload, agent, fresh);
+}
+
+static void answer_clients(struct br_reload *reload, struct br_reload_attempt *attempt)
+{
+    const char *failure = attempt->why[0] != 0 ? attempt->why : NULL;
+    size_t warning_count = 0;
+    EACH_WARNING(warning, attempt) warning_count++;
+    for (struct br_call *call; (call = br_calls_find(&reload->calls, NULL, reload->started_count)) != NULL;) {
+        struct br_blob body = BR_BLOB_EMPTY;
+        br_pack_map(&body, NULL, 1);
+        br_pack_array(&body, "Warnings", warning_count);
+        EACH_WARNING(warning, attempt) br_pack_string(&body, NULL, warning);
+        br_call_finish(call, failure, &body);
+    }
+    BR_LIST_EACH_SAFE(link, &attempt->requests)
+    {
+        struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
+        if (warning_count > 0)
+            request->content_type = BR_HTTP_TEXT;
+        EACH_WARNING(warning, attempt) br_blob_printf(&request->json.out, "%s\n", warning);
+        if (failure != NULL)
+            br_http_fail(request, 500, "%s", failure);
+        br_http_finish(request);
+    }
+}
+
+static void on_options_read(void *context)
+{
+    struct br_reload_attempt *attempt = context;
+    struct br_agent *agent = attempt->agent;
+    struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    bool is_valid = attempt->why[0] == 0 && validate_fresh_options(agent, &attempt->fresh, attempt->why) == 0;
+    if (is_valid) {
+        attempt->why[0] = 0;
+        br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
+    }
+    EACH_WARNING(warning, attempt) br_log_note(&agent->log, "%s", warning);
+    if (is_valid) {
+        apply_fresh_options(agent, attempt);
+    } else {
+        br_log_note(&agent->log, "%s", attempt->why);
+        br_log_note(&agent->log, "Failed to reload configs");
+    }
+    answer_clients(reload, attempt);
+    reload->attempt = NULL;
+    br_options_release(&attempt->fresh);
+    br_blob_release(&attempt->tokens);
+    br_blob_release(&attempt->warnings);
+    free(attempt);
+    if (reload->must_repeat && agent->state < BR_AGENT_LEAVING)
+        br_reload_start(agent);
+}
+
+void br_reload_start(struct br_agent *agent)
+{
+    struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    BR_ASSERT(agent->state < BR_AGENT_LEAVING);
+    reload->must_repeat = reload->attempt != NULL;
+    if (reload->must_repeat)
+        return;
+    br_log_note(&agent->log, "Reloading configuration...");
+    struct br_reload_attempt *attempt = reload->attempt = calloc(1, sizeof *attempt);
+    reload->started_count++;
+    if (attempt == NULL) { /* requests over HTTP time out */
+        br_log_note(&agent->log, "Failed to reload configs: out of memory");
+        while (reload->calls.first != NULL)
+            br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
+        return;
+    }
+    attempt->agent = agent;
+    attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
+    br_list_init(&attempt->requests);
+    while (!br_list_is_empty(&reload->next_requests))
+        br_list_push_back(&attempt->requests, br_list_pop_front(&reload->next_requests));
+    attempt->job = (struct br_job){.disk = &agent->disk,
+                                   .name = "the configuration",
+                                   .work = read_fresh_options,
+                                   .done = on_options_read,
+                                   .context = attempt};
+    br_job_start(&attempt->job);
+}
+
+static const char *execute_reload(struct br_request *request)
+{
+    struct br_reload *reload = request->state;
+    if (request->agent->state >= BR_AGENT_LEAVING)
+        return LEAVING;
+    br_call_open(request, &reload->calls, BR_CALL_BLOCKING, reload->started_count + 1);
+    br_log_file_reopen(request->agent->log.file);
+    br_reload_start(request->agent);
+    return NULL;
+}
+
+static void on_request_timeout(struct br_http_request *request)
+{
+    br_http_fail(request, 500, "The reload has not ended yet: check the disk of the configuration");
+}
+
+static void handle_reload(struct br_http_request *request)
+{
+    struct br_reload *reload = request->state;
+    if (request->agent->state >= BR_AGENT_LEAVING) {
+        br_http_fail(request, 503, LEAVING);
+        return;
+    }
+    br_http_suspend(request, &reload->next_requests, HTTP_TIMEOUT, on_request_timeout);
+    br_log_file_reopen(request->agent->log.file);
+    br_reload_start(request->agent);
+}
+
+void br_reload_init(struct br_reload *reload)
+{
+    br_list_init(&reload->next_requests);
+}
+
+const struct br_rpc_command br_reload_commands[] = {{"reload", execute_reload, BR_RPC_NO_BODY}, {0}};
+
+const struct br_http_route br_reload_routes[] = {
+    {.path = "/v1/agent/reload", .handle = handle_reload, .methods = BR_HTTP_PUT}, {0}};

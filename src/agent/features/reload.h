@@ -1,0 +1,31 @@
+/* Reloading the configuration: what the features that ask for it, or take part in it, need. */
+#ifndef BR_AGENT_FEATURES_RELOAD_H
+#define BR_AGENT_FEATURES_RELOAD_H
+
+#include "agent/core/agent.h"
+#include "agent/http/request.h"
+
+/* The first member of the state of br_feature_signals, which also brings these commands and routes. */
+struct br_reload {
+    struct br_reload_attempt *attempt; /* or NULL */
+    uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
+    bool must_repeat;                  /* somebody has asked during the attempt */
+    struct br_list next_requests;      /* wait for the next attempt */
+    struct br_calls calls;
+};
+
+extern const struct br_rpc_command br_reload_commands[];
+extern const struct br_http_route br_reload_routes[];
+
+void br_reload_init(struct br_reload *reload);
+
+/* Starts a reload, or has the running one repeated. The log gets the result. */
+void br_reload_start(struct br_agent *agent);
+
+/* In the hook `reload`: a part stays as it was. The log and whoever asked for the reload get the sentence. */
+void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* http.c: reads -http-token-file, on any thread. Returns 0, or an error with a sentence in `why`. */
+int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WHY_MAX]);
+
+#endif

@@ -1,0 +1,108 @@
+/* bruit reload: makes an agent read its configuration again, and says whether that worked. */
+#include "cli/command.h"
+
+#include "agent/config/json.h"
+#include "agent/config/options.h"
+#include "agent/config/why.h"
+
+#include <signal.h>
+#include <stdlib.h>
+
+struct options {
+    int64_t pid;
+};
+
+static const struct br_flag flags[] = {
+    {"pid", BR_FLAG_INT, offsetof(struct options, pid), "number", NULL,
+     "Take the RPC address and token from the flags and files of the agent with this process ID, as the "
+     "systemd unit does. Needs Linux, and the agent's working directory."},
+};
+
+static void ignore_warning(void *context, const char *sentence)
+{
+    (void)context;
+    (void)sentence;
+}
+
+/* Reads the flags of a running agent. `options` borrows from `file` and `words`. */
+static int read_flags_of(pid_t pid, struct br_json_file *file, struct br_values *words,
+                         struct br_options *options, char why[BR_WHY_MAX])
+{
+    char path[40];
+    (void)snprintf(path, sizeof path, "/proc/%ld/cmdline", (long)pid);
+    int error = br_json_file_read(file, path, why);
+    const char *text = br_blob_string(&file->text);
+    for (size_t at = 0; error == 0 && at < file->text.size; at += strlen(text + at) + 1)
+        error = br_values_add(words, text + at) ? 0 : br_why(why, BRUIT_ENOMEM, "out of memory");
+    if (error == 0 && (words->count < 2 || strcmp(words->items[1], "agent") != 0))
+        error = br_why(why, BRUIT_EINVAL, "process %ld is not \"bruit agent\"", (long)pid);
+    if (error == 0 &&
+        br_options_parse(options, (int)words->count - 2, (char **)words->items + 2, why) != BR_FLAGS_OK)
+        error = BRUIT_EINVAL;
+    return error;
+}
+
+static int call_reload(struct br_cli *cli)
+{
+    struct br_reply reply;
+    if (!br_cli_call(cli, "reload", &reply))
+        return 1;
+    br_json_array(&cli->json, "warnings");
+    struct br_replies warnings = br_reply_list(reply, "Warnings");
+    for (size_t i = 0; i < warnings.count; i++) {
+        struct bruit_bytes text = br_reply_text(warnings.items[i], NULL);
+        br_json_text(&cli->json, NULL, text);
+        if (!cli->is_json)
+            br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(text));
+    }
+    br_json_close(&cli->json);
+    br_cli_line(cli, "Configuration reloaded");
+    br_json_bool(&cli->json, "reloaded", true);
+    return 0;
+}
+
+static int reload_process(struct br_cli *cli, pid_t pid)
+{
+    struct br_json_file file = {.root = NULL};
+    struct br_options agent = {.node = NULL};
+    char why[BR_WHY_MAX];
+    struct br_values words = {.items = NULL};
+    int code;
+    if (read_flags_of(pid, &file, &words, &agent, why) != 0) {
+        code = br_cli_error(cli, "%s: %s", cli->failure, why);
+    } else if (br_options_read(&agent, ignore_warning, NULL, why) != 0) {
+        (void)kill(pid, SIGHUP); /* the agent logs the same mistake, and reopens its log file */
+        code = br_cli_error(cli, "%s: %s", cli->failure, why);
+    } else {
+        cli->rpc_addr = agent.rpc_addr;
+        cli->rpc_auth = agent.rpc_auth;
+        code = call_reload(cli);
+        cli->rpc_addr = "";
+        cli->rpc_auth = NULL;
+    }
+    br_options_release(&agent);
+    free(words.items);
+    br_json_file_release(&file);
+    return code;
+}
+
+static int reload_agent(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    if (options->pid < 0 || options->pid > INT32_MAX)
+        return br_cli_usage_error(cli, "-pid must be the ID of a process.");
+    return options->pid == 0 ? call_reload(cli) : reload_process(cli, (pid_t)options->pid);
+}
+
+const struct br_command br_command_reload = {
+    .name = "reload",
+    .synopsis = "Makes an agent read its configuration again",
+    .usage = "Usage: bruit reload [options]\n\n"
+             "  Does what SIGHUP does, and waits for the result. Exits with 1 if the agent\n"
+             "  refuses the configuration. Warns about changes that need a restart.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {.max = 0, .too_many = "This command takes no arguments."},
+    .failure = "Error reloading",
+    .run = reload_agent,
+};
