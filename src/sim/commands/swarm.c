@@ -46,7 +46,7 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS]",
     .about =
         "  Each seed is a random cluster with a random network and random faults. When the faults have ended,\n"
-        "  the cluster must recover; eight rules are checked all the time (\"bruit sim run --language\" lists\n"
+        "  the cluster must recover; the rules are checked all the time (\"bruit sim run --language\" lists\n"
         "  them). The scenario of a failing seed is written to a file. The exit codes are those of bruit-sim\n"
         "  run.\n",
     .flags = flags,

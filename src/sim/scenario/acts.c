@@ -118,6 +118,24 @@ static void read_join(struct br_words *w, struct br_statement *s)
     end_over(w, s);
 }
 
+static void read_seed(struct br_words *w, struct br_statement *s)
+{
+    br_words_nodes(w, &s->who);
+    br_words_expect(w, "with");
+    br_words_nodes(w, &s->whom);
+    s->has_whom = true;
+    br_words_end(w, NULL, 0);
+}
+
+static void read_replace(struct br_words *w, struct br_statement *s)
+{
+    br_words_nodes(w, &s->who);
+    br_words_expect(w, "by");
+    br_words_nodes(w, &s->whom);
+    s->has_whom = true;
+    br_words_end(w, NULL, 0);
+}
+
 static void read_who_for(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
@@ -428,6 +446,10 @@ const struct br_form br_forms_act[] = {
      "kills and starts them again, with what they keep on disk; a new value stays for later starts",
      read_restart, BR_ACT_RESTART},
     {"join", "join NODES to NODES [over D]", "asks them to join", read_join, BR_ACT_JOIN},
+    {"seed", "seed NODES with NODES",
+     "from now on they join through a name that lists those of the others that run", read_seed, BR_ACT_SEED},
+    {"replace", "replace NODE by NODE", "kills the first; the second restarts at its address, without state",
+     read_replace, BR_ACT_REPLACE},
     {"leave", "leave NODES [over D]", "they say goodbye, and end", read_kill, BR_ACT_LEAVE},
     {"pause", "pause NODES [for D]", "SIGSTOP, and SIGCONT after D", read_who_for, BR_ACT_PAUSE},
     {"resume", "resume NODES", "SIGCONT", read_who, BR_ACT_RESUME},

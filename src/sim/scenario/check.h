@@ -28,6 +28,8 @@ enum br_check_id {
     BR_CHECK_DEPARTURE,
     BR_CHECK_ISOLATION,
     BR_CHECK_EVENTS,
+    BR_CHECK_REUNION,
+    BR_CHECK_SEPARATION,
     BR_CHECK_COUNT,
 };
 
@@ -70,5 +72,7 @@ extern const struct br_check br_check_evidence;
 extern const struct br_check br_check_departure;
 extern const struct br_check br_check_isolation;
 extern const struct br_check br_check_events;
+extern const struct br_check br_check_reunion;
+extern const struct br_check br_check_separation;
 
 #endif

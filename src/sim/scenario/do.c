@@ -108,7 +108,12 @@ static void join_as_told(struct br_run *run, uint32_t node)
     uint32_t targets[2];
     if (run->nodes[node].join == BR_JOIN_ALONE)
         return;
+    br_run_look_up_seeds(run, node);
+    if (run->nodes[node].join == BR_JOIN_ANY && run->nodes[node].seeds != NULL)
+        return;
     size_t count = contacts(run, node, targets);
+    for (size_t i = 0; i < count; i++)
+        br_run_note_contact(run, node, targets[i]);
     if (count == 0 || bruit_sim_join(run->sim, node, targets, count, NULL) != 0)
         ask_again(run, node);
 }
@@ -146,6 +151,8 @@ void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *e
         end_after_goodbye(run, node);
     else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
         ask_again(run, node);
+    else if (event->type == BRUIT_EVENT_SEEDS_DUE)
+        br_run_look_up_seeds(run, node);
     else
         br_run_answered(run, node, event);
 }
@@ -229,12 +236,41 @@ static void move(struct br_run_statement *st, uint32_t node)
         st->statement->has_whom ? br_run_first(run, &st->statement->whom, node) : BRUIT_SIM_NOBODY;
     if (loser != BRUIT_SIM_NOBODY) {
         addr = bruit_sim_addr(run->sim, loser);
+        br_run_note_takeover(run, node, loser);
         run->nodes[loser].is_odd = true;
         shock(run, loser);
     }
     (void)bruit_sim_set_addr(run->sim, node, &addr);
     run->nodes[node].is_odd = true;
     shock(run, node);
+}
+
+/* To the cluster of `old`, this is a new name at a known address. `old` may start again, at a new one. */
+static void replace(struct br_run_statement *st, uint32_t old)
+{
+    struct br_run *run = st->run;
+    uint32_t heir = br_run_first(run, &st->statement->whom, old);
+    struct bruit_addr addr = bruit_sim_addr(run->sim, old), elsewhere = new_address(run);
+    if (heir == BRUIT_SIM_NOBODY || addr.size == 0)
+        return;
+    bruit_sim_kill(run->sim, old);
+    bruit_sim_kill(run->sim, heir);
+    (void)bruit_sim_set_addr(run->sim, old, &elsewhere);
+    (void)bruit_sim_set_addr(run->sim, heir, &addr);
+    br_run_note_takeover(run, heir, old);
+    run->nodes[old].has_moved = run->nodes[heir].has_moved = true;
+    shock(run, old);
+    shock(run, heir);
+    note_join(st, heir);
+    if (bruit_sim_restart(run->sim, heir, false) == 0)
+        join_as_told(run, heir);
+}
+
+static void give_seeds(struct br_run_statement *st, uint32_t node)
+{
+    st->run->nodes[node].seeds = st->statement;
+    st->run->changed = br_run_now(st->run);
+    br_run_look_up_seeds(st->run, node);
 }
 
 static void clone(struct br_run *run, uint32_t node)
@@ -245,6 +281,7 @@ static void clone(struct br_run *run, uint32_t node)
     run->count = bruit_sim_count(run->sim);
     run->nodes[copy].is_odd = run->nodes[node].is_odd = true;
     run->nodes[copy].stopped = 0;
+    br_run_note_contact(run, copy, node); /* they have one name */
 }
 
 /* ------------------------------------------------------------------ the network */
@@ -453,6 +490,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_KILL: bruit_sim_kill(run->sim, node); break;
     case BR_ACT_RESTART: restart(st, node); break;
     case BR_ACT_JOIN: join(st, node); break;
+    case BR_ACT_SEED: give_seeds(st, node); break;
+    case BR_ACT_REPLACE: replace(st, node); break;
     case BR_ACT_LEAVE: leave(run, node); break;
     case BR_ACT_PAUSE:
     case BR_ACT_CPU:

@@ -77,6 +77,7 @@ static const struct key keys[] = {
     BEAT_KEY(first_interval, TIME),
     BEAT_KEY(window, NUMBER32),
     BEAT_KEY(rounds, NUMBER32),
+    KEY(retry_interval, TIME),
 };
 #define KEYS (sizeof keys / sizeof keys[0])
 

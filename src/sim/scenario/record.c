@@ -300,6 +300,18 @@ void br_recorder_forget(struct br_recorder *r, uint32_t node, struct bruit_bytes
     put_bytes(r, name);
 }
 
+void br_recorder_seeds(struct br_recorder *r, const struct bruit_sim *sim, uint32_t node,
+                       const struct bruit_seed *seeds, size_t count)
+{
+    if (node != r->node)
+        return;
+    put_clocks(r, sim, bruit_sim_clock(sim, node));
+    put_head(r, BR_RECORD_SEEDS, bruit_sim_clock(sim, node));
+    put_u8(r, (uint8_t)count);
+    for (size_t i = 0; i < count; i++)
+        put_addr(r, &seeds[i].addr);
+}
+
 void br_recorder_put(struct br_recorder *r, uint32_t node, struct bruit_bytes key, struct bruit_bytes value,
                      bruit_time now)
 {

@@ -9,6 +9,7 @@
 #ifndef BR_SIM_SCENARIO_RECORD_H
 #define BR_SIM_SCENARIO_RECORD_H
 
+#include <bruit/seeds.h>
 #include <bruit/sim.h>
 #include <bruit/trace.h>
 
@@ -34,6 +35,8 @@ void br_recorder_meta(struct br_recorder *recorder, uint32_t node, struct bruit_
 void br_recorder_key(struct br_recorder *recorder, uint32_t node, uint32_t how, struct bruit_bytes key,
                      bruit_time now);
 void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, bruit_time now);
+void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
+                       const struct bruit_seed *seeds, size_t count);
 void br_recorder_put(struct br_recorder *recorder, uint32_t node, struct bruit_bytes key,
                      struct bruit_bytes value, bruit_time now);
 void br_recorder_event(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, uint64_t size,

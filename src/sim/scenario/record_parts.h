@@ -12,7 +12,7 @@
  *     INPUT      enum bruit_sim_input_type u8, and its parts (STORED: token u64, error u32; LOADED: three times bytes)
  *     META       bytes          KEY        enum br_secret_how u8, bytes         FORGET     bytes
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
- *     PUT        key: bytes; value: bytes
+ *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64
  *
@@ -39,6 +39,7 @@ enum br_record_type {
     BR_RECORD_STOP,
     BR_RECORD_END,
     BR_RECORD_PUT,
+    BR_RECORD_SEEDS,
 };
 
 #endif

@@ -399,6 +399,16 @@ static void start_query(struct replay *p, bruit_time now)
         (void)bruit_query_start(p->engine, &params, &request, now);
 }
 
+static void set_seeds(struct replay *p, bruit_time now)
+{
+    struct bruit_seed seeds[UINT8_MAX];
+    size_t count = br_read_u8(&p->reader);
+    for (size_t i = 0; i < count; i++)
+        seeds[i] = (struct bruit_seed){.addr = get_addr(&p->reader)};
+    if (!p->reader.failed)
+        (void)bruit_seeds_set(p->engine, seeds, count, 0, now);
+}
+
 static void change_key(struct replay *p)
 {
     uint8_t how = br_read_u8(&p->reader);
@@ -459,6 +469,7 @@ static void replay_entry(struct replay *p)
             bytes = get_bytes(r);
             (void)bruit_kv_put(p->engine, bytes, get_bytes(r), NULL, NULL, now);
             break;
+        case BR_RECORD_SEEDS: set_seeds(p, now); break;
         case BR_RECORD_EVENT: send_event(p, now); break;
         case BR_RECORD_QUERY: start_query(p, now); break;
         case BR_RECORD_STOP: stop(p); break;

@@ -35,6 +35,8 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
     [BR_CHECK_DEPARTURE] = &br_check_departure,
     [BR_CHECK_ISOLATION] = &br_check_isolation,
     [BR_CHECK_EVENTS] = &br_check_events,
+    [BR_CHECK_REUNION] = &br_check_reunion,
+    [BR_CHECK_SEPARATION] = &br_check_separation,
 };
 
 /* ------------------------------------------------------------------ findings */
@@ -435,6 +437,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     for (uint32_t i = 0; i < run->capacity; i++) {
         run->nodes[i].run = run;
         run->nodes[i].target = BRUIT_SIM_NOBODY;
+        run->nodes[i].cluster = run->scenario->begin == BR_BEGIN_KNOWN ? 0 : i;
     }
     run->is_forgeable = is_forgeable(run->scenario);
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)

@@ -11,6 +11,7 @@
 #include "sim/scenario/check.h"
 
 #include <bruit/env.h>
+#include <bruit/seeds.h>
 
 #include <stdio.h>
 
@@ -47,6 +48,9 @@ struct br_run_node {
     bool is_odd;           /* a clone, or has had another's name or address: nobody knows what is right */
     enum br_join_how join;
     uint32_t target; /* BR_JOIN_WHOM: the first it was told to join */
+    const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
+    uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
+    bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
     bool has_retry;
     bool is_answered;                                /* its last query: by everybody */
     uint64_t refused;                                /* events and queries that its engine did not take */
@@ -184,6 +188,17 @@ int br_run_schedule(struct br_run *run);
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event);
 void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
+
+/* seeds.c */
+/* Passes the addresses of its seeds to the engine of `node` soon, if it has seeds. */
+void br_run_look_up_seeds(struct br_run *run, uint32_t node);
+/* Whether a lookup of these seeds lists `node` now. */
+bool br_run_is_seed(const struct br_run *run, const struct br_statement *seeds, uint32_t node);
+/* `node` was given the address of `contact`; `node` takes the address of `loser`. */
+void br_run_note_contact(struct br_run *run, uint32_t node, uint32_t contact);
+void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser);
+/* The first of the nodes that were told to be one cluster with this one. */
+uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);

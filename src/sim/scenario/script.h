@@ -63,6 +63,8 @@ enum br_verb {
     BR_ACT_KILL,
     BR_ACT_RESTART,
     BR_ACT_JOIN,
+    BR_ACT_SEED,
+    BR_ACT_REPLACE,
     BR_ACT_LEAVE,
     BR_ACT_PAUSE,
     BR_ACT_RESUME,

@@ -290,10 +290,52 @@ static void draw_short_visit(struct draw *d, uint32_t at)
         say(d, "at %ums leave n%u\n", at, visitor);
 }
 
+/* ------------------------------------------------------------------ seeds, names and addresses that move */
+
+/* The first `border` nodes are one cluster, the rest another. The first node of each is its seed. */
+static void draw_move(struct draw *d, uint32_t border)
+{
+    uint32_t first = node(d), last = first < border ? border - 1 : d->nodes - 1;
+    switch (below(d, 4)) {
+    case 0: say(d, "replace n%u by n%u\n", first, last); break; /* a new name at a known address */
+    case 1: say(d, "restart n%u at new address\n", first); break;
+    case 2: say(d, "restart n%u..n%u without state at new address\n", first, between(d, first, last)); break;
+    default: draw_fault(d); break;
+    }
+}
+
+static void draw_two_clusters(struct draw *d, uint64_t seed)
+{
+    d->nodes = between(d, 3, 8);
+    d->timeout = 500;
+    say(d, "seed %" PRIu64 "\nnodes %u\n", seed, d->nodes);
+    draw_network(d);
+    uint32_t border = between(d, 2, d->nodes - 1), now = 230000;
+    say(d, "begin stopped\nretry_interval %us\n", 5 * between(d, 1, 6));
+    say(d, "at 0s seed n0..n%u with n0\n", border - 1);
+    say(d, "at 0s seed n%u..n%u with n%u\n", border, d->nodes - 1, border);
+    say(d, "at 100ms start all over %ums\n", between(d, 0, 5000));
+    /* The other cluster gets the address of a member that has failed, and that only reconnects still contact. */
+    say(d, "at 10s kill n1\nat 160s replace n1 by n%u\n", d->nodes - 1);
+    say(d, "at 220s start n1\n");
+    for (uint32_t moves = between(d, 1, 8); moves > 0; moves--) {
+        now += between(d, 0, 20000);
+        say(d, "at %ums ", now);
+        draw_move(d, border);
+    }
+    now += between(d, 0, 60000);
+    say(d, "at %ums calm\nat %ums start all\n", now, now + 1000);
+    say(d, "settle 90s\n");
+}
+
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
 {
     struct draw d = {.text = text};
     br_rng_init(&d.rng, seed, "swarm");
+    if (seed % 5 == 0) {
+        draw_two_clusters(&d, seed);
+        return d.size;
+    }
     d.nodes = one_in(&d, 10) ? between(&d, 17, 40) : between(&d, 2, 16);
     say(&d, "seed %" PRIu64 "\nnodes %u\n", seed, d.nodes);
     draw_engine(&d);

@@ -85,6 +85,7 @@ struct br_sim_line {
 /* What an agent's snapshot would tell it. */
 struct br_sim_disk {
     struct bruit_addr members[BR_SIM_DISK_MAX];
+    uint32_t nodes[BR_SIM_DISK_MAX]; /* for their names; BRUIT_SIM_NOBODY: a name that no node has */
     uint32_t count;
     uint64_t member_time;
     uint64_t event_time;

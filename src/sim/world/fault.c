@@ -3,6 +3,7 @@
 #include "sim/world/clock.h"
 
 #include <bruit/event.h>
+#include <bruit/seeds.h>
 #include <bruit/status.h>
 
 #include <stdlib.h>
@@ -19,8 +20,10 @@ void br_sim_disk_write(struct br_sim_node *node)
     struct br_sim_disk *disk = node->disk;
     *disk = (struct br_sim_disk){0};
     for (bruit_node n = 0; (n = bruit_member_next(engine, n)) != 0 && disk->count < BR_SIM_DISK_MAX;)
-        if (bruit_member_get(engine, n, &member) == 0 && member.state == BRUIT_ALIVE && !member.is_self)
+        if (bruit_member_get(engine, n, &member) == 0 && member.state == BRUIT_ALIVE && !member.is_self) {
+            disk->nodes[disk->count] = bruit_sim_named(node->sim, member.name);
             disk->members[disk->count++] = member.addr;
+        }
     if (bruit_engine_module(engine, &bruit_status_module) != NULL) {
         struct bruit_status_counts counts;
         bruit_status_counts(engine, &counts);
@@ -50,12 +53,17 @@ static int rejoin(struct br_sim_node *node)
         bruit_event_witness(node->engine, disk->event_time);
     if (disk->count == 0)
         return 0;
-    for (uint32_t i = 0; i < disk->count; i++)
+    for (uint32_t i = 0; i < disk->count; i++) {
         targets[i] = (struct bruit_join_target){.addr = disk->members[i]};
-    struct bruit_sim_input input = {
-        .type = BRUIT_SIM_IN_JOIN, .targets = targets, .count = disk->count, .flags = BRUIT_JOIN_IGNORE_OLD};
+        if (disk->nodes[i] != BRUIT_SIM_NOBODY)
+            targets[i].name = bruit_sim_name(node->sim, disk->nodes[i]);
+    }
+    struct bruit_sim_input input = {.type = BRUIT_SIM_IN_JOIN,
+                                    .targets = targets,
+                                    .count = disk->count,
+                                    .flags = BRUIT_JOIN_IGNORE_OLD | BRUIT_JOIN_EXPECT_NAMES};
     br_sim_input(node, input);
-    int status = bruit_join(node->engine, targets, disk->count, BRUIT_JOIN_IGNORE_OLD, &request,
+    int status = bruit_join(node->engine, targets, disk->count, input.flags, &request,
                             bruit_sim_clock(node->sim, node->index));
     bruit_sim_kick(node->sim, node->index);
     return status;

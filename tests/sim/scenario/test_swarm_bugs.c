@@ -38,6 +38,8 @@ enum bug {
     MISTAKES_GOODBYE,    /* a goodbye that overtakes its leave intent is a failure */
     EXCUSES_ALL_ERRORS,  /* no probe with a send error has a verdict */
     KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
+    JOINS_ONCE,          /* a member that has had company joins no seed */
+    TRUSTS_ADDRESSES,    /* a reconnect syncs with whoever answers */
 };
 
 static enum bug bug;
@@ -152,6 +154,25 @@ enum br_probe_event __wrap_br_probe_tick(struct br_probe *p, bruit_time now)
     if (bug == EXCUSES_ALL_ERRORS)
         p->strict_left = 0;
     return __real_br_probe_tick(p, now);
+}
+
+void __real_br_seeds_looked(struct bruit_engine *engine, const struct bruit_addr *addr,
+                            const struct br_look *look, int error, struct bruit_bytes text);
+void __wrap_br_seeds_looked(struct bruit_engine *engine, const struct bruit_addr *addr,
+                            const struct br_look *look, int error, struct bruit_bytes text);
+void __wrap_br_seeds_looked(struct bruit_engine *engine, const struct bruit_addr *addr,
+                            const struct br_look *look, int error, struct bruit_bytes text)
+{
+    bool is_ignored = bug == JOINS_ONCE && engine->seeds.had_company;
+    __real_br_seeds_looked(engine, addr, look, is_ignored ? BRUIT_ETIMEOUT : error, text);
+}
+
+int __real_br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
+int __wrap_br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
+int __wrap_br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr)
+{
+    return bug == TRUSTS_ADDRESSES ? bruit_host_reconnect(host, addr)
+                                   : __real_br_host_reconnect(host, name, addr);
 }
 
 /* ------------------------------------------------------------------ finding and shrinking */
@@ -282,6 +303,18 @@ static void test_events_finds_joins_that_later_changes_replace(void **state)
     expect_found(KEEPS_LATEST_CHANGE, "events");
 }
 
+static void test_reunion_finds_a_member_that_joins_only_once(void **state)
+{
+    (void)state;
+    expect_found(JOINS_ONCE, "reunion");
+}
+
+static void test_separation_finds_reconnects_that_trust_an_address(void **state)
+{
+    (void)state;
+    expect_found(TRUSTS_ADDRESSES, "separation");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -296,6 +329,8 @@ int main(void)
         cmocka_unit_test_teardown(test_departure_finds_leaves_that_count_as_failures, mend),
         cmocka_unit_test_teardown(test_isolation_finds_a_member_that_excuses_every_send_error, mend),
         cmocka_unit_test_teardown(test_events_finds_joins_that_later_changes_replace, mend),
+        cmocka_unit_test_teardown(test_reunion_finds_a_member_that_joins_only_once, mend),
+        cmocka_unit_test_teardown(test_separation_finds_reconnects_that_trust_an_address, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

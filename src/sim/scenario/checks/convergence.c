@@ -8,7 +8,7 @@
  *
  * The rule does not apply to nodes that were never told to join; to clones; if nodes returned at other addresses and
  * the others know only the old ones; and to parts that do not remember each other, because all nodes of one started
- * without state while the other was unreachable (docs/simulator/scenarios.md, known gaps).
+ * without state while the other was unreachable (the check `reunion` covers these if they have seeds).
  */
 #include "sim/scenario/run.h"
 
@@ -46,12 +46,19 @@ static bool fits(const struct br_run *run, int state, bool runs)
     return !runs ? !is_here : run->scenario->config.link.loss > 0 ? is_here : state == BRUIT_ALIVE;
 }
 
+/* Clusters that have their own seeds, and that nobody joined, need not know each other. */
+static bool have_other_seeds(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    return run->nodes[a].seeds != run->nodes[b].seeds &&
+           br_run_cluster_of(run, a) != br_run_cluster_of(run, b);
+}
+
 /* Somebody who is wrong about somebody; false: nobody is. */
 static bool find_dissent(const struct br_run *run, uint32_t *observer, uint32_t *about)
 {
     for (uint32_t o = 0; o < run->count; o++)
         for (uint32_t x = 0; x < run->count && bruit_sim_engine(run->sim, o) != NULL; x++) {
-            bool runs = bruit_sim_engine(run->sim, x) != NULL;
+            bool runs = bruit_sim_engine(run->sim, x) != NULL && !have_other_seeds(run, o, x);
             if (o == x || fits(run, bruit_sim_belief(run->sim, o, x), runs))
                 continue;
             *observer = o;

@@ -1,0 +1,77 @@
+/*
+ * Reunion: after the faults, nodes with a common seed are one cluster.
+ *
+ * It applies to each pair of running nodes that one `seed` statement names, if one of its seeds runs. Unlike
+ * convergence, it needs neither that they remember each other nor that they have kept their addresses. It does not
+ * apply to clones and to nodes that were moved while they ran.
+ */
+#include "sim/scenario/run.h"
+
+#include <stdlib.h>
+
+/* One round to find the other part, one for a name that is still held, and as many again for losses. */
+#define ROUNDS 4
+/* On links with loss somebody may be wrong at any time, but not all the time. */
+#define LAPSE (60 * BRUIT_SECOND)
+
+static int begin(struct br_run *run, void **state)
+{
+    (void)run;
+    *state = calloc(1, sizeof(bruit_time)); /* when all were united, the last time */
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static bool is_owed(const struct br_run *run, uint32_t node)
+{
+    const struct br_statement *seeds = run->nodes[node].seeds;
+    if (seeds == NULL || !br_run_is_member(run, node) || run->nodes[node].is_odd)
+        return false;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_run_is_seed(run, seeds, i) && !run->nodes[i].is_odd)
+            return true;
+    return false;
+}
+
+static bool sees(const struct br_run *run, uint32_t observer, uint32_t about)
+{
+    int state = bruit_sim_belief(run->sim, observer, about);
+    return state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
+}
+
+static bool find_apart(const struct br_run *run, uint32_t *observer, uint32_t *about)
+{
+    for (*observer = 0; *observer < run->count; ++*observer) {
+        if (!is_owed(run, *observer))
+            continue;
+        for (*about = 0; *about < run->count; ++*about)
+            if (run->nodes[*about].seeds == run->nodes[*observer].seeds && br_run_is_member(run, *about) &&
+                !run->nodes[*about].is_odd && !sees(run, *observer, *about))
+                return true;
+    }
+    return false;
+}
+
+static void look(struct br_run *run, void *state)
+{
+    bruit_time now = br_run_now(run), still = br_run_still_since(run), *united = state;
+    bruit_time limit = br_run_detection_max(run) + ROUNDS * run->limits.retry_interval +
+                       run->limits.gossip_to_the_dead + 4 * run->limits.push_pull_interval;
+    uint32_t observer, about;
+    if (still == BRUIT_NEVER || now < still + limit || !run->has_fair_network ||
+        run->limits.retry_interval == 0)
+        return;
+    if (!find_apart(run, &observer, &about))
+        *united = now;
+    else if (now >= still + limit + LAPSE && now >= *united + LAPSE)
+        br_run_find(run, &br_check_reunion,
+                    "n%u and n%u have a common seed, and are still apart after %.0f s", (unsigned)observer,
+                    (unsigned)about, (double)(now - still) / 1e9);
+}
+
+const struct br_check br_check_reunion = {
+    .name = "reunion",
+    .sentence = "when trouble is over, nodes with a common seed are one cluster",
+    .is_liveness = true,
+    .begin = begin,
+    .look = look,
+};

@@ -1,0 +1,73 @@
+/*
+ * Seeds in a scenario: what a driver does for <bruit/seeds.h>, with a name that lists the running nodes of a set. Also
+ * the record of which nodes were told to be one cluster.
+ */
+#include "sim/scenario/record.h"
+#include "sim/scenario/run.h"
+
+#define LOOKUP_TIME BRUIT_MILLISECOND
+#define ADDRESSES_MAX 64
+
+/* ------------------------------------------------------------------ the ledger */
+
+uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node)
+{
+    while (run->nodes[node].cluster != node)
+        node = run->nodes[node].cluster;
+    return node;
+}
+
+void br_run_note_contact(struct br_run *run, uint32_t node, uint32_t contact)
+{
+    uint32_t a = br_run_cluster_of(run, node), b = br_run_cluster_of(run, contact);
+    uint32_t first = a < b ? a : b;
+    run->nodes[a].cluster = run->nodes[b].cluster = first;
+    run->nodes[node].cluster = run->nodes[contact].cluster = first; /* keeps the paths short */
+    run->nodes[contact].is_contact = true;
+}
+
+/* A join may still be on its way to the address. Whoever answers there was asked for. */
+void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser)
+{
+    if (run->nodes[loser].is_contact)
+        br_run_note_contact(run, loser, node);
+}
+
+/* ------------------------------------------------------------------ lookups */
+
+bool br_run_is_seed(const struct br_run *run, const struct br_statement *seeds, uint32_t node)
+{
+    return br_run_is_member(run, node) && bruit_sim_addr(run->sim, node).size != 0 &&
+           br_scenario_has(run->scenario, &seeds->whom, run->scenario->config.seed, node);
+}
+
+static void end_lookup(struct bruit_sim *sim, void *context)
+{
+    struct br_run_node *entry = context;
+    struct br_run *run = entry->run;
+    uint32_t node = (uint32_t)(entry - run->nodes);
+    struct bruit_seed found[ADDRESSES_MAX];
+    size_t count = 0;
+    if (!br_run_is_member(run, node))
+        return;
+    if (bruit_sim_condition(sim, node) == BRUIT_SIM_PAUSED) {
+        (void)bruit_sim_at(sim, br_run_now(run) + BRUIT_SECOND, end_lookup, entry);
+        return;
+    }
+    for (uint32_t i = 0; i < run->count && count < ADDRESSES_MAX; i++)
+        if (br_run_is_seed(run, entry->seeds, i)) {
+            found[count++] = (struct bruit_seed){.addr = bruit_sim_addr(sim, i)};
+            br_run_note_contact(run, node, i);
+        }
+    bruit_time now = bruit_sim_clock(sim, node);
+    if (run->recorder != NULL)
+        br_recorder_seeds(run->recorder, sim, node, found, count);
+    (void)bruit_seeds_set(bruit_sim_engine(sim, node), found, count, 0, now); /* or the next round */
+    bruit_sim_kick(sim, node);
+}
+
+void br_run_look_up_seeds(struct br_run *run, uint32_t node)
+{
+    if (run->nodes[node].seeds != NULL)
+        (void)bruit_sim_at(run->sim, br_run_now(run) + LOOKUP_TIME, end_lookup, &run->nodes[node]);
+}
