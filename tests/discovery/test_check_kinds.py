@@ -110,6 +110,8 @@ def test_http_54_certificates_are_verified(lab):
     os.environ["SSL_CERT_FILE"] = certificate
     expect_results(Node(lab, "beta"),
                    ({"http": web.url}, "critical", "certificate"),
+                   ({"tcp": web.host + ":8080", "tcp_use_tls": True}, "critical", "certificate"),
+                   ({"tcp": web.host + ":8080", "tcp_use_tls": True, "tls_server_name": "web.test"}, "passing", "TLS"),
                    ({"http": web.url + "/named", "tls_server_name": "web.test"}, "passing", "200 OK"),
                    ({"http": "%s/to?%s/" % (web.url, web.url), "tls_server_name": "web.test"}, "passing", "200 OK"))
     same(web.requests["/named"][1]["Host"], web.host + ":8080")

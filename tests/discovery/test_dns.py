@@ -247,3 +247,19 @@ def test_wrong_dns_settings_are_explained(lab):
             code, out, error = lab.command("ours", "agent", "-bind=" + host, "-rpc-addr=%s:7373" % host,
                                            "-dns-addr=%s:8601" % host, flag)
             assert code == 1 and words in out + error, (flag, code, out, error)
+
+
+@discovery()
+def test_names_above_services_aliases_and_both_families(lab):
+    second = lab.block.address(9)
+    node = Node(lab, dns=True, config={"dns_config": {"service_ttl": {"*": "10s"}}},
+                flags=["-dns-addr=%s:8600" % second, "-http-addr=%s:8500" % second])
+    node.register("web", Address="127.64.0.1", Tags=["a.b"], TaggedAddresses={"lan_ipv6": {"Address": "::1"}})
+    node.register("lost", Address="nobody.node.consul")
+    same([len(resolve(node, WEB, kind).answers) for kind in ("A", "AAAA")], [1, 1])
+    for name in ("", "service.", "dc1.", "node.dc1.", "_tcp.service.", "_web._tcp.", "b.web.service."):
+        same((name, resolve(node, name + "consul").rcode), (name, "NOERROR"))
+    lost = resolve(node, "lost.service.consul")
+    same((lost.rcode, lost.answers[0].ttl), ("NXDOMAIN", 0))
+    node.dns_address, node.http_address = (second, 8600), (second, 8500)
+    same((resolve(node, WEB).data, node.instances("web")), (["127.64.0.1"], ["web"]))

@@ -27,6 +27,9 @@ def as_intended(entry, negative_ttl):
     reply.additionals = [record for record in set(reply.additionals)
                          if record.type != "TXT" and record.name not in (name, "files.example.test.")]
     reply.opt = reply.opt or Message(bytes.fromhex(entry["query_hex"])).opt
+    reply.answers = [record._replace(ttl=0) if record.type == "CNAME" else record for record in reply.answers]
+    if name in ("consul.", "service.consul.", "node.consul.", "dc1.consul."):
+        reply.rcode = "NOERROR"
     if name == "consul.service.consul.":
         reply.rcode, reply.answers, reply.additionals = "NXDOMAIN", [], []
     if kind == "TXT" and ".service." in name:

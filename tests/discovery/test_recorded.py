@@ -35,7 +35,7 @@ ERROR_HEADS = re.compile(r"Invalid URL path|Request decode failed|Failed to crea
                          r'|Invalid query parameter: "\w+"|Conflicting flags|Request body|Invalid check')
 NEEDS_CONSENSUS = re.compile(r"session/(?!list)|txn|kv/.*\?(cas|acquire|release)=[^&]*$")
 OTHER_STATUS = {"put-bad-flags": 400, "get-lock": 404, "register-port-range": 400, "deregister-odd2": 404}
-NOT_COMPARED = ("/", "/v1/health/service/consul")
+NOT_COMPARED = ("/", "/v1/health/service/consul", "/v1/agent/version")   # Consul has the last from 1.16 on
 
 
 def in_order(items):

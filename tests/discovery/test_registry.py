@@ -165,8 +165,7 @@ def test_what_would_be_dropped_is_refused(lab):
     node.put("agent/service/register", {"Name": "two", "Check": {"CheckID": "c", "TTL": "1h"}}, 400)
     node.put("agent/service/register", {"Name": "two", "Checks": [{"TTL": "1h"}] * 300}, 400).expect(400, "255")
     for text, phrase in (('datacenter = "a"\nserver = true', "server"), ('log_file = "/"', "is a directory"),
-                         ('encrypt = "a"\nbind_addr = "b"', "did you mean 'bind'"),
-                         ('dns_addr = ":53 :54"', "takes one address")):
+                         ('encrypt = "a"\nbind_addr = "b"', "did you mean 'bind'")):
         save(files + "/a.hcl", text)
         refused(lab.command("ours", "validate", files), phrase)
 

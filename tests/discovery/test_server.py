@@ -196,3 +196,37 @@ def test_large_results_are_limited_and_small_reads_go_on(lab):
     until(lambda: all(query.is_answered() for query in queries), 30, "all answers")
     assert [query.answer().status for query in queries].count(200) <= 17
     becomes(lambda: node.get("kv/?recurse").status, 200)
+
+
+@discovery()
+def test_what_other_clients_and_proxies_expect(lab):
+    node = Node(lab)
+    node.register("web", SocketPath="/run/web", Locality={"Zone": "z"})
+    service = node.read('health/service/web?filter=Service.Proxy.DestinationServiceName!=x')[0]["Service"]
+    same((service["SocketPath"], service["Locality"]["Zone"], "TaggedAddresses" in service), ("/run/web", "z", False))
+    same(node.read("catalog/node/" + node.read("catalog/nodes")[0]["ID"])["Node"]["Node"], "alpha")
+    for path in ("agent/host", "agent/version", "coordinate/node/alpha", "coordinate/datacenters"):
+        assert node.read(path)
+    node.put("kv/a", "b")
+    assert all(0 < node.get(path).index < 10 ** 14 for path in ("kv/a", "kv/none", "catalog/services"))
+    same(exchange(node, "GET /v1/kv/a HTTP/1.1\r\n\r\n")[8:13], " 400 ")
+    head = "PUT /v1/%s HTTP/1.1\r\nHost: localhost\r\n%s\r\n"
+    with node.connect().sock as client:
+        client.sendall((head % ("bruit/event/deploy", "")).encode())
+        client.shutdown(socket.SHUT_WR)
+        same(client.recv(12), b"HTTP/1.1 200")
+    endless = head % ("kv/a", "Transfer-Encoding: chunked\r\n") + "100000\r\n" + "x" * 600000
+    same(exchange(node, endless)[8:13], " 413 ")
+
+
+@discovery()
+def test_a_large_service_shows_each_change(lab):
+    services = [{"id": "%03d" % n, "name": "web", "check": {"ttl": "1h", "status": "passing"}} for n in range(300)]
+    node = Node(lab, config={"services": services})
+    same(len(node.instances("web?passing")), 300)
+    node.put("agent/check/fail/service:007")
+    node.put("agent/service/deregister/008")
+    node.put("agent/maintenance?enable=true")
+    rows = node.read("health/service/web")
+    same((len(rows), {len(row["Checks"]) for row in rows}, rows[7]["Checks"][-1]["Status"]), (299, {3}, "critical"))
+    same(node.read("health/service/web?again"), rows)

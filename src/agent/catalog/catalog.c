@@ -1,5 +1,5 @@
 /*
- * The catalogue; see catalog.h. An update reads all records of one member, compares them with the copies here, and
+ * The catalogue; see catalog.h. An update reads the records of one member, compares them with the copies here, and
  * moves only the indexes of the results that differ.
  */
 #include "agent/catalog/catalog.h"
@@ -83,6 +83,14 @@ bool br_catalog_is_cut_from(const struct br_catalog_service *service)
     return was_healthy;
 }
 
+const struct br_catalog_node *br_catalog_find_node_by_id(const struct br_catalog *catalog, const char *id)
+{
+    for (size_t i = 0; strlen(id) == sizeof catalog->self->id - 1 && i < catalog->node_count; i++)
+        if (strcasecmp(catalog->nodes[i]->id, id) == 0)
+            return catalog->nodes[i];
+    return NULL;
+}
+
 bool br_service_has_tag(const struct bruit_service *service, const char *tag)
 {
     for (size_t i = 0; i < service->tag_count; i++)
@@ -163,6 +171,7 @@ static void remove_instance(struct br_catalog *catalog, struct br_catalog_node *
     br_sorted_remove(node->instances, &node->instance_count, index);
     catalog->index++;
     touch_results(catalog, node, service, CHANGED_ALL);
+    free(instance->memo);
     free(instance);
     if (service->instance_count > 0)
         return;
@@ -238,6 +247,7 @@ static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
     fresh->modify_index = old == NULL || changes & CHANGED_DEFINITION ? catalog->index : old->modify_index;
     touch_results(catalog, node, service, changes);
+    free(old != NULL ? old->memo : NULL);
     free(old);
     return true;
 }
@@ -395,6 +405,36 @@ bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, 
             remove_node(catalog, i);
     for (size_t position = 0; bruit_status_next(engine, &position, &each);)
         is_complete &= update_member(catalog, engine, each.name);
+    return is_complete;
+}
+
+static int order_id(const void *id, const void *instance)
+{
+    return strcmp(id, ((const struct br_catalog_instance *)instance)->service.id);
+}
+
+bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,
+                                struct bruit_bytes member, struct bruit_bytes ids)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    struct br_catalog_node *node = NULL;
+    bool is_complete = true;
+    if (ids.size > 0 && member.size <= BRUIT_NAME_MAX && memchr(member.data, 0, member.size) == NULL) {
+        (void)snprintf(name, sizeof name, "%.*s", (int)member.size, (const char *)member.data);
+        node = br_sorted_find(catalog->nodes, catalog->node_count, order_node, name, NULL);
+    }
+    if (node == NULL)
+        return br_catalog_update(catalog, engine, member);
+    for (const char *id = (const char *)ids.data; id < (const char *)ids.data + ids.size;
+         id += strlen(id) + 1) {
+        size_t index;
+        const struct bruit_instance *record = bruit_service_find(engine, member, id);
+        bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;
+        if (record != NULL)
+            is_complete &= update_instance(catalog, node, index, record->service);
+        else if (is_listed)
+            remove_instance(catalog, node, index);
+    }
     return is_complete;
 }
 

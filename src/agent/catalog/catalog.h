@@ -6,7 +6,7 @@
  * and come from other members: escape them.
  *
  * An *index* identifies the state of one result, for blocking queries. All come from one counter that starts at the
- * wall clock in microseconds, so they are never 0, stay below 2^53, and do not repeat after a restart.
+ * wall clock, so they are never 0, and do not repeat after a restart.
  */
 #ifndef BR_AGENT_CATALOG_CATALOG_H
 #define BR_AGENT_CATALOG_CATALOG_H
@@ -17,24 +17,39 @@
 #define BR_CHECK_NODE_MAINTENANCE "_node_maintenance"
 #define BR_CHECK_SERVICE_MAINTENANCE "_service_maintenance:" /* followed by the ID of the service */
 
+/* Fields that the record of a service has no place for travel as tagged addresses, which every release passes on. */
+#define BR_TAG_RESERVED "bruit:"
+#define BR_TAG_SOCKET_PATH BR_TAG_RESERVED "socket_path"
+#define BR_TAG_REGION BR_TAG_RESERVED "region"
+#define BR_TAG_ZONE BR_TAG_RESERVED "zone"
+
+/* What a reader has derived from an instance and its node. It may set and replace this; the catalogue frees it. */
+struct br_catalog_memo {
+    const void *kind;
+    uint64_t node_index; /* the newer of the node's modify_index and checks_index */
+    size_t size;
+    uint8_t bytes[];
+};
+
 struct br_catalog_instance {
     const struct br_catalog_node *node;
-    struct bruit_service service; /* with its own checks only */
-    enum bruit_health health;     /* the worst of its checks and its node's */
+    struct bruit_service service;  /* with its own checks only */
+    enum bruit_health health;      /* the worst of its checks and its node's */
     enum bruit_health last_health; /* the same, if a node that is out of reach counts as alive */
     uint64_t create_index;
     uint64_t modify_index; /* of the definition */
     uint64_t checks_index; /* of the definition and its own checks */
+    struct br_catalog_memo *memo;
 };
 
 /* A member that is alive or has failed. Serf agents are nodes too. */
 struct br_catalog_node {
     const char *name;
-    char id[37];            /* a UUID derived from the name, so all agents agree on it */
-    char address[46];       /* the IP address as text */
-    struct bruit_addr addr; /* of gossip; IPv4 has size 4 */
-    bool is_failed;         /* serfHealth is critical */
-    bool is_out_of_reach;   /* only because this agent is cut off */
+    char id[37];                   /* a UUID derived from the name, so all agents agree on it */
+    char address[46];              /* the IP address as text */
+    struct bruit_addr addr;        /* of gossip; IPv4 has size 4 */
+    bool is_failed;                /* serfHealth is critical */
+    bool is_out_of_reach;          /* only because this agent is cut off */
     enum bruit_health health;      /* the worst of `checks` */
     enum bruit_health last_health; /* the same, if it counts as alive when out of reach */
     const struct bruit_service_pair *meta;
@@ -72,6 +87,16 @@ struct br_catalog {
     uint64_t absent_index;   /* any result about a service or node that does not exist */
 };
 
+/* Clients in LuaJIT, such as APISIX, print numbers with 14 digits. */
+#define BR_INDEX_MAX UINT64_C(100000000000000)
+
+/* The index of a time since 1970: steps of 20 microseconds since 2025, which stay below the limit until 2088. */
+static inline uint64_t br_index_of_time(bruit_time wall)
+{
+    const bruit_time epoch = UINT64_C(1735689600) * BRUIT_SECOND;
+    return (wall >= epoch ? wall - epoch : wall) / (20 * BRUIT_MICROSECOND) % BR_INDEX_MAX + 1;
+}
+
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name);
@@ -81,6 +106,9 @@ extern const struct bruit_check br_catalog_alive_check;
 
 /* Whether only a cut leaves the service without an instance that is passing or has a warning. */
 bool br_catalog_is_cut_from(const struct br_catalog_service *service);
+
+/* Finds a node by its ID. Cost: linear in the nodes, if `id` has the form of one. */
+const struct br_catalog_node *br_catalog_find_node_by_id(const struct br_catalog *catalog, const char *id);
 
 /* Whether the service has the tag, without regard to case. */
 bool br_service_has_tag(const struct bruit_service *service, const char *tag);
@@ -93,5 +121,9 @@ void br_catalog_fini(struct br_catalog *catalog);
 
 /* Reads one member again, or all if the name is empty. Returns false if memory ran out and something is outdated. */
 bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member);
+
+/* The same for some services of one member. Each ID ends with a zero byte; without any, it reads the whole member. */
+bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,
+                                struct bruit_bytes member, struct bruit_bytes ids);
 
 #endif

@@ -44,11 +44,14 @@ static int refuse_without_curl(const struct br_runner_config *config, char why[B
         why, BR_WHY_MAX,
         "this bruit was built without libcurl, which %s checks need: use a TCP, script or TTL check, or "
         "a dynamically linked bruit that was built with libcurl4-openssl-dev",
-        config->kind == BR_RUNNER_HTTP ? "HTTP" : "gRPC");
+        config->kind == BR_RUNNER_HTTP  ? "HTTP"
+        : config->kind == BR_RUNNER_TCP ? "TLS"
+                                        : "gRPC");
     return BRUIT_ENOSYS;
 }
 
 const struct br_runner_methods br_runner_http = {.validate = refuse_without_curl};
+const struct br_runner_methods br_runner_tls = {.validate = refuse_without_curl};
 const struct br_runner_methods br_runner_grpc = {.validate = refuse_without_curl};
 
 void br_transfers_reload(struct br_transfers *transfers)

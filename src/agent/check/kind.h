@@ -49,7 +49,8 @@ struct br_runner_methods {
     void (*cancel)(struct br_runner *runner);
 };
 
-extern const struct br_runner_methods br_runner_http, br_runner_tcp, br_runner_script, br_runner_grpc;
+extern const struct br_runner_methods br_runner_http, br_runner_tcp, br_runner_tls, br_runner_script,
+    br_runner_grpc;
 
 /* Ends the run. The result is reported on a later turn of the loop; until then the caller may append to `output`. */
 void br_runner_finish(struct br_runner *runner, enum br_runner_status status, const char *format, ...)

@@ -29,6 +29,11 @@ static const struct br_runner_methods *const methods[] = {
     [BR_RUNNER_GRPC] = &br_runner_grpc,
 };
 
+static const struct br_runner_methods *methods_of(const struct br_runner_config *config)
+{
+    return config->kind == BR_RUNNER_TCP && config->use_tls ? &br_runner_tls : methods[config->kind];
+}
+
 static void on_runner_timer(uv_timer_t *timer);
 
 static void enter_state(struct br_runner *runner, enum br_runner_state state, bruit_time duration)
@@ -47,7 +52,7 @@ static void begin_run(struct br_runner *runner)
     uv_update_time(runner->runners->loop);
     runner->started_at_ms = uv_now(runner->runners->loop);
     enter_state(runner, BR_RUNNER_RUNNING, runner->config.timeout);
-    if (runner->attempt == NULL && !methods[runner->config.kind]->begin(runner))
+    if (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner))
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "The agent has no memory to run the check");
 }
 
@@ -56,7 +61,7 @@ static void time_out_run(struct br_runner *runner)
     char timeout[32];
     BR_ASSERT(runner->attempt != NULL);
     br_duration_format(runner->config.timeout, timeout);
-    methods[runner->config.kind]->time_out(runner, timeout);
+    methods_of(&runner->config)->time_out(runner, timeout);
     BR_ASSERT(runner->state == BR_RUNNER_FINISHED);
 }
 
@@ -118,7 +123,7 @@ int br_runner_validate(const struct br_runner_config *config, char why[BR_WHY_MA
 {
     BR_ASSERT(config->kind <= BR_RUNNER_GRPC);
     struct br_runner_config complete = with_defaults(config);
-    return methods[config->kind]->validate(&complete, why);
+    return methods_of(config)->validate(&complete, why);
 }
 
 /* The space behind a runner: the pointers of its lists, and then all texts. */
@@ -218,7 +223,7 @@ void br_runner_stop(struct br_runner *runner)
     if (runner == NULL)
         return;
     if (runner->attempt != NULL)
-        methods[runner->config.kind]->cancel(runner);
+        methods_of(&runner->config)->cancel(runner);
     br_list_remove(&runner->link);
     br_blob_release(&runner->output);
     uv_close((uv_handle_t *)&runner->timer, br_runner_free_handle_data);

@@ -32,9 +32,9 @@ struct br_runner_config {
     const char *body;           /* HTTP, optional */
     bool disable_redirects;     /* HTTP */
 
-    bool use_tls;                /* gRPC */
-    bool tls_skip_verify;        /* HTTP, gRPC */
-    const char *tls_server_name; /* HTTP, gRPC, optional: the name for SNI and in the certificate */
+    bool use_tls;                /* gRPC, TCP */
+    bool tls_skip_verify;        /* with TLS */
+    const char *tls_server_name; /* with TLS, optional: the name for SNI and in the certificate */
 };
 
 /* What the runners of one loop share. */

@@ -47,18 +47,3 @@ int br_options_listen_addrs(const struct br_options *options, const char *text, 
             br_why(why, BRUIT_EINVAL, "the address is blank: write address:port, or :%u for loopback", port);
     return br_options_cite(options, text, error, why);
 }
-
-int br_options_listen_addr(const struct br_options *options, const char *text, uint16_t port,
-                           struct bruit_addr *out, char why[BR_WHY_MAX])
-{
-    struct br_listen_addrs addrs;
-    int error = br_options_listen_addrs(options, text, port, &addrs, why);
-    if (error != 0)
-        return error;
-    *out = addrs.items[0];
-    if (addrs.count == 1)
-        return 0;
-    error = br_why(why, BRUIT_EINVAL, "-%s-addr takes one address: give 0.0.0.0:%u to listen on all",
-                   text == options->dns_addr ? "dns" : "http", port);
-    return br_options_cite(options, text, error, why);
-}

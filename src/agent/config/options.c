@@ -65,7 +65,7 @@ static const struct br_option table[] = {
          "them."),
     FLAG("dns-addr", BR_FLAG_TEXT, dns_addr, "[addr]:port", NULL, "dns_addr",
          "Answer DNS questions about services and nodes here, by UDP and TCP. \":8600\" listens on "
-         "loopback. Default: off."),
+         "loopback. May be repeated. Default: off."),
     FLAG("domain", BR_FLAG_TEXT, domain, "name", "consul", "domain",
          "With -dns-addr: the domain, as in web.service.consul. Default: consul."),
     FLAG("enable-local-script-checks", BR_FLAG_SWITCH, enable_local_script_checks, NULL, NULL,
@@ -92,7 +92,7 @@ static const struct br_option table[] = {
           "threshold=8000, or rule=rounds with rounds=20."),
     FLAG("http-addr", BR_FLAG_TEXT, http_addr, "[addr]:port", NULL, "http_addr",
          "Serve Consul's discovery API, /metrics and the page here. \":8500\" listens on loopback. Other "
-         "hosts need -http-token-file. Default: off."),
+         "hosts need -http-token-file. May be repeated. Default: off."),
     FLAG("http-allow-host", BR_FLAG_LIST, http_allow_hosts, "name", NULL, "http_allow_hosts",
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),

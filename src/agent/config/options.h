@@ -123,13 +123,6 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX]);
 /* Resolves -rpc-addr into rpc_bind. Serf checks this address last. */
 int br_options_check_rpc(struct br_options *options, char why[BR_WHY_MAX]);
 
-/*
- * Resolves -http-addr or -dns-addr. Without a host it is loopback, and without a port `port`. May block for a name.
- * Refuses a second address, unless it overrides the first (listen.h).
- */
-int br_options_listen_addr(const struct br_options *options, const char *text, uint16_t port,
-                           struct bruit_addr *out, char why[BR_WHY_MAX]);
-
 /* Resolves host[:port]. An empty host is 0.0.0.0. Looking up a name may block for seconds. */
 int br_options_resolve(const char *text, uint16_t port, struct bruit_addr *out, char why[BR_WHY_MAX]);
 

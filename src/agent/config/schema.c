@@ -29,6 +29,7 @@ enum value_type {
     ADDRESSES,
     ADDRESS,
     WEIGHTS,
+    LOCALITY,
     CHECKS,
     IGNORED,
     UNSUPPORTED
@@ -40,33 +41,34 @@ static const struct {
     enum value_type type;
     const char *keys;
 } rows[] = {
-    {BR_SCHEMA_SERVICE, TEXT, "id name address"},
+    {BR_SCHEMA_SERVICE, TEXT, "id name address socket_path"},
     {BR_SCHEMA_SERVICE, TEXTS, "tags"},
     {BR_SCHEMA_SERVICE, NUMBER, "port"},
     {BR_SCHEMA_SERVICE, SWITCH, "enable_tag_override"},
     {BR_SCHEMA_SERVICE, META, "meta"},
     {BR_SCHEMA_SERVICE, ADDRESSES, "tagged_addresses"},
     {BR_SCHEMA_SERVICE, WEIGHTS, "weights"},
+    {BR_SCHEMA_SERVICE, LOCALITY, "locality"},
     {BR_SCHEMA_SERVICE, CHECKS, "check checks"},
     {BR_SCHEMA_SERVICE, IGNORED, "token"},
-    {BR_SCHEMA_SERVICE, UNSUPPORTED, "kind proxy connect namespace partition socket_path locality ports"},
+    {BR_SCHEMA_SERVICE, UNSUPPORTED, "kind proxy connect namespace partition ports"},
     {BR_SCHEMA_CHECK, TEXT,
      "id check_id=id name notes service_id http method body tcp grpc tls_server_name alias_service alias_node"},
     {BR_SCHEMA_CHECK, TEXTS, "args script_args=args"},
     {BR_SCHEMA_CHECK, NUMBER,
      "success_before_passing failures_before_warning failures_before_critical output_max_size"},
-    {BR_SCHEMA_CHECK, SWITCH, "tls_skip_verify disable_redirects grpc_use_tls"},
+    {BR_SCHEMA_CHECK, SWITCH, "tls_skip_verify disable_redirects grpc_use_tls tcp_use_tls"},
     {BR_SCHEMA_CHECK, DURATION, "interval timeout ttl deregister_critical_service_after"},
     {BR_SCHEMA_CHECK, HEALTH, "status"},
     {BR_SCHEMA_CHECK, HEADERS, "header"},
     {BR_SCHEMA_CHECK, IGNORED, "token shell h2ping_use_tls"},
-    {BR_SCHEMA_CHECK, UNSUPPORTED,
-     "script udp h2ping os_service docker_container_id tcp_use_tls namespace partition"},
+    {BR_SCHEMA_CHECK, UNSUPPORTED, "script udp h2ping os_service docker_container_id namespace partition"},
     {BR_SCHEMA_REPORT, HEALTH, "status"},
     {BR_SCHEMA_REPORT, TEXT, "output"},
     {BR_SCHEMA_WEIGHTS, NUMBER, "passing warning"},
     {BR_SCHEMA_ADDRESS, TEXT, "address"},
     {BR_SCHEMA_ADDRESS, NUMBER, "port"},
+    {BR_SCHEMA_LOCALITY, TEXT, "region zone"},
 };
 
 const char *br_schema_text(const json_t *object, const char *key)
@@ -244,6 +246,7 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
     case ADDRESSES: return read_map_value(reader, ADDRESS, key, value);
     case ADDRESS: return br_schema_read(reader, BR_SCHEMA_ADDRESS, value);
     case WEIGHTS: return br_schema_read(reader, BR_SCHEMA_WEIGHTS, value);
+    case LOCALITY: return br_schema_read(reader, BR_SCHEMA_LOCALITY, value);
     case CHECKS:
         (void)expect_value(reader, json_is_object(value) || json_is_array(value), key,
                            "an object, or a list of them");
@@ -323,7 +326,8 @@ static void read_member(struct br_schema_reader *reader, enum br_schema schema, 
 
 json_t *br_schema_read(struct br_schema_reader *reader, enum br_schema schema, json_t *object)
 {
-    static const char *const names[] = {"service", "check", "update", "weights", "tagged_addresses"};
+    static const char *const names[] = {"service",          "check",   "update", "weights",
+                                        "tagged_addresses", "locality"};
     const char *typed;
     json_t *value;
     int line = reader->line;

@@ -9,7 +9,14 @@
 
 #include "agent/config/json.h"
 
-enum br_schema { BR_SCHEMA_SERVICE, BR_SCHEMA_CHECK, BR_SCHEMA_REPORT, BR_SCHEMA_WEIGHTS, BR_SCHEMA_ADDRESS };
+enum br_schema {
+    BR_SCHEMA_SERVICE,
+    BR_SCHEMA_CHECK,
+    BR_SCHEMA_REPORT,
+    BR_SCHEMA_WEIGHTS,
+    BR_SCHEMA_ADDRESS,
+    BR_SCHEMA_LOCALITY
+};
 
 /* Remembers the first error. */
 struct br_schema_reader {

@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#define MEMOIZED_ROWS_MIN 256
+
 /* A view that is being rendered. */
 struct view {
     struct br_http_request *request;
@@ -116,6 +118,34 @@ static void sort_by_distance(const struct br_http_request *request, struct ranke
     qsort(rows, count, sizeof *rows, compare_rows);
 }
 
+/*
+ * Writing 10,000 instances takes a tenth of a second, and after a change all but one are as before. So the instances of
+ * a large service keep their text. A small service is quick, and does not pay the memory.
+ */
+static void write_memoized_row(struct br_json *json, const struct br_field *schema, const struct br_row *row)
+{
+    struct br_catalog_instance *instance = (struct br_catalog_instance *)row->instance;
+    const struct br_catalog_node *node = row->node;
+    uint64_t node_index = node->modify_index > node->checks_index ? node->modify_index : node->checks_index;
+    struct br_catalog_memo *memo = instance->memo;
+    if (memo != NULL && memo->kind == schema && memo->node_index == node_index) {
+        br_json_printf(json, NULL, "{");
+        br_blob_add(&json->out, br_bytes(memo->bytes + 1, memo->size - 1));
+        return;
+    }
+    size_t start = json->out.size + (json->position == BR_JSON_AFTER_VALUE); /* behind the comma */
+    br_row_write(json, NULL, schema, row);
+    /* Health is read most, so it keeps the place. */
+    if (json->out.failed || (memo != NULL && memo->kind == br_schema_health_entry && schema != memo->kind))
+        return;
+    free(memo);
+    memo = instance->memo = malloc(sizeof *memo + json->out.size - start);
+    if (memo == NULL)
+        return;
+    *memo = (struct br_catalog_memo){schema, node_index, json->out.size - start};
+    memcpy(memo->bytes, json->out.data + start, memo->size);
+}
+
 static void write_rows(struct view *view)
 {
     struct br_json *json = &view->request->json;
@@ -124,8 +154,13 @@ static void write_rows(struct view *view)
     BR_ASSERT(json->depth == 0);
     sort_by_distance(view->request, rows, count);
     br_json_array(json, NULL);
-    for (size_t i = 0; i < count; i++)
-        br_row_write(json, NULL, view->schema, &rows[i].row);
+    for (size_t i = 0; i < count; i++) {
+        const struct br_row *row = &rows[i].row;
+        if (count >= MEMOIZED_ROWS_MIN && row->instance != NULL && row->check == NULL && !row->is_last_known)
+            write_memoized_row(json, view->schema, row);
+        else
+            br_row_write(json, NULL, view->schema, row);
+    }
     json->out.failed |= view->rows.failed;
     br_blob_release(&view->rows);
 }
@@ -232,9 +267,15 @@ static void write_nodes(struct view *view)
     write_rows(view);
 }
 
+static const struct br_catalog_node *find_node(const struct br_catalog *catalog, const char *name_or_id)
+{
+    const struct br_catalog_node *node = br_catalog_find_node(catalog, name_or_id);
+    return node != NULL ? node : br_catalog_find_node_by_id(catalog, name_or_id);
+}
+
 static void write_node(struct view *view)
 {
-    const struct br_catalog_node *node = br_catalog_find_node(view->catalog, view->request->rest);
+    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
     struct br_json *json = &view->request->json;
     struct br_row row = node_row(view, node);
     bool is_map = view->request->route->variant == BR_VIEW_NODE;
@@ -262,7 +303,7 @@ static void write_service_checks(struct view *view)
 
 static void write_node_checks(struct view *view)
 {
-    const struct br_catalog_node *node = br_catalog_find_node(view->catalog, view->request->rest);
+    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
     if (node != NULL)
         offer_all_checks(view, node, "any");
     write_rows(view);
@@ -312,7 +353,7 @@ static const struct {
 static uint64_t index_of_view(const struct br_catalog *catalog, unsigned view, const char *name)
 {
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
-    const struct br_catalog_node *node = br_catalog_find_node(catalog, name);
+    const struct br_catalog_node *node = find_node(catalog, name);
     switch (view) {
     case BR_VIEW_SERVICES: /* ?node-meta and ?filter also look at the nodes */
         return catalog->services_index > catalog->nodes_index ? catalog->services_index

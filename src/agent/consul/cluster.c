@@ -5,6 +5,8 @@
 #include "agent/core/gate.h"
 #include "codec/addr.h"
 
+#include <ctype.h>
+
 /* Clients choose features by this version, so it names the API that the agent follows. */
 #define API_VERSION "1.14.0+bruit"
 
@@ -79,6 +81,41 @@ void br_consul_get_self(struct br_http_request *request)
         br_json_string(json, node->meta[i].key, node->meta[i].value);
 }
 
+void br_consul_get_version(struct br_http_request *request)
+{
+    br_json_object(&request->json, NULL);
+    br_json_string(&request->json, "SHA", "bruit " BRUIT_VERSION_STRING);
+    br_json_string(&request->json, "HumanVersion", API_VERSION);
+    br_json_string(&request->json, "FIPS", "");
+}
+
+/* A part of Consul's fields: those that libuv knows without waiting for a disk. */
+void br_consul_get_host(struct br_http_request *request)
+{
+    struct br_json *json = &request->json;
+    char name[UV_MAXHOSTNAMESIZE] = "";
+    uv_utsname_t system = {.sysname = ""};
+    double uptime = 0;
+    (void)uv_os_gethostname(name, &(size_t){sizeof name}); /* what fails stays empty */
+    (void)uv_os_uname(&system);
+    (void)uv_uptime(&uptime);
+    for (char *at = system.sysname; *at != 0; at++)
+        *at = (char)tolower((unsigned char)*at);
+    br_json_object(json, NULL);
+    br_json_object(json, "Memory");
+    br_json_uint(json, "total", uv_get_total_memory());
+    br_json_uint(json, "available", uv_get_free_memory());
+    br_json_close(json);
+    br_json_object(json, "Host");
+    br_json_string(json, "hostname", name);
+    br_json_uint(json, "uptime", (uint64_t)uptime);
+    br_json_string(json, "os", system.sysname);
+    br_json_string(json, "kernelVersion", system.release);
+    br_json_string(json, "kernelArch", system.machine);
+    br_json_close(json);
+    br_json_printf(json, "Errors", "null");
+}
+
 void br_consul_get_members(struct br_http_request *request)
 {
     struct bruit_status_member member;
@@ -129,10 +166,12 @@ static void render_coordinates(struct br_http_request *request, struct br_source
 {
     struct bruit_status_member member;
     struct bruit_coordinate coordinate;
+    bool is_of_one = request->route->variant == BR_COORDINATES_OF_NODE;
     BR_ASSERT(mark->index > 0);
     br_json_array(&request->json, NULL);
     for (size_t at = 0; bruit_status_next(request->agent->engine, &at, &member);) {
         if (member.status == BRUIT_STATUS_LEFT ||
+            (is_of_one && !br_bytes_equal(member.name, br_bytes_string(request->rest))) ||
             bruit_coord_get(request->agent->engine, member.name, &coordinate) != 0)
             continue;
         br_json_object(&request->json, NULL);
@@ -141,6 +180,27 @@ static void render_coordinates(struct br_http_request *request, struct br_source
         write_coordinate(&request->json, &coordinate);
         br_json_close(&request->json);
     }
+    if (is_of_one && request->json.position == BR_JSON_AT_START)
+        br_http_fail(request, 404, "No coordinate is known for the node %.255s", request->rest);
+}
+
+/* Consul lists its servers here. Each agent is its own. */
+void br_consul_get_datacenter_coordinates(struct br_http_request *request)
+{
+    const struct br_options *options = &request->agent->options;
+    struct br_json *json = &request->json;
+    struct bruit_coordinate coordinate = {.error = 0};
+    (void)bruit_coord_get(request->agent->engine, br_bytes_string(options->name),
+                          &coordinate); /* else zeros */
+    br_json_array(json, NULL);
+    br_json_object(json, NULL);
+    br_json_string(json, "Datacenter", options->datacenter);
+    br_json_string(json, "AreaID", "wan");
+    br_json_array(json, "Coordinates");
+    br_json_object(json, NULL);
+    br_json_string(json, "Node", options->name);
+    br_json_string(json, "Segment", "");
+    write_coordinate(json, &coordinate);
 }
 
 void br_consul_get_coordinates(struct br_http_request *request)

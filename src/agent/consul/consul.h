@@ -84,7 +84,10 @@ br_http_fn br_consul_get_view;
 
 /* cluster.c */
 br_http_fn br_consul_get_self, br_consul_get_members, br_consul_get_leader, br_consul_get_peers,
-    br_consul_get_datacenters, br_consul_get_coordinates;
+    br_consul_get_datacenters, br_consul_get_version, br_consul_get_host,
+    br_consul_get_datacenter_coordinates;
+enum br_consul_coordinates { BR_COORDINATES_OF_ALL, BR_COORDINATES_OF_NODE };
+br_http_fn br_consul_get_coordinates;
 
 /* local.c */
 enum br_consul_lookup { BR_LOOKUP_BY_ID, BR_LOOKUP_BY_NAME };

@@ -23,7 +23,6 @@
 #define LISTING_SIZE_MAX ((size_t)16 << 20)
 
 /* Clients in JavaScript read numbers as doubles. */
-#define INDEX_MAX (UINT64_C(1) << 53)
 
 /* The key of the flags of `key`. It lives until the end of the enclosing block. */
 #define FLAGS_KEY(key) flags_key(key, (uint8_t[FLAGS_PREFIX_SIZE + BRUIT_KV_KEY_MAX]){0})
@@ -67,10 +66,10 @@ static size_t format_flags_head(const struct bruit_kv_entry *entry, char text[FL
                             entry->counter);
 }
 
-/* All agents compute the same index. The counter separates the writes of one microsecond. */
+/* All agents compute the same index. The counter separates the writes of one step of time. */
 static uint64_t index_of_write(const struct bruit_kv_entry *entry)
 {
-    return (entry->stamp / 1000 + entry->counter) % (INDEX_MAX - 1) + 1;
+    return (br_index_of_time(entry->stamp) + entry->counter) % (BR_INDEX_MAX - 1) + 1;
 }
 
 static struct flags read_flags(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)

@@ -154,8 +154,8 @@ uint64_t br_consul_next_index(uint64_t previous)
 {
     uv_timeval64_t wall = {0};
     (void)uv_gettimeofday(&wall); /* without a clock, the index only counts */
-    uint64_t microseconds = (uint64_t)wall.tv_sec * 1000000 + (uint64_t)wall.tv_usec;
-    return microseconds > previous ? microseconds : previous + 1;
+    uint64_t index = br_index_of_time((bruit_time)(wall.tv_sec * 1000000 + wall.tv_usec) * BRUIT_MICROSECOND);
+    return index > previous ? index : previous + 1;
 }
 
 /* There is no leader. Clients take these two headers for "the answer is current", and for its age. */

@@ -21,6 +21,9 @@ enum source {
     SERVICE_NAME,
     SERVICE_ADDRESS,
     SERVICE_ADDRESSES,
+    SERVICE_SOCKET_PATH,
+    SERVICE_REGION,
+    SERVICE_ZONE,
     SERVICE_TAGS,
     SERVICE_META,
     SERVICE_PORT,
@@ -49,12 +52,33 @@ enum presence { ALWAYS, NULL_IF_EMPTY, ABSENT_IF_EMPTY, ONLY_IN_FILTERS };
 #define OBJECT(name, schema) {name, schema, BR_FIELD_OBJECT, NOTHING, ALWAYS}
 #define LIST(name, source, item) {name, &(item), BR_FIELD_LIST, source, ALWAYS}
 #define MAP(name, source, item, presence) {name, &(item), BR_FIELD_MAP, source, presence}
+#define SOCKET_PATH {"SocketPath", NULL, BR_FIELD_TEXT, SERVICE_SOCKET_PATH, ABSENT_IF_EMPTY}
+#define LOCALITY(name) {name, locality, BR_FIELD_OBJECT, NOTHING, ABSENT_IF_EMPTY}
 #define UNWRITTEN(name, kind) {name, NULL, kind, NOTHING, ONLY_IN_FILTERS}
 
 static const struct br_field empty[] = {{0}};
 static const struct br_field address[] = {TEXT("Address", ITEM_TEXT), NUMBER("Port", ITEM_PORT), {0}};
+static const struct br_field unused_text = TEXT(NULL, NOTHING);
+static const struct br_field upstream[] = {
+    TEXT("DestinationType", NOTHING), TEXT("DestinationName", NOTHING), TEXT("DestinationNamespace", NOTHING),
+    TEXT("Datacenter", NOTHING), TEXT("LocalBindAddress", NOTHING), NUMBER("LocalBindPort", NOTHING), {0}};
+static const struct br_field upstream_item = OBJECT(NULL, upstream);
+static const struct br_field mesh_gateway[] = {UNWRITTEN("Mode", BR_FIELD_TEXT), {0}};
+static const struct br_field expose[] = {UNWRITTEN("Checks", BR_FIELD_BOOL), {0}};
 static const struct br_field proxy[] = {
-    TEXT("Mode", NOTHING), OBJECT("MeshGateway", empty), OBJECT("Expose", empty), {0}};
+    UNWRITTEN("DestinationServiceName", BR_FIELD_TEXT),
+    UNWRITTEN("DestinationServiceID", BR_FIELD_TEXT),
+    UNWRITTEN("LocalServiceAddress", BR_FIELD_TEXT),
+    UNWRITTEN("LocalServicePort", BR_FIELD_NUMBER),
+    UNWRITTEN("LocalServiceSocketPath", BR_FIELD_TEXT),
+    {"Upstreams", &upstream_item, BR_FIELD_LIST, NOTHING, ONLY_IN_FILTERS},
+    MAP("Config", NOTHING, unused_text, ONLY_IN_FILTERS),
+    TEXT("Mode", NOTHING),
+    OBJECT("MeshGateway", mesh_gateway),
+    OBJECT("Expose", expose),
+    {0},
+};
+static const struct br_field locality[] = {TEXT("Region", SERVICE_REGION), TEXT("Zone", SERVICE_ZONE), {0}};
 static const struct br_field mesh[] = {UNWRITTEN("Native", BR_FIELD_BOOL), {0}};
 static const struct br_field weights[] = {
     NUMBER("Passing", SERVICE_WEIGHT_PASSING), NUMBER("Warning", SERVICE_WEIGHT_WARNING), {0}};
@@ -86,6 +110,8 @@ const struct br_field br_schema_service[] = {
     NUMBER("Port", SERVICE_PORT),
     OBJECT("Weights", weights),
     BOOL("EnableTagOverride", SERVICE_TAG_OVERRIDE),
+    SOCKET_PATH,
+    LOCALITY("Locality"),
     OBJECT("Proxy", proxy),
     OBJECT("Connect", mesh),
     TEXT("PeerName", NOTHING),
@@ -105,6 +131,10 @@ const struct br_field br_schema_local_service[] = {
     MAP("TaggedAddresses", SERVICE_ADDRESSES, address_item, ABSENT_IF_EMPTY),
     OBJECT("Weights", weights),
     BOOL("EnableTagOverride", SERVICE_TAG_OVERRIDE),
+    SOCKET_PATH,
+    LOCALITY("Locality"),
+    {"Proxy", proxy, BR_FIELD_OBJECT, NOTHING, ONLY_IN_FILTERS},
+    {"Connect", mesh, BR_FIELD_OBJECT, NOTHING, ONLY_IN_FILTERS},
     TEXT("Datacenter", DATACENTER),
     {0},
 };
@@ -145,7 +175,8 @@ const struct br_field br_schema_catalog_entry[] = {
     OBJECT("ServiceWeights", weights),
     MAP("ServiceMeta", SERVICE_META, text_item, ALWAYS),
     NUMBER("ServicePort", SERVICE_PORT),
-    TEXT("ServiceSocketPath", NOTHING),
+    TEXT("ServiceSocketPath", SERVICE_SOCKET_PATH),
+    LOCALITY("ServiceLocality"),
     BOOL("ServiceEnableTagOverride", SERVICE_TAG_OVERRIDE),
     OBJECT("ServiceProxy", proxy),
     OBJECT("ServiceConnect", mesh),
@@ -168,6 +199,14 @@ static const char address_tags[2][4][9] = {{"lan_ipv4", "wan_ipv4", "lan", "wan"
 
 /* ------------------------------------------------------------------ values */
 
+static const char *reserved_address(const struct bruit_service *service, const char *tag)
+{
+    for (size_t i = 0; i < service->address_count; i++)
+        if (strcmp(service->addresses[i].tag, tag) == 0)
+            return service->addresses[i].address;
+    return "";
+}
+
 const char *br_field_text(const struct br_field *field, const struct br_row *row)
 {
     BR_ASSERT(field->kind == BR_FIELD_TEXT);
@@ -180,6 +219,9 @@ const char *br_field_text(const struct br_field *field, const struct br_row *row
     case SERVICE_ID: return row->service == NULL ? "" : row->service->id;
     case SERVICE_NAME: return row->service == NULL ? "" : row->service->name;
     case SERVICE_ADDRESS: return row->service == NULL ? "" : row->service->address;
+    case SERVICE_SOCKET_PATH: return reserved_address(row->service, BR_TAG_SOCKET_PATH);
+    case SERVICE_REGION: return reserved_address(row->service, BR_TAG_REGION);
+    case SERVICE_ZONE: return reserved_address(row->service, BR_TAG_ZONE);
     case CHECK_ID: return row->check->id;
     case CHECK_NAME: return row->check->name;
     case CHECK_STATUS: return bruit_health_text(row->check->health);
@@ -222,13 +264,15 @@ static bool select_service_address(struct br_row *row, size_t index)
 {
     const struct bruit_service *service = row->service;
     struct bruit_addr ip;
-    if (index < service->address_count) {
-        row->item = service->addresses[index];
-        return true;
+    size_t next = 0;
+    for (size_t i = 0; i < service->address_count; i++) {
+        row->item = service->addresses[i];
+        if (strncmp(row->item.tag, BR_TAG_RESERVED, strlen(BR_TAG_RESERVED)) != 0 && next++ == index)
+            return true;
     }
     if (br_addr_parse_ip(&ip, service->address) != 0)
         return false;
-    for (size_t i = 0, next = service->address_count; i < 2; i++) {
+    for (size_t i = 0; i < 2; i++) {
         const char *tag = address_tags[ip.size != 4][i];
         bool is_given = false;
         for (size_t k = 0; k < service->address_count; k++)
@@ -268,7 +312,7 @@ bool br_field_item(const struct br_field *field, const struct br_row *row, size_
         return index < 4 && set_item(out, address_tags[node->addr.size != 4][index], node->address, 0);
     if (field->source == NODE_META)
         return index < node->meta_count && set_item(out, node->meta[index].key, node->meta[index].value, 0);
-    if (service == NULL)
+    if (service == NULL || field->source == NOTHING)
         return false;
     if (field->source == SERVICE_TAGS)
         return index < service->tag_count && set_item(out, NULL, service->tags[index], 0);
@@ -280,11 +324,23 @@ bool br_field_item(const struct br_field *field, const struct br_row *row, size_
 
 /* ------------------------------------------------------------------ JSON */
 
+/* Of a text, or of an object of texts. */
+static bool is_empty_text(const struct br_field *field, const struct br_row *row)
+{
+    if (field->kind == BR_FIELD_TEXT)
+        return br_field_text(field, row)[0] == 0;
+    for (field = field->inner; field->name != NULL && is_empty_text(field, row);)
+        field++;
+    return field->name == NULL;
+}
+
 static void write_field(struct br_json *json, const char *key, const struct br_field *field,
                         const struct br_row *row)
 {
     struct br_row item;
     bool is_map = field->kind == BR_FIELD_MAP;
+    if (field->presence == ABSENT_IF_EMPTY && !is_map && is_empty_text(field, row))
+        return;
     if (field->kind == BR_FIELD_TEXT) {
         br_json_string(json, key, br_field_text(field, row));
     } else if (field->kind == BR_FIELD_NUMBER) {

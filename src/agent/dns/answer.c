@@ -149,7 +149,7 @@ static struct br_dns_result answer_question(struct br_dns_reply *reply, const st
     if (has_recursors && reply->foreign_name.size > 0) {
         if (request->recursion == NULL)
             return query_foreign_name(reply);
-        br_dns_write_foreign_addresses(reply, *request->recursion);
+        rcode = br_dns_write_foreign_addresses(reply, *request->recursion);
     }
     return finish_reply(reply, query, rcode,
                         BR_DNS_AUTHORITATIVE | (reply->is_truncated ? BR_DNS_TRUNCATED : 0));

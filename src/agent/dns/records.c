@@ -12,6 +12,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define QUESTION_NAME BR_DNS_HEADER_SIZE /* as an owner */
 #define POINTER 0xc000u
@@ -290,6 +291,15 @@ static struct bruit_addr instance_address(const struct br_catalog_instance *inst
                                              : parse_address(instance->service.address);
 }
 
+/* The address in the other family than `own`, from the tag lan_ipv4 or lan_ipv6. Size 0 if there is none. */
+static struct bruit_addr second_address(const struct bruit_service *service, const struct bruit_addr *own)
+{
+    for (size_t i = 0; own->size != 0 && i < service->address_count; i++)
+        if (strcmp(service->addresses[i].tag, own->size == 4 ? "lan_ipv6" : "lan_ipv4") == 0)
+            return parse_address(service->addresses[i].address);
+    return (struct bruit_addr){0};
+}
+
 /* Returns the host name of one instance if none has an IP address, and otherwise NULL. */
 static const char *add_instance_addresses(struct br_dns_reply *reply, struct selection *selection,
                                           size_t owner, uint16_t type)
@@ -307,6 +317,10 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
             add_unique_record(reply, &selection->written, owner, address_type(&addr), br_addr_ip(&addr));
         else if (!has_address && host == NULL && br_dns_host_parse(&name, instance->service.address))
             host = instance->service.address;
+        struct bruit_addr second = second_address(&instance->service, &addr);
+        if (second.size != addr.size && is_wanted_address(&second, type) &&
+            reply->counts[reply->section] < end)
+            add_unique_record(reply, &selection->written, owner, address_type(&second), br_addr_ip(&second));
     }
     return has_address ? NULL : host;
 }
@@ -355,7 +369,8 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
     struct lookup result = {.rcode = select_instances(reply, subject, &selection)};
     if (type == BR_DNS_SRV)
         add_srv_records(reply, &selection);
-    else if (type == BR_DNS_A || type == BR_DNS_AAAA || type == BR_DNS_ANY || type == BR_DNS_CNAME)
+    else if (!subject->is_only_srv &&
+             (type == BR_DNS_A || type == BR_DNS_AAAA || type == BR_DNS_ANY || type == BR_DNS_CNAME))
         result.alias = add_instance_addresses(reply, &selection, owner, type);
     free((void *)selection.instances);
     free(selection.written.offsets);
@@ -382,13 +397,14 @@ static struct lookup add_subject(struct br_dns_reply *reply, const struct br_dns
     case BR_DNS_SERVICE: return add_service(reply, subject, owner, type);
     case BR_DNS_NODE: return (struct lookup){.rcode = add_node(reply, subject->name, owner, type)};
     case BR_DNS_ADDRESS: add_address(reply, owner, type, &subject->addr); return (struct lookup){0};
-    default: return (struct lookup){.rcode = BR_DNS_NXDOMAIN};
+    case BR_DNS_UNKNOWN: return (struct lookup){.rcode = BR_DNS_NXDOMAIN};
+    default: return (struct lookup){0};
     }
 }
 
 /* Adds a CNAME and the records of its target, until the chain ends, leaves our domains or comes back to itself.
- * Returns false if a service in the chain has no answer that we can trust. */
-static bool follow_aliases(struct br_dns_reply *reply, const char *alias)
+ * Returns the rcode of the last name (RFC 6604). */
+static enum br_dns_rcode follow_aliases(struct br_dns_reply *reply, const char *alias)
 {
     size_t owners[ALIASES_MAX + 1] = {QUESTION_NAME};
     uint16_t type = reply->question.type;
@@ -397,26 +413,30 @@ static bool follow_aliases(struct br_dns_reply *reply, const char *alias)
         struct br_dns_subject subject;
         bool is_host = br_dns_host_parse(&target, alias);
         BR_ASSERT(is_host);
+        /* The same name has SRV records, which a cache would lose for as long as it holds the CNAME. */
+        uint32_t ttl_s = reply->ttl_s;
+        reply->ttl_s = 0;
         owners[depth] = add_record(reply, owners[depth - 1], BR_DNS_CNAME, br_dns_name_bytes(&target));
+        reply->ttl_s = ttl_s;
         if (owners[depth] == 0 || type == BR_DNS_CNAME)
-            return true;
+            return BR_DNS_NOERROR;
         for (size_t i = 0; i < depth; i++) {
             read_written_name(reply, owners[i], &earlier);
             if (br_dns_name_equal(&earlier, &target))
-                return true;
+                return BR_DNS_NOERROR;
         }
         br_dns_zone_classify(reply->request->zone, &target, type, &subject);
         if (subject.kind == BR_DNS_OUTSIDE)
             reply->foreign_name = target;
         struct lookup result = add_subject(reply, &subject, owners[depth], type);
-        if (result.rcode == BR_DNS_SERVFAIL)
-            return false;
+        if (result.rcode != BR_DNS_NOERROR)
+            return result.rcode;
         alias = result.alias;
     }
-    return true;
+    return BR_DNS_NOERROR;
 }
 
-void br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_bytes response)
+enum br_dns_rcode br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_bytes response)
 {
     struct br_dns_reader reader;
     struct br_dns_question question;
@@ -425,13 +445,14 @@ void br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_byt
     size_t owner = br_writer_size(&reply->w) - reply->foreign_name.size; /* the CNAME is the last record */
     if (br_dns_open(&reader, response) != 0 || !br_dns_next_question(&reader, &question) ||
         !br_dns_name_equal(&question.name, &reply->foreign_name))
-        return;
+        return BR_DNS_NOERROR;
     reply->is_truncated = (reader.flags & BR_DNS_TRUNCATED) != 0;
     for (size_t i = 0; i < reader.answer_count && br_dns_next_record(&reader, &record); i++) {
         reply->ttl_s = record.ttl < reply->ttl_s ? record.ttl : reply->ttl_s;
         if (record.type == BR_DNS_A || record.type == BR_DNS_AAAA)
             (void)add_record(reply, owner, record.type, record.data);
     }
+    return (reader.flags & BR_DNS_RCODE) == BR_DNS_NXDOMAIN ? BR_DNS_NXDOMAIN : BR_DNS_NOERROR;
 }
 
 /* Adds the addresses of the SRV records that begin at `offset`: for each target all of them, or none. */
@@ -466,14 +487,44 @@ static void add_target_addresses(struct br_dns_reply *reply, size_t offset)
 
 /* ------------------------------------------------------------------ the question */
 
+static bool ends_in_labels(const char *name, const char *labels)
+{
+    size_t size = strlen(name), ending = strlen(labels);
+    return size > ending && name[size - ending - 1] == '.' && strcasecmp(name + size - ending, labels) == 0;
+}
+
+/*
+ * NXDOMAIN also denies all names below a name (RFC 8020), and resolvers ask for those above first (RFC 9156). Nodes and
+ * tags may contain dots, and _NAME._TAG has two labels. Cost: linear in the nodes, or in the service's instances.
+ */
+static bool has_names_below(const struct br_dns_reply *reply, const struct br_dns_subject *subject)
+{
+    const struct br_catalog *catalog = reply->request->catalog;
+    for (size_t i = 0; subject->kind == BR_DNS_NODE && i < catalog->node_count; i++)
+        if (ends_in_labels(catalog->nodes[i]->name, subject->name))
+            return true;
+    if (subject->kind != BR_DNS_SERVICE)
+        return false;
+    if (subject->tag == NULL)
+        return subject->name == subject->text && subject->name[0] == '_';
+    const struct br_catalog_service *service = br_catalog_find_service(catalog, subject->name);
+    for (size_t i = 0; service != NULL && i < service->instance_count; i++)
+        for (size_t k = 0; k < service->instances[i]->service.tag_count; k++)
+            if (ends_in_labels(service->instances[i]->service.tags[k], subject->tag))
+                return true;
+    return false;
+}
+
 static enum br_dns_rcode answer_name(struct br_dns_reply *reply, const struct br_dns_subject *subject)
 {
     size_t start = br_writer_size(&reply->w);
     if (subject->kind == BR_DNS_SERVICE)
         reply->ttl_s = br_dns_zone_service_ttl(reply->request->zone, subject->name);
     struct lookup result = add_subject(reply, subject, QUESTION_NAME, reply->question.type);
-    if (!follow_aliases(reply, result.alias))
-        return BR_DNS_SERVFAIL;
+    if (result.rcode == BR_DNS_NXDOMAIN && has_names_below(reply, subject))
+        return BR_DNS_NOERROR;
+    if (result.alias != NULL)
+        return follow_aliases(reply, result.alias);
     if (reply->question.type == BR_DNS_SRV && reply->counts[BR_DNS_ANSWER] > 0 && !reply->is_truncated)
         add_target_addresses(reply, start);
     return result.rcode;
@@ -488,7 +539,7 @@ static enum br_dns_rcode answer_apex(struct br_dns_reply *reply)
         add_soa(reply);
         reply->section = BR_DNS_AUTHORITY;
     } else if (reply->question.type != BR_DNS_NS) {
-        return BR_DNS_NXDOMAIN;
+        return BR_DNS_NOERROR;
     }
     if (self == NULL || !make_node_name(reply, self, &name))
         return BR_DNS_NOERROR;
@@ -538,7 +589,8 @@ enum br_dns_rcode br_dns_write_records(struct br_dns_reply *reply, const struct 
     enum br_dns_rcode rcode = subject->kind == BR_DNS_APEX      ? answer_apex(reply)
                               : subject->kind == BR_DNS_REVERSE ? answer_reverse(reply, &subject->addr)
                                                                 : answer_name(reply, subject);
-    if (reply->counts[BR_DNS_ANSWER] == 0 && !reply->is_truncated && rcode != BR_DNS_SERVFAIL) {
+    if ((reply->counts[BR_DNS_ANSWER] == 0 || rcode == BR_DNS_NXDOMAIN) && !reply->is_truncated &&
+        rcode != BR_DNS_SERVFAIL) {
         reply->section = BR_DNS_AUTHORITY;
         add_soa(reply);
     }

@@ -24,7 +24,7 @@ struct br_dns_reply {
 /* Writes all three sections for a subject that is not BR_DNS_OUTSIDE. */
 enum br_dns_rcode br_dns_write_records(struct br_dns_reply *reply, const struct br_dns_subject *subject);
 
-/* Adds the addresses of `foreign_name` from a recursor's response to the answers. */
-void br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_bytes response);
+/* Adds the addresses of `foreign_name` from a recursor's response to the answers. Returns the rcode of the reply. */
+enum br_dns_rcode br_dns_write_foreign_addresses(struct br_dns_reply *reply, struct bruit_bytes response);
 
 #endif

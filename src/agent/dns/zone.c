@@ -209,9 +209,13 @@ static void parse_hex_address(struct bruit_addr *out, const char *digits)
     }
 }
 
-static enum br_dns_subject_kind parse_prefix(struct br_dns_subject *subject, uint16_t type)
+static enum br_dns_subject_kind parse_prefix(struct br_dns_subject *subject, const struct br_dns_zone *zone)
 {
+    const char *const branches[] = {"service", "node", "addr", zone->datacenter};
     subject->name = subject->text;
+    for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++)
+        if (strcasecmp(subject->text, branches[i]) == 0)
+            return BR_DNS_BRANCH;
     if (strip_label(subject->text, "service")) {
         if (!parse_underscored(subject))
             parse_tagged(subject);
@@ -223,7 +227,10 @@ static enum br_dns_subject_kind parse_prefix(struct br_dns_subject *subject, uin
         parse_hex_address(&subject->addr, subject->text);
         return BR_DNS_ADDRESS;
     }
-    return type == BR_DNS_SRV && parse_underscored(subject) ? BR_DNS_SERVICE : BR_DNS_UNKNOWN;
+    if (subject->text[0] == '_' && strchr(subject->text, '.') == NULL)
+        return BR_DNS_BRANCH;
+    subject->is_only_srv = true;
+    return parse_underscored(subject) ? BR_DNS_SERVICE : BR_DNS_UNKNOWN;
 }
 
 /* Four decimal numbers, the last byte first. */
@@ -278,6 +285,6 @@ void br_dns_zone_classify(const struct br_dns_zone *zone, const struct br_dns_na
         out->kind = BR_DNS_APEX;
     } else if (write_prefix(out, name)) {
         (void)strip_label(out->text, zone->datacenter);
-        out->kind = parse_prefix(out, type);
+        out->kind = parse_prefix(out, zone);
     }
 }

@@ -31,6 +31,7 @@ enum br_dns_subject_kind {
     BR_DNS_OUTSIDE, /* of our domains */
     BR_DNS_UNKNOWN, /* in a domain, but without a meaning */
     BR_DNS_APEX,    /* the domain itself */
+    BR_DNS_BRANCH,  /* such as "service": it has no records, but names below it do */
     BR_DNS_SERVICE,
     BR_DNS_NODE,
     BR_DNS_ADDRESS, /* HEX.addr */
@@ -42,6 +43,7 @@ struct br_dns_subject {
     enum br_dns_subject_kind kind;
     size_t domain_offset;   /* where the domain begins in the labels of the name */
     const char *name, *tag; /* of a service or node, in `text`; without a tag, NULL */
+    bool is_only_srv;       /* _NAME._TAG without "service" has no other records */
     struct bruit_addr addr; /* of ADDRESS and REVERSE; size 0 if the digits are wrong */
     char text[BR_DNS_NAME_MAX];
 };

@@ -25,10 +25,11 @@ struct catalog {
 
 static void report_catalog_changes(uv_timer_t *timer);
 
-static void update_catalog(struct br_agent *agent, struct catalog *catalog, struct bruit_bytes member)
+static void update_catalog(struct br_agent *agent, struct catalog *catalog, struct bruit_bytes member,
+                           struct bruit_bytes ids)
 {
     BR_ASSERT(catalog->model.index != 0);
-    catalog->is_outdated |= !br_catalog_update(&catalog->model, agent->engine, member);
+    catalog->is_outdated |= !br_catalog_update_services(&catalog->model, agent->engine, member, ids);
     if (catalog->is_outdated || catalog->model.index != catalog->reported_index)
         br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes,
                               catalog->is_outdated ? BRUIT_SECOND : 0);
@@ -40,7 +41,7 @@ static void report_catalog_changes(uv_timer_t *timer)
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     if (catalog->is_outdated) {
         catalog->is_outdated = false;
-        update_catalog(agent, catalog, br_bytes(NULL, 0));
+        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
     }
     catalog->reported_index = catalog->model.index;
     for (struct br_catalog_watch *watch = catalog->watches; watch != NULL; watch = watch->next)
@@ -53,12 +54,13 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     if (catalog->model.index == 0) {
         uv_timeval64_t now = {0};
         (void)uv_gettimeofday(&now);
-        br_catalog_init(&catalog->model, agent->options.datacenter,
-                        (uint64_t)(now.tv_sec * 1000000 + now.tv_usec) + 1);
+        br_catalog_init(
+            &catalog->model, agent->options.datacenter,
+            br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
     }
     for (struct bruit_bytes member;
          agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
-        update_catalog(agent, catalog, member);
+        update_catalog(agent, catalog, member, bruit_service_changed_ids(agent->engine));
     catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
     return &catalog->model;
 }
@@ -67,7 +69,7 @@ void br_agent_refresh_catalog(struct br_agent *agent)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     if (catalog->model.index != 0)
-        update_catalog(agent, catalog, br_bytes(NULL, 0));
+        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
 }
 
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch)
@@ -86,7 +88,7 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
     } else if (bruit_status_event(event, &member) == 0) {
         struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
         if (catalog->model.index != 0)
-            update_catalog(agent, catalog, member.name);
+            update_catalog(agent, catalog, member.name, br_bytes(NULL, 0));
     }
 }
 

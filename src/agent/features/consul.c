@@ -124,6 +124,8 @@ static const struct br_http_route routes[] = {
     VIEW("health/state/*", BR_VIEW_HEALTH_STATE),
 
     GET("agent/self", br_consul_get_self),
+    GET("agent/version", br_consul_get_version),
+    GET("agent/host", br_consul_get_host),
     GET("agent/members", br_consul_get_members),
     GET("agent/services", br_consul_get_local_services),
     GET("agent/checks", br_consul_get_local_checks),
@@ -148,6 +150,8 @@ static const struct br_http_route routes[] = {
     GET("status/leader", br_consul_get_leader),
     GET("status/peers", br_consul_get_peers),
     GET("coordinate/nodes", br_consul_get_coordinates),
+    ROUTE(BR_HTTP_GET, "coordinate/node/*", br_consul_get_coordinates, BR_COORDINATES_OF_NODE),
+    GET("coordinate/datacenters", br_consul_get_datacenter_coordinates),
     VIEW("catalog/connect/*", BR_VIEW_EMPTY),
     VIEW("health/connect/*", BR_VIEW_EMPTY),
     VIEW("event/list", BR_VIEW_EMPTY),

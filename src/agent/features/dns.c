@@ -1,8 +1,10 @@
 /* The option -dns-addr: answers DNS queries from the catalogue (docs/internals/wire/consul-dns.md). */
 #include "agent/features/list.h"
 
+#include "agent/config/listen.h"
 #include "agent/dns/server.h"
 #include "agent/features/catalog.h"
+#include "agent/features/reload.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
@@ -12,24 +14,33 @@
 #define DEFAULT_PORT 8600
 
 struct dns {
-    struct br_dns_server *server; /* NULL without -dns-addr */
+    struct br_dns_server *servers[BR_LISTEN_ADDRS_MAX];
+    size_t server_count; /* 0 without -dns-addr */
     struct br_dns_zone *zone;
-    struct bruit_addr bind;
+    struct br_listen_addrs binds;
     struct br_dns_stats stats;
 };
 
 /* An address is one of this host's if a socket can be bound to it. */
-static bool is_own_address(const struct dns *dns, struct bruit_addr addr)
+static bool is_served_by(const struct bruit_addr *bind, struct bruit_addr addr)
 {
-    if (addr.port != dns->bind.port)
+    if (addr.port != bind->port)
         return false;
-    if (!br_addr_is_unspecified(&dns->bind))
-        return br_addr_same_host(&addr, &dns->bind);
+    if (!br_addr_is_unspecified(bind))
+        return br_addr_same_host(&addr, bind);
     addr.port = 0;
     int fd = br_socket_open(&addr, SOCK_DGRAM);
     if (fd >= 0)
         (void)close(fd);
     return fd >= 0;
+}
+
+static bool is_own_address(const struct dns *dns, struct bruit_addr addr)
+{
+    for (size_t i = 0; i < dns->binds.count; i++)
+        if (is_served_by(&dns->binds.items[i], addr))
+            return true;
+    return false;
 }
 
 /* Replaces the settings, unless the new ones are invalid. Agents may share a list of recursors that names them. */
@@ -49,7 +60,7 @@ static int load_zone(struct br_agent *agent, const struct br_options *options, c
             zone.recursors[count++] = zone.recursors[i];
     }
     zone.recursor_count = count;
-    if (dns->server != NULL) /* the catalogue keeps its datacenter until the next start */
+    if (dns->server_count > 0) /* the catalogue keeps its datacenter until the next start */
         memcpy(zone.datacenter, dns->zone->datacenter, sizeof zone.datacenter);
     br_dns_zone_fini(dns->zone);
     *dns->zone = zone;
@@ -61,19 +72,20 @@ static const struct br_catalog *read_catalog(void *agent)
     return br_agent_catalog(agent);
 }
 
-static int listen_for_dns(struct br_agent *agent, struct dns *dns)
+static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_addr bind)
 {
     char text[BRUIT_ADDR_TEXT_MAX];
     struct br_dns_server_options options = {
         .loop = &agent->loop,
-        .bind = dns->bind,
+        .bind = bind,
         .zone = dns->zone,
         .stats = &dns->stats,
         .catalog = read_catalog,
         .context = agent,
     };
-    (void)br_addr_format(&dns->bind, text);
-    int error = dns->bind.port != 0 ? br_dns_server_open(&dns->server, &options) : UV_EINVAL;
+    (void)br_addr_format(&bind, text);
+    int error = bind.port != 0 ? br_dns_server_open(&dns->servers[dns->server_count], &options) : UV_EINVAL;
+    dns->server_count += error == 0;
     if (error == 0)
         BR_LOG(agent, INFO, "Answering DNS queries on %s", text);
     else
@@ -92,24 +104,27 @@ static int open_dns(struct br_agent *agent)
     dns->zone = calloc(1, sizeof *dns->zone);
     if (dns->zone == NULL)
         return BRUIT_ENOMEM;
-    int error = br_options_listen_addr(options, options->dns_addr, DEFAULT_PORT, &dns->bind, agent->why);
+    int error = br_options_listen_addrs(options, options->dns_addr, DEFAULT_PORT, &dns->binds, agent->why);
     if (error == 0)
         error = load_zone(agent, options, agent->why);
-    return error != 0 ? error : listen_for_dns(agent, dns);
+    for (size_t i = 0; error == 0 && i < dns->binds.count; i++)
+        error = listen_for_dns(agent, dns, dns->binds.items[i]);
+    return error;
 }
 
 static void reload_dns(struct br_agent *agent, struct br_options *fresh)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);
     char why[BR_WHY_MAX];
-    if (dns->server != NULL && load_zone(agent, fresh, why) != 0)
-        BR_LOG(agent, ERROR, "The DNS settings stay as they were: %s", why);
+    if (dns->server_count > 0 && load_zone(agent, fresh, why) != 0)
+        br_reload_fail(agent, "The DNS settings stay as they were: %s", why);
 }
 
 static void stop_dns(struct br_agent *agent)
 {
     struct dns *dns = br_feature_state(agent, &br_feature_dns);
-    br_dns_server_close(dns->server);
+    for (size_t i = 0; i < dns->server_count; i++)
+        br_dns_server_close(dns->servers[i]);
     if (dns->zone != NULL)
         br_dns_zone_fini(dns->zone);
     free(dns->zone);
@@ -119,14 +134,14 @@ static void stop_dns(struct br_agent *agent)
 void br_agent_resume_dns(struct br_agent *agent)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);
-    if (dns->server != NULL)
-        br_dns_server_resume(dns->server);
+    for (size_t i = 0; i < dns->server_count; i++)
+        br_dns_server_resume(dns->servers[i]);
 }
 
 const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);
-    return dns->server != NULL ? &dns->stats : NULL;
+    return dns->server_count > 0 ? &dns->stats : NULL;
 }
 
 const struct br_feature br_feature_dns = {

@@ -40,7 +40,7 @@ static int open_http(struct br_agent *agent)
         options.groups[options.group_count++] =
             (struct br_http_group){agent->features[i]->routes, agent->feature_states[i]};
     }
-    int error = br_options_listen_addr(given, given->http_addr, HTTP_PORT, &options.bind, agent->why);
+    int error = br_options_listen_addrs(given, given->http_addr, HTTP_PORT, &options.binds, agent->why);
     if (error == 0 && given->http_token_file != NULL)
         error = br_read_http_tokens(given->http_token_file, &tokens, agent->why);
     if (error == 0)
@@ -59,12 +59,14 @@ struct br_http *br_agent_http(const struct br_agent *agent)
 static void announce_http(struct br_agent *agent)
 {
     char text[BRUIT_ADDR_TEXT_MAX];
-    if (br_agent_http(agent) == NULL)
-        return;
-    struct bruit_addr addr = br_http_bound(br_agent_http(agent));
-    br_addr_format(&addr, text);
-    br_log_detail(&agent->log, "                  HTTP addr: '%s'", text);
-    if (agent->options.http_token_file == NULL && !br_http_is_loopback(&addr))
+    struct bruit_addr addr;
+    bool is_local = true;
+    for (size_t i = 0; br_agent_http(agent) != NULL && br_http_bound(br_agent_http(agent), i, &addr); i++) {
+        br_addr_format(&addr, text);
+        br_log_detail(&agent->log, "                  HTTP addr: '%s'", text);
+        is_local &= br_http_is_loopback(&addr);
+    }
+    if (agent->options.http_token_file == NULL && !is_local)
         BR_LOG(agent, WARN, "HTTP serves only clients on loopback until you set -http-token-file");
 }
 

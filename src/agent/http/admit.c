@@ -3,6 +3,10 @@
 
 #include <strings.h>
 
+#define SURPLUS_TEXT                                                                          \
+    "Too many connections: this agent serves %zu, and keeps a quarter of them for loopback. " \
+    "Close some, or ask another agent"
+
 #define PARAMS_MAX 64
 #define SMALL_BODY_MAX 8192
 
@@ -86,21 +90,36 @@ static void answer_with_methods(struct br_http_request *request, const char *met
         br_http_fail(request, 405, "method %.20s not allowed", method);
 }
 
+void br_http_refuse_directly(int fd, unsigned status, const char *text)
+{
+    char answer[512];
+    int size = snprintf(answer, sizeof answer,
+                        "HTTP/1.1 %u Refused\r\nConnection: close\r\nContent-Type: " BR_HTTP_TEXT
+                        "\r\nContent-Length: %zu\r\n\r\n%.300s",
+                        status, strnlen(text, 300), text);
+    (void)send(fd, answer, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT); /* the client may have gone */
+    (void)shutdown(fd, SHUT_WR);
+}
+
+void br_http_refuse_surplus(const struct br_http *http, int fd)
+{
+    char text[200];
+    (void)snprintf(text, sizeof text, SURPLUS_TEXT, http->connections_max);
+    br_http_refuse_directly(fd, 429, text);
+}
+
 /* If parameters fill its memory, libmicrohttpd 0.9.75 neither answers nor closes. So this answers before it. */
 bool br_http_admit_target(const struct br_http_connection *connection, const char *target)
 {
-    char answer[256];
+    char text[80];
     size_t size = 0, count = 1;
     for (; target[size] != 0; size++)
         count += target[size] == '&';
     if (size <= BR_HTTP_HEAD_MAX && count <= PARAMS_MAX)
         return true;
-    int length =
-        snprintf(answer, sizeof answer,
-                 "HTTP/1.1 414 URI Too Long\r\nConnection: close\r\nContent-Type: " BR_HTTP_TEXT "\r\n\r\n"
-                 "A URL may have %d bytes and %d parameters",
-                 BR_HTTP_HEAD_MAX, PARAMS_MAX);
-    (void)send(connection->fd, answer, (size_t)length, MSG_NOSIGNAL); /* the client may have gone */
+    (void)snprintf(text, sizeof text, "A URL may have %d bytes and %d parameters", BR_HTTP_HEAD_MAX,
+                   PARAMS_MAX);
+    br_http_refuse_directly(connection->fd, 414, text);
     connection->http->stats.refused++;
     return false;
 }
@@ -129,33 +148,30 @@ static int survey_header(void *context, int kind, const char *name, char *value)
 }
 
 /* A proxy could read such a request differently (RFC 9112, sections 3.2, 5.1, 6.3). libmicrohttpd 0.9.75 takes it. */
-static const char *find_ambiguity(const struct br_http_connection *connection)
+static const char *find_ambiguity(const struct br_http_connection *connection, const char *version)
 {
     struct head_survey survey = {.length = NULL};
     (void)br_mhd.get_connection_values(connection->handle, BR_MHD_HEADER_KIND, survey_header, &survey);
     if (survey.has_blank_in_name)
         return "The name of a header must have no blank";
-    if (survey.host_count > 1)
-        return "A request may have only one Host header";
+    if (survey.host_count > 1 || (survey.host_count == 0 && strcmp(version, "HTTP/1.0") != 0))
+        return "A request needs exactly one Host header";
     if (survey.has_other_length || (survey.length != NULL && survey.has_encoding))
         return "Send either one Content-Length or Transfer-Encoding";
     return NULL;
 }
 
 /* The checks that do not depend on the route. */
-static bool admit_head(struct br_http_connection *connection)
+static bool admit_head(struct br_http_connection *connection, const char *version)
 {
-    const char *ambiguity = find_ambiguity(connection);
+    const char *ambiguity = find_ambiguity(connection, version);
     struct br_http_request *request = &connection->request;
     const size_t *size =
         br_mhd.get_connection_info(connection->handle, BR_MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
     if (connection->http->closing_handles > 0)
         br_http_fail(request, BR_HTTP_SHUTDOWN.status, "%s", BR_HTTP_SHUTDOWN.reason);
     else if (connection->is_surplus)
-        br_http_fail(request, 429,
-                     "Too many connections: this agent serves %zu, and keeps a quarter of them for loopback. "
-                     "Close some, or ask another agent",
-                     connection->http->connections_max);
+        br_http_fail(request, 429, SURPLUS_TEXT, connection->http->connections_max);
     else if (size != NULL && *size > BR_HTTP_HEAD_MAX)
         br_http_fail(request, 431,
                      "The URL and the headers may have %d bytes in all: shorten them, or clear cookies",
@@ -171,12 +187,12 @@ static bool admit_head(struct br_http_connection *connection)
     return false;
 }
 
-bool br_http_admit(struct br_http_connection *connection, const char *method)
+bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version)
 {
     struct br_http_request *request = &connection->request;
     struct br_http_guard *guard = &connection->http->guard;
     BR_ASSERT(connection->state == BR_HTTP_IDLE);
-    if (!admit_head(connection))
+    if (!admit_head(connection, version))
         return false;
     unsigned methods = find_route(connection, parse_method(method));
     struct br_http_attempt attempt = describe_attempt(connection);

@@ -26,8 +26,12 @@
 /* After this time in handlers, further requests wait for the next turn, so that the agent keeps answering probes. */
 #define TURN_TIME_MAX (10 * BRUIT_MILLISECOND)
 
+/* How long a request without a timeout, such as a query, stays open for a client that may have gone. */
+#define DEPARTED_PATIENCE_MS 5000
+
 #define STREAMS_MAX 256
-#define LINGER_MS 100 /* the time for the library to read the last bytes of a client */
+#define KEEP_ALIVE_MS 15000 /* between comments in a stream, so that proxies keep it (HTML, section 9.2.7) */
+#define LINGER_MS 100       /* the time for the library to read the last bytes of a client */
 
 #define TO(state) (1u << BR_HTTP_##state)
 
@@ -89,7 +93,11 @@ static void abort_connection(struct br_http_connection *connection)
 /* The library's own timeout starts again with each byte, so a slow sender could stay for ever. */
 static void on_arrival_timeout(uv_timer_t *timer)
 {
-    abort_connection(timer->data);
+    struct br_http_connection *connection = timer->data;
+    if (connection->state == BR_HTTP_RECEIVING || connection->state == BR_HTTP_REFUSING)
+        br_http_refuse_directly(connection->fd, 408,
+                                "The body did not end in time: check its length or its last chunk");
+    abort_connection(connection);
 }
 
 /* The library misses an end of input that arrives together with data. A shutdown makes it read again. */
@@ -137,15 +145,34 @@ static void reset_request(struct br_http_connection *connection)
 
 /* ------------------------------------------------------------------ connections */
 
-/* The library does not watch a suspended connection. A half-closed one still gets an answer that is ready. */
+static void on_request_timeout(uv_timer_t *timer);
+
+/*
+ * A client that sends no more may have gone, or may still read (RFC 9112, section 9.6). So a write gets its answer. A
+ * read, which could wait for minutes, gets what is known now.
+ */
+static void shorten_wait(struct br_http_connection *connection)
+{
+    bool is_read = connection->request.method == BR_HTTP_GET || connection->request.method == BR_HTTP_HEAD;
+    if (is_read && connection->state == BR_HTTP_STREAMING)
+        abort_connection(connection);
+    else if (is_read && connection->on_timeout != NULL)
+        (void)uv_timer_start(&connection->timer, on_request_timeout, 0, 0);
+    else if (connection->on_timeout == NULL || connection->state == BR_HTTP_STREAMING)
+        (void)uv_timer_start(&connection->timer, on_arrival_timeout, DEPARTED_PATIENCE_MS, 0);
+}
+
+/* The library does not watch a suspended connection. */
 static void on_departure(uv_poll_t *poll, int status, int events)
 {
     struct br_http_connection *connection = poll->data;
     (void)events;
     (void)uv_poll_stop(poll);
     connection->has_departed = true;
-    if (status != 0 || is_open_ended(connection))
+    if (status != 0)
         abort_connection(connection);
+    else if (is_open_ended(connection))
+        shorten_wait(connection);
     else
         (void)uv_timer_start(&connection->timer, on_linger_timeout, LINGER_MS, 0);
 }
@@ -159,7 +186,11 @@ static void enlist_connection(struct br_http *http, struct br_http_connection *c
     if (!connection->is_surplus) {
         http->stats.connections++;
     } else if (++http->surplus_count > BR_HTTP_SURPLUS_MAX) {
-        abort_connection(BR_LIST_OF(br_list_pop_front(&http->surplus), struct br_http_connection, link));
+        struct br_http_connection *oldest =
+            BR_LIST_OF(br_list_pop_front(&http->surplus), struct br_http_connection, link);
+        if (oldest->state != BR_HTTP_ANSWERING)
+            br_http_refuse_surplus(http, oldest->fd);
+        abort_connection(oldest);
         http->surplus_count--;
     }
 }
@@ -199,6 +230,7 @@ void br_http_on_connection(void *server, struct MHD_Connection *handle, void **c
 {
     struct br_http_connection *connection = *context;
     struct br_http *http = server;
+    http->library_count += event == BR_MHD_CONNECTION_NOTIFY_STARTED ? 1 : (size_t)-1;
     if (event == BR_MHD_CONNECTION_NOTIFY_STARTED) {
         *context = open_connection(http, handle);
     } else if (connection != NULL) {
@@ -237,11 +269,11 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
     return connection;
 }
 
-static int receive_headers(struct br_http_connection *connection, const char *method)
+static int receive_headers(struct br_http_connection *connection, const char *method, const char *version)
 {
     const char *length = br_http_header(&connection->request, "Content-Length");
     uint64_t size = length == NULL ? 0 : strtoull(length, NULL, 10);
-    bool is_admitted = br_http_admit(connection, method) && br_http_admit_body(connection, size);
+    bool is_admitted = br_http_admit(connection, method, version) && br_http_admit_body(connection, size);
     set_state(connection, is_admitted ? BR_HTTP_RECEIVING : BR_HTTP_REFUSING);
     if (is_admitted || (size <= DISCARDED_MAX && br_http_header(&connection->request, "Expect") == NULL))
         return BR_MHD_YES;
@@ -253,6 +285,14 @@ static int receive_body(struct br_http_connection *connection, struct bruit_byte
 {
     if (connection->state == BR_HTTP_RECEIVING && !br_http_admit_body(connection, piece.size))
         set_state(connection, BR_HTTP_REFUSING);
+    /* The library answers only after the body, and one without a length may never end. */
+    if (connection->state == BR_HTTP_REFUSING && !connection->is_answered &&
+        connection->body.size + connection->discarded + piece.size > BR_HTTP_BODY_MAX &&
+        br_http_header(&connection->request, "Content-Length") == NULL) {
+        br_http_refuse_directly(connection->fd, connection->request.status,
+                                br_blob_string(&connection->request.json.out));
+        connection->is_answered = true;
+    }
     if (connection->state == BR_HTTP_RECEIVING) {
         br_blob_add(&connection->body, piece);
         connection->held += piece.size;
@@ -280,7 +320,7 @@ static void call_handler(struct br_http_connection *connection)
     if (http->closing_handles > 0)
         br_http_cancel(connection, BR_HTTP_SHUTDOWN);
     if (connection->has_departed && is_open_ended(connection))
-        abort_connection(connection);
+        shorten_wait(connection);
     if (connection->state == BR_HTTP_STREAMING && http->stats.streams > STREAMS_MAX) {
         br_http_fail(request, 429, "This agent serves at most %d event streams: close some", STREAMS_MAX);
         br_http_finish(request);
@@ -294,15 +334,16 @@ int br_http_on_request(void *server, struct MHD_Connection *handle, const char *
     struct br_http_connection *connection = *context;
     struct bruit_bytes piece = br_bytes(data, *size);
     (void)path;
-    (void)version;
     if (connection == NULL)
         return BR_MHD_NO;
     BR_ASSERT(connection->http == server && connection->handle == handle);
     if (connection->state == BR_HTTP_IDLE)
-        return receive_headers(connection, method);
+        return receive_headers(connection, method, version);
     *size = 0;
     if (piece.size > 0)
         return receive_body(connection, piece);
+    if (connection->is_answered)
+        return BR_MHD_NO;
     if (connection->state == BR_HTTP_RECEIVING && connection->http->turn_spent > TURN_TIME_MAX) {
         park_connection(connection);
         unpark_connection(connection); /* takes effect in the next turn */
@@ -383,6 +424,15 @@ void br_http_finish(struct br_http_request *request)
     unpark_connection(connection);
 }
 
+static void on_keep_alive_timer(uv_timer_t *timer)
+{
+    struct br_http_connection *connection = timer->data;
+    BR_ASSERT(connection->state == BR_HTTP_STREAMING);
+    if (connection->backlog.size == connection->backlog_sent)
+        br_blob_text(&connection->backlog, ":\n\n");
+    unpark_connection(connection);
+}
+
 void br_http_stream(struct br_http_request *request, struct br_list *list)
 {
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
@@ -392,6 +442,7 @@ void br_http_stream(struct br_http_request *request, struct br_list *list)
     br_http_add_header(request, "Cache-Control", "no-store");
     br_http_add_header(request, "X-Accel-Buffering", "no"); /* or nginx would hold events back */
     br_blob_text(&connection->backlog, ":\n\n");            /* a comment, which pushes the headers out */
+    (void)uv_timer_start(&connection->timer, on_keep_alive_timer, KEEP_ALIVE_MS, KEEP_ALIVE_MS);
 }
 
 void br_http_send_event(struct br_http_request *request, const char *name, struct bruit_bytes data)

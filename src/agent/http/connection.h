@@ -27,7 +27,9 @@ struct br_http {
     struct br_http_guard guard;
     struct br_http_stats stats;
     struct MHD_Daemon *daemon;
-    struct br_uv_listener listener;
+    struct br_uv_listener listeners[BR_LISTEN_ADDRS_MAX];
+    size_t listener_count;
+    size_t library_count; /* connections that the library holds, also those that it is about to close */
     uv_poll_t library_poll;
     uv_timer_t library_timer;
     uv_idle_t library_turn;   /* active while the library has work left */
@@ -35,7 +37,7 @@ struct br_http {
     unsigned closing_handles; /* above 0 after br_http_close() */
     struct br_list connections;
     struct br_list postponed; /* requests */
-    struct br_list surplus; /* connections beyond the limit, the oldest first */
+    struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count;
     size_t held;
 };
@@ -61,6 +63,7 @@ struct br_http_connection {
     bool is_surplus;   /* open only to be told the limit */
     bool is_parked;    /* suspended in the library */
     bool has_departed; /* the client sends no more */
+    bool is_answered;  /* past the library, so the connection ends with the request */
     uv_poll_t departure_poll;
     uv_timer_t timer; /* ends a wait, or a request that does not arrive */
 
@@ -98,7 +101,11 @@ void br_http_cancel(struct br_http_connection *connection, struct br_http_refusa
 bool br_http_admit_target(const struct br_http_connection *connection, const char *target);
 
 /* admit.c: finds the route, and checks rights and limits. If it returns false, the answer is written. */
-bool br_http_admit(struct br_http_connection *connection, const char *method);
+bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version);
+
+/* admit.c: answers past the library, where that would wait or stay silent. Nothing may be sent afterwards. */
+void br_http_refuse_directly(int fd, unsigned status, const char *text);
+void br_http_refuse_surplus(const struct br_http *http, int fd);
 
 /* admit.c: checks the limits for `size` more bytes of body. If it returns false, the answer is written. */
 bool br_http_admit_body(struct br_http_connection *connection, uint64_t size);

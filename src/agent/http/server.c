@@ -7,9 +7,10 @@
 
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 /* Room in the library for connections beyond the limit, until they are closed. */
-#define CONNECTIONS_SPARE (8 * BR_HTTP_SURPLUS_MAX)
+#define CONNECTIONS_SPARE (8u * BR_HTTP_SURPLUS_MAX)
 
 static void on_library_timer(uv_timer_t *timer)
 {
@@ -55,6 +56,11 @@ static void on_accepted(void *server, int fd)
 {
     struct br_http *http = server;
     union br_sockaddr unused = {.any.sa_family = AF_INET}; /* the connection asks the socket for its peer */
+    if (fd >= 0 && http->library_count >= http->connections_max + CONNECTIONS_SPARE) {
+        br_http_refuse_surplus(http, fd);
+        (void)close(fd);
+        fd = -1;
+    }
     if (fd < 0 || br_mhd.add_connection(http->daemon, fd, &unused.any, sizeof unused.v4) != BR_MHD_YES)
         http->stats.refused++; /* the library has closed the socket */
     br_http_schedule(http);
@@ -90,15 +96,21 @@ static bool start_library(struct br_http *http)
     return uv_poll_start(&http->library_poll, UV_READABLE, on_library_readable) == 0;
 }
 
-static int start_listener(struct br_http *http, uv_loop_t *loop, char why[BR_WHY_MAX])
+static int start_listeners(struct br_http *http, uv_loop_t *loop, char why[BR_WHY_MAX])
 {
     char text[BRUIT_ADDR_TEXT_MAX];
-    int fd = br_uv_listen(&http->options.bind);
-    int error = fd < 0 ? fd : br_uv_listener_start(&http->listener, loop, fd, on_accepted, http);
-    if (error == 0)
-        return 0;
-    br_addr_format(&http->options.bind, text);
-    return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http-addr", text, uv_strerror(error));
+    for (; http->listener_count < http->options.binds.count; http->listener_count++) {
+        const struct bruit_addr *bind = &http->options.binds.items[http->listener_count];
+        int fd = br_uv_listen(bind);
+        int error = fd < 0 ? fd
+                           : br_uv_listener_start(&http->listeners[http->listener_count], loop, fd,
+                                                  on_accepted, http);
+        br_addr_format(bind, text);
+        if (error != 0)
+            return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http-addr", text,
+                          uv_strerror(error));
+    }
+    return 0;
 }
 
 int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_options *options,
@@ -110,8 +122,6 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
         return BRUIT_ENOMEM;
     http->options = *options;
     int error = br_mhd_load(why);
-    if (error == 0)
-        error = start_listener(http, loop, why);
     if (error != 0) {
         free(http);
         return error;
@@ -125,10 +135,13 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     (void)uv_timer_init(loop, &http->library_timer);
     (void)uv_idle_init(loop, &http->library_turn);
     http->library_timer.data = http->library_turn.data = http;
-    if (!start_library(http)) {
+    error = start_listeners(http, loop, why);
+    if (error == 0 && !start_library(http))
+        error = br_why(why, BRUIT_EIO,
+                       "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
+    if (error != 0) {
         br_http_close(http);
-        return br_why(why, BRUIT_EIO,
-                      "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
+        return error;
     }
     *out = http;
     return 0;
@@ -173,8 +186,8 @@ void br_http_close(struct br_http *http)
     uv_handle_t *handles[] = {(uv_handle_t *)&http->library_poll, (uv_handle_t *)&http->library_timer,
                               (uv_handle_t *)&http->library_turn};
     BR_ASSERT(http->closing_handles == 0);
-    http->closing_handles = 1;
-    br_uv_listener_close(&http->listener, on_server_handle_closed);
+    for (; http->closing_handles < http->listener_count; http->closing_handles++)
+        br_uv_listener_close(&http->listeners[http->closing_handles], on_server_handle_closed);
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++) {
         if (handles[i]->data == NULL)
             continue;
@@ -187,14 +200,17 @@ void br_http_close(struct br_http *http)
     }
 }
 
-struct bruit_addr br_http_bound(const struct br_http *http)
+bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out)
 {
     union br_sockaddr name = {.any.sa_family = AF_UNSPEC};
-    struct bruit_addr bound, addr = br_addr_unmapped(&http->options.bind); /* the socket calls 0.0.0.0 "::" */
-    if (getsockname(http->listener.fd, &name.any, &(socklen_t){sizeof name}) == 0 &&
+    struct bruit_addr bound;
+    if (index >= http->listener_count)
+        return false;
+    *out = br_addr_unmapped(&http->options.binds.items[index]); /* the socket calls 0.0.0.0 "::" */
+    if (getsockname(http->listeners[index].fd, &name.any, &(socklen_t){sizeof name}) == 0 &&
         br_sockaddr_read(&bound, &name))
-        addr.port = bound.port;
-    return addr;
+        out->port = bound.port;
+    return true;
 }
 
 struct br_http_stats br_http_stats_get(const struct br_http *http)

@@ -2,6 +2,7 @@
 #ifndef BR_AGENT_HTTP_SERVER_H
 #define BR_AGENT_HTTP_SERVER_H
 
+#include "agent/config/listen.h"
 #include "agent/http/guard.h"
 
 #include <uv.h>
@@ -18,7 +19,7 @@ struct br_http_group {
 };
 
 struct br_http_options {
-    struct bruit_addr bind;
+    struct br_listen_addrs binds;
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
     struct br_agent *agent;
@@ -48,7 +49,9 @@ void br_http_resume_postponed(struct br_http *http);
 /* Ends all requests. No function of a feature is called afterwards. The loop frees the server. */
 void br_http_close(struct br_http *http);
 
-struct bruit_addr br_http_bound(const struct br_http *http);
+/* Gives one address of the server, with its actual port. Returns false beyond the last. */
+bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out);
+
 struct br_http_stats br_http_stats_get(const struct br_http *http);
 
 #endif

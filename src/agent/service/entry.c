@@ -59,6 +59,11 @@ static void *describe_service(json_t *definition, struct bruit_service *view)
     json_t *tags = json_object_get(definition, "tags"), *meta = json_object_get(definition, "meta"), *value;
     json_t *addresses = json_object_get(definition, "tagged_addresses"),
            *weights = json_object_get(definition, "weights");
+    const json_t *locality = json_object_get(definition, "locality");
+    const struct bruit_service_address reserved[] = {
+        {BR_TAG_SOCKET_PATH, br_schema_text(definition, "socket_path"), 0},
+        {BR_TAG_REGION, br_schema_text(locality, "region"), 0},
+        {BR_TAG_ZONE, br_schema_text(locality, "zone"), 0}};
     const char *key;
     *view = (struct bruit_service){
         .struct_size = sizeof *view,
@@ -73,7 +78,7 @@ static void *describe_service(json_t *definition, struct bruit_service *view)
         .weight_warning = br_schema_has(weights, "warning") ? br_schema_number(weights, "warning") : 1,
         .enable_tag_override = br_schema_has(definition, "enable_tag_override"),
     };
-    void *lists = malloc(br_service_lists_size(view) + 1);
+    void *lists = malloc(br_service_lists_size(view) + sizeof reserved);
     if (lists == NULL)
         return NULL;
     const char **tag = lists;
@@ -92,6 +97,12 @@ static void *describe_service(json_t *definition, struct bruit_service *view)
     {
         *address++ = (struct bruit_service_address){key, br_schema_text(value, "address"),
                                                     br_schema_number(value, "port")};
+    }
+    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+        if (reserved[i].address[0] == 0)
+            continue;
+        *address++ = reserved[i];
+        view->address_count++;
     }
     return lists;
 }
@@ -135,6 +146,7 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
     view.check_count = service->view.check_count;
     free(service->lists);
     json_decref(service->definition);
+    br_blob_release(&service->saved_text);
     service->view = view;
     service->lists = lists;
     service->definition = json_incref(definition);
@@ -162,6 +174,7 @@ void br_local_drop_service(struct br_local *local, struct br_local_service *serv
         br_local_wake(local, 0);
     }
     note_unsaved(local, service->origin);
+    br_blob_release(&service->saved_text);
     local->definitions_size -= service->size;
     json_decref(service->definition);
     free(service->lists);
@@ -200,6 +213,7 @@ static void redefine_check(struct br_local_check *check, json_t *definition)
     struct bruit_check *view = br_local_check_view(check);
     json_decref(check->definition);
     check->definition = json_incref(definition);
+    br_blob_release(&check->saved_text);
     check->local->definitions_size -= check->size;
     check->size = json_dumpb(definition, NULL, 0, JSON_COMPACT);
     check->local->definitions_size += check->size;
@@ -255,6 +269,7 @@ void br_local_drop_check(struct br_local_check *check)
     note_unsaved(local, check->origin);
     br_runner_stop(check->runner);
     json_decref(check->definition);
+    br_blob_release(&check->saved_text);
     free(check->output);
     free(check);
 }

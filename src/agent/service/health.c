@@ -170,7 +170,7 @@ static int prepare_runner(json_t *definition, struct br_local_check *check, char
         .headers = kind == BR_RUNNER_HTTP ? list : NULL,
         .body = br_schema_text(definition, "body"),
         .disable_redirects = br_schema_has(definition, "disable_redirects"),
-        .use_tls = br_schema_has(definition, "grpc_use_tls"),
+        .use_tls = br_schema_has(definition, kind == BR_RUNNER_TCP ? "tcp_use_tls" : "grpc_use_tls"),
         .tls_skip_verify = br_schema_has(definition, "tls_skip_verify"),
         .tls_server_name = br_schema_text(definition, "tls_server_name"),
     };

@@ -17,26 +17,48 @@
 /* How long a client waits for the disk, and the pause after a failed save. */
 #define SAVE_PATIENCE (BR_JOB_PATIENCE_MS * BRUIT_MILLISECOND)
 
+/* Each change saves all definitions, so each is printed only once. */
+static void add_definition(struct br_blob *out, struct br_blob *text, const json_t *definition)
+{
+    if (text->size == 0 || text->failed) {
+        br_blob_release(text);
+        br_definitions_print(text, definition);
+        br_blob_text(text, ",");
+        br_blob_trim(text);
+    }
+    br_blob_add(out, br_blob_bytes(text));
+    out->failed |= text->failed;
+}
+
+static void end_list(struct br_blob *out, const char *next)
+{
+    out->size -= !out->failed && out->data[out->size - 1] == ',';
+    br_blob_text(out, next);
+}
+
 static struct br_blob print_saved_file(const struct br_local *local)
 {
     struct br_blob out = BR_BLOB_EMPTY;
-    json_t *root = json_pack("{sis[]s[]s{}}", "version", FILE_VERSION, "services", "checks", "maintenance");
-    int error = 0;
+    json_t *maintenance = json_object();
+    br_blob_printf(&out, "{\"version\":%d,\"services\":[", FILE_VERSION);
+    (void)br_blob_reserve(&out, local->definitions_size + local->service_count + local->check_count + 64);
     for (size_t i = 0; i < local->service_count; i++)
         if (local->services[i]->origin == BR_FROM_CLIENT)
-            error |= json_array_append(json_object_get(root, "services"), local->services[i]->definition);
+            add_definition(&out, &local->services[i]->saved_text, local->services[i]->definition);
+    end_list(&out, "],\"checks\":[");
     for (size_t i = 0; i < local->check_count; i++) {
-        const struct br_local_check *check = local->checks[i];
-        if (strcmp(br_check_definition_type(check->definition), "maintenance") == 0)
-            error |= json_object_set(json_object_get(root, "maintenance"), check->service->view.id,
-                                     json_object_get(check->definition, "notes"));
+        struct br_local_check *check = local->checks[i];
+        if (check->saved_text.size == 0 &&
+            strcmp(br_check_definition_type(check->definition), "maintenance") == 0)
+            out.failed |= json_object_set(maintenance, check->service->view.id,
+                                          json_object_get(check->definition, "notes")) != 0;
         else if (check->origin == BR_FROM_CLIENT)
-            error |= json_array_append(json_object_get(root, "checks"), check->definition);
+            add_definition(&out, &check->saved_text, check->definition);
     }
-    br_definitions_print(&out, root);
-    br_blob_text(&out, "\n");
-    out.failed |= error != 0;
-    json_decref(root);
+    end_list(&out, "],\"maintenance\":");
+    br_definitions_print(&out, maintenance);
+    br_blob_text(&out, "}\n");
+    json_decref(maintenance);
     return out;
 }
 

@@ -31,7 +31,8 @@ enum br_origin { BR_FROM_FILE, BR_FROM_CLIENT };
 struct br_local_service {
     struct bruit_service view; /* borrows from `definition` and from the checks */
     json_t *definition;
-    size_t size; /* of the definition as text */
+    size_t size;               /* of the definition as text */
+    struct br_blob saved_text; /* that text, once it has been saved */
     enum br_origin origin;
     void *lists;                /* owned; of `view` */
     struct bruit_check *checks; /* owned; of `view`, sorted by ID */
@@ -44,6 +45,7 @@ struct br_local_check {
     struct br_local_service *service; /* has its state, in the item of `checks` with this ID */
     json_t *definition;
     size_t size;
+    struct br_blob saved_text;
     enum br_origin origin;
     char *output;             /* owned, or NULL */
     struct br_runner *runner; /* or NULL */

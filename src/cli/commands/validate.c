@@ -1,6 +1,7 @@
 /* bruit validate: makes the checks of an agent's start on configuration files, without opening a port or a store. */
 #include "cli/command.h"
 
+#include "agent/config/listen.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
 #include "agent/service/state.h"
@@ -18,12 +19,12 @@ static void keep_warning(void *context, const char *sentence)
 static int check_dns_options(const struct br_options *options, char *why)
 {
     struct br_dns_zone zone;
-    struct bruit_addr addr;
+    struct br_listen_addrs addrs;
     int error = br_dns_zone_init(&zone, options, why);
     if (error != 0)
         return error;
     br_dns_zone_fini(&zone);
-    return br_options_listen_addr(options, options->dns_addr, 8600, &addr, why);
+    return br_options_listen_addrs(options, options->dns_addr, 8600, &addrs, why);
 }
 
 /* A path that does not exist yet may exist where the agent runs, or be created by it. */
@@ -60,7 +61,7 @@ static int check_late_mistakes(const struct br_options *options, char *why)
 
 static int check_configuration(struct br_cli *cli, struct br_options *options, char *why)
 {
-    struct bruit_addr addr;
+    struct br_listen_addrs addrs;
     const struct br_local nothing = {.agent = NULL};
     int error = br_options_check(options, keep_warning, cli, NULL, why);
     if (error == 0)
@@ -68,7 +69,7 @@ static int check_configuration(struct br_cli *cli, struct br_options *options, c
     if (error == 0)
         error = br_options_check_rpc(options, why);
     if (error == 0 && options->http_addr != NULL)
-        error = br_options_listen_addr(options, options->http_addr, 8500, &addr, why);
+        error = br_options_listen_addrs(options, options->http_addr, 8500, &addrs, why);
     if (error == 0 && options->dns_addr != NULL)
         error = check_dns_options(options, why);
     if (error == 0)

@@ -41,9 +41,11 @@ struct br_service_reader {
     enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
-    struct br_buf *changed[BR_SERVICE_CHANGES_MAX]; /* owned; names of members */
+    struct br_buf *changed[BR_SERVICE_CHANGES_MAX];     /* owned; names of members */
+    struct br_buf *changed_ids[BR_SERVICE_CHANGES_MAX]; /* owned; for each of them, or NULL for "any" */
     uint32_t changed_count;
     struct br_buf *taken; /* owned; the name that the program holds */
+    struct br_buf *taken_ids;
 };
 
 /* presence.c has the transitions. Only a sweep ends the last two. */
@@ -70,13 +72,13 @@ struct br_services {
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
     bruit_time returned_at; /* when a member last joined */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
-    bruit_time hold_until;  /* of bruit_service_hold(), or 0 */
-    bool is_unannounced;    /* we wrote while no peer could hear it */
-    bool is_unhealthy;      /* a check in the member's own record does not pass */
-    bool is_withdrawn;      /* that record does not fit either, so our services stay unpublished */
-    bool is_writing;        /* the change that the store reports is our own */
-    bool is_tracking;       /* `changed` is complete; otherwise any member may have changed */
-    bool must_notify;       /* the next change emits an event */
+    bruit_time hold_until; /* of bruit_service_hold(), or 0 */
+    bool is_unannounced;   /* we wrote while no peer could hear it */
+    bool is_unhealthy;     /* a check in the member's own record does not pass */
+    bool is_withdrawn;     /* that record does not fit either, so our services stay unpublished */
+    bool is_writing;       /* the change that the store reports is our own */
+    bool is_tracking;      /* `changed` is complete; otherwise any member may have changed */
+    bool must_notify;      /* the next change emits an event */
 };
 
 static inline struct bruit_bytes br_service_key_bytes(const struct br_service_key *key)
@@ -106,7 +108,9 @@ bool br_service_delete(struct br_services *services, struct bruit_bytes key);
 void br_service_repair(struct br_services *services);
 void br_service_repair_soon(struct br_services *services);
 
+/* Anything about the member may have changed; or only one record. */
 void br_service_note_change(struct br_services *services, struct bruit_bytes member);
+void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id);
 void br_service_note_all_changed(struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */

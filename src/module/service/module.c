@@ -72,7 +72,7 @@ static void on_service_record(void *self, struct bruit_bytes key)
 {
     struct br_services *services = self;
     struct bruit_bytes id, name = br_service_key_split(key, &id);
-    br_service_note_change(services, name);
+    br_service_note_record(services, name, id);
     br_service_follow_record(services, name);
     if (services->is_writing)
         return;

@@ -179,16 +179,60 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     return count == 0 && was_healthy ? BRUIT_EUNREACHABLE : count;
 }
 
+const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, struct bruit_bytes member,
+                                                const char *id)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    struct br_service_reader *reader = services == NULL ? NULL : open_service_reader(services);
+    if (reader == NULL || member.size == 0 || member.size > BRUIT_NAME_MAX ||
+        strlen(id) > BRUIT_SERVICE_ID_MAX)
+        return NULL;
+    reader->instance.member.size = 0;
+    br_service_key_make(&reader->key, member, "");
+    (void)read_current_instance(services); /* the member's own checks count, if it has any */
+    br_service_key_make(&reader->key, member, id);
+    return read_current_instance(services) ? &reader->instance : NULL;
+}
+
 /* ------------------------------------------------------------------ changes */
+
+/* Bytes of the changed IDs of one member. Beyond them, reading all its services is not much dearer. */
+#define CHANGED_IDS_SIZE_MAX 2048
 
 static void stop_tracking_changes(struct br_services *services)
 {
-    while (services->reader != NULL && services->reader->changed_count > 0)
-        br_buf_drop(services->kv->alloc, services->reader->changed[--services->reader->changed_count]);
+    for (struct br_service_reader *reader = services->reader; reader != NULL && reader->changed_count > 0;) {
+        br_buf_drop(services->kv->alloc, reader->changed[--reader->changed_count]);
+        br_buf_drop(services->kv->alloc, reader->changed_ids[reader->changed_count]);
+    }
     services->is_tracking = false;
 }
 
+/* Returns `ids`, which may be NULL and is dropped, with `id` appended; or NULL for "any". */
+static struct br_buf *append_changed_id(struct br_services *services, struct br_buf *ids,
+                                        struct bruit_bytes id)
+{
+    size_t size = ids == NULL ? 0 : ids->size;
+    bool is_service = id.size > 0 && id.size <= BRUIT_SERVICE_ID_MAX && memchr(id.data, 0, id.size) == NULL;
+    struct br_buf *longer = is_service && size + id.size < CHANGED_IDS_SIZE_MAX
+                                ? br_buf_space(services->kv->alloc, size + id.size + 1)
+                                : NULL;
+    if (longer != NULL) {
+        if (ids != NULL)
+            memcpy(longer->data, ids->data, size);
+        memcpy(longer->data + size, id.data, id.size);
+        longer->data[size + id.size] = 0;
+    }
+    br_buf_drop(services->kv->alloc, ids);
+    return longer;
+}
+
 void br_service_note_change(struct br_services *services, struct bruit_bytes member)
+{
+    br_service_note_record(services, member, br_bytes(NULL, 0));
+}
+
+void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id)
 {
     if (services->must_notify)
         services->must_notify =
@@ -196,15 +240,21 @@ void br_service_note_change(struct br_services *services, struct bruit_bytes mem
     if (!services->is_tracking || member.size == 0)
         return;
     struct br_service_reader *reader = open_service_reader(services);
-    for (uint32_t i = 0; reader != NULL && i < reader->changed_count; i++)
-        if (br_bytes_equal(br_buf_bytes(reader->changed[i]), member))
-            return;
+    for (uint32_t i = 0; reader != NULL && i < reader->changed_count; i++) {
+        if (!br_bytes_equal(br_buf_bytes(reader->changed[i]), member))
+            continue;
+        if (reader->changed_ids[i] != NULL)
+            reader->changed_ids[i] = append_changed_id(services, reader->changed_ids[i], id);
+        return;
+    }
     bool has_room = reader != NULL && reader->changed_count < BR_SERVICE_CHANGES_MAX;
     struct br_buf *name = has_room ? br_buf_new(services->kv->alloc, member) : NULL;
-    if (name == NULL)
+    if (name == NULL) {
         stop_tracking_changes(services);
-    else
-        reader->changed[reader->changed_count++] = name;
+        return;
+    }
+    reader->changed_ids[reader->changed_count] = append_changed_id(services, NULL, id);
+    reader->changed[reader->changed_count++] = name;
 }
 
 void br_service_note_all_changed(struct br_services *services)
@@ -219,6 +269,10 @@ bool bruit_service_next_change(struct bruit_engine *engine, struct bruit_bytes *
     *member = br_bytes(NULL, 0);
     if (services == NULL)
         return false;
+    if (services->reader != NULL) {
+        br_buf_drop(services->kv->alloc, services->reader->taken_ids);
+        services->reader->taken_ids = NULL;
+    }
     if (!services->is_tracking) {
         services->is_tracking = true;
         return true;
@@ -230,8 +284,16 @@ bool bruit_service_next_change(struct bruit_engine *engine, struct bruit_bytes *
     }
     br_buf_drop(services->kv->alloc, reader->taken);
     reader->taken = reader->changed[--reader->changed_count];
+    reader->taken_ids = reader->changed_ids[reader->changed_count];
     *member = br_buf_bytes(reader->taken);
     return true;
+}
+
+struct bruit_bytes bruit_service_changed_ids(const struct bruit_engine *engine)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    bool has_ids = services != NULL && services->reader != NULL && services->reader->taken_ids != NULL;
+    return has_ids ? br_buf_bytes(services->reader->taken_ids) : br_bytes(NULL, 0);
 }
 
 void br_service_reader_fini(struct br_services *services)
@@ -240,6 +302,7 @@ void br_service_reader_fini(struct br_services *services)
     if (reader == NULL)
         return;
     stop_tracking_changes(services);
+    br_buf_drop(services->kv->alloc, reader->taken_ids);
     br_buf_drop(services->kv->alloc, reader->taken);
     br_alloc_free(services->kv->alloc, reader->lists, reader->lists_size);
     br_alloc_free(services->kv->alloc, reader, sizeof *reader);

@@ -51,12 +51,12 @@ static int start_server(void **state)
         {.path = "/slow", .handle = answer_slowly, .methods = BR_HTTP_GET | BR_HTTP_PUT},
         {.path = "/later", .handle = answer_later, .methods = BR_HTTP_GET},
         {0}};
-    struct br_http_options options = {.groups = {{.routes = routes}}, .group_count = 1};
+    struct br_http_options options = {.groups = {{.routes = routes}}, .group_count = 1, .binds.count = 1};
     char why[BR_WHY_MAX];
     (void)state;
     closed_count = 0;
     br_list_init(&streams);
-    return br_addr_parse_ip(&options.bind, "127.0.0.1") || uv_loop_init(&loop) ||
+    return br_addr_parse_ip(&options.binds.items[0], "127.0.0.1") || uv_loop_init(&loop) ||
            br_http_new(&http, &loop, &options, why);
 }
 
@@ -70,7 +70,8 @@ static int stop_server(void **state)
 static int send_request(const char *line)
 {
     union br_sockaddr name;
-    struct bruit_addr addr = br_http_bound(http);
+    struct bruit_addr addr;
+    assert_true(br_http_bound(http, 0, &addr));
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, &name.any, br_sockaddr_write(&name, &addr, AF_INET)), 0);
     assert_true(dprintf(fd, "%s HTTP/1.1\r\nHost: localhost\r\n\r\n", line) > 0);
@@ -95,7 +96,7 @@ static void test_a_stream_rests_between_events_and_ends_after_the_last(void **st
     RUN_UNTIL(has_received(fd, "X-Echo: a  b\r\n"));
     br_http_send_event(first_stream(), "one", br_bytes_string("1"));
     RUN_UNTIL(has_received(fd, "event: one\ndata: 1\n\n"));
-    RUN_UNTIL(uv_backend_timeout(&loop) == -1);
+    RUN_UNTIL(uv_backend_timeout(&loop) > 1000); /* only the keep-alive comment is due */
     br_http_send_event(first_stream(), "two", br_bytes_string("2"));
     br_http_finish(first_stream());
     RUN_UNTIL(has_received(fd, "data: 2\n\n\r\n0\r\n\r\n") && closed_count == 1);
@@ -150,7 +151,8 @@ static void test_slow_handlers_leave_turns_to_the_loop(void **state)
 static void test_a_small_read_passes_the_limits_of_rate_and_memory(void **state)
 {
     (void)state;
-    http->guard.peers[0] = (struct br_http_peer){.addr = br_http_bound(http), .budget = {.rate = 0}};
+    http->guard.peers[0] = (struct br_http_peer){.budget = {.rate = 0}};
+    assert_true(br_http_bound(http, 0, &http->guard.peers[0].addr));
     http->held += BR_HTTP_HELD_MAX + 1;
     int writer = send_request("PUT /slow"), reader = send_request("GET /slow");
     RUN_UNTIL(has_received(writer, "429 Too") && has_received(writer, "2000 writes a second"));
