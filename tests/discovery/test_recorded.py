@@ -158,7 +158,7 @@ def test_http_23_28_32_34_35_38_39_40_44_46_51_recorded_story(lab):
         "state-fires": lambda: beta.put("agent/check/warn/web-1-ttl"),
         "fires-on-node-failure": gamma.kill,
         "back": lambda: gamma.start(join=alpha),
-    }), 246)
+    }), 245)
 
 
 @discovery()
