@@ -99,12 +99,12 @@ static void take_context(struct br_alloc *alloc, struct bruit_bytes in)
     if (br_kv_context_decode(&c, in, NULL) == 0) {
         br_writer_init(&writer, out, sizeof out);
         br_kv_context_encode(&c, &writer, true);
-        BR_ASSERT(br_bytes_equal(in, br_writer_bytes(&writer)));
+        BR_ASSERT(br_writer_size(&writer) == in.size); /* equal but for the marks of retired actors */
         BR_ASSERT(br_writer_size(&writer) <= br_kv_context_size_max(&c));
-        /* Joining it twice is joining it once, and what is retired makes nobody known. */
-        BR_ASSERT(br_kv_context_join(&again, &c, 0, 1) == BR_KV_ACCEPTED);
+        /* Joining it twice is joining it once. */
+        BR_ASSERT(br_kv_context_join(&again, &c, 0) == BR_KV_ACCEPTED);
         BR_ASSERT(br_kv_context_digest(&again) == br_kv_context_digest(&c));
-        BR_ASSERT(br_kv_context_join(&again, &c, 0, 1) == BR_KV_ACCEPTED);
+        BR_ASSERT(br_kv_context_join(&again, &c, 0) == BR_KV_ACCEPTED);
         BR_ASSERT(br_kv_context_digest(&again) == br_kv_context_digest(&c));
         br_writer_init(&writer, out, sizeof out);
         br_kv_context_encode(&c, &writer, false);
@@ -238,7 +238,7 @@ static int take_all(struct world *w, uint32_t to, bool by_context)
                 return -1;
         }
     }
-    return br_kv_store_join(&w->stores[to], &w->stores[1 - to].context, w->now);
+    return br_kv_store_join(&w->stores[to], &w->stores[1 - to].context);
 }
 
 static void put_something(struct world *w, uint32_t which, uint8_t dice)

@@ -112,6 +112,7 @@ static void start(struct fuzzed *f, struct br_reader *in)
     bruit_kv_options_default(&kv);
     kv.keys_max = (options & 2) != 0 ? 4 : 1000;
     kv.actors_max = (options & 4) != 0 ? 3 : 100;
+    kv.actors_kept = (options & 8) != 0 ? 0 : kv.actors_kept;
     kv.horizon = (options & 8) != 0 ? 20 * BRUIT_SECOND : 3600 * BRUIT_SECOND;
     kv.sync_budget = (options & 16) != 0 ? 100 : 0;
     BR_ASSERT(bruit_kv_configure(f->engine, &kv) == 0);

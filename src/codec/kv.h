@@ -110,7 +110,7 @@ enum br_kv_kind {
     BR_KV_BRANCHES,  /* branches of my hash tree */
     BR_KV_LEAVES,    /* keys below branches */
     BR_KV_EXTENSION, /* enum br_kv_extension */
-    BR_KV_RESET,     /* reserved */
+    BR_KV_ARCHIVE,   /* parts of my archive; only between members that have told each other its sum */
     BR_KV_KIND_END
 };
 
@@ -142,7 +142,7 @@ void br_kv_read_ack(struct br_reader *r, struct br_kv_ack *ack);
 void br_kv_write_ack(struct br_writer *w, const struct br_kv_ack *ack);
 
 /*
- * All messages of a comparison (WANT to RESET) begin with the session: a number that the side which began it chose; 0
+ * All messages of a comparison (WANT to ARCHIVE) begin with the session: a number that the side which began it chose; 0
  * outside of a comparison.
  */
 struct br_kv_session {
@@ -257,7 +257,7 @@ struct br_kv_actor_item {
     uint64_t actor;
     uint64_t base;
     uint32_t run_count;
-    bool is_retired;
+    bool is_retired; /* only members of 0.1 and 0.2 set it or heed it */
 };
 struct br_kv_run {
     uint64_t from;
@@ -279,7 +279,7 @@ struct br_kv_key_record {
 void br_kv_read_key_record(struct br_reader *r, struct br_kv_key_record *record);
 void br_kv_write_key_record(struct br_writer *w, const struct br_kv_key_record *record);
 
-/* Under "a", and after it the actors that the store was before, with as much of their writes as was seen. */
+/* What 0.1 and 0.2 kept under "a". After it come the earlier actors of the store, with their last seen writes. */
 struct br_kv_actor_record {
     uint64_t actor;
     uint64_t counter;   /* of the last own write that another member has seen */

@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import time
 from datetime import datetime, timezone
@@ -115,6 +116,49 @@ class StoredData(Case):
         peer.wait_for_values({key: entry["value"] for key, entry in self.expected.items()})
         self.assert_whole(peer)
         self.assertIn(keys[1], agent.command("keys", "-list"))
+
+
+class Migration(Case):
+    """The files of format 1, as both releases left them after SIGKILL."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        output_of("cc", "-shared", "-fPIC", HERE / "wall_clock.c", "-o", self.scratch / "wall_clock.so")
+
+    def rows(self, name: str) -> tuple[int, list[tuple[object, ...]]]:
+        database = sqlite3.connect(self.scratch / name)
+        self.addCleanup(database.close)
+        return database.execute("PRAGMA user_version").fetchone()[0], database.execute("SELECT * FROM state").fetchall()
+
+    def kill_when(self, folder: str, name: str) -> None:
+        process = subprocess.Popen([self.build / "bruit", "agent", "-node=stored-a", "-bind", address(17001),
+                                    "-rpc-addr", address(17101), "-data-dir", folder],
+                                   cwd=self.scratch, stdout=subprocess.DEVNULL)
+        paths = [self.scratch / folder / file for file in (name, "state.db.format-1")]
+        while process.poll() is None and not any(path.exists() for path in paths):
+            time.sleep(0.0001)
+        process.kill()
+        process.wait()
+
+    def test_killed_migration_loses_nothing_and_leaves_the_old_file(self) -> None:
+        for commit in ("704d50f", "f009fde"):
+            stored = HERE / commit / "stored"
+            shutil.copytree(stored / "data-dir", self.scratch / commit)
+            shutil.copytree(stored / "data-dir", self.scratch / f"{commit}-original")
+            self.kill_when(commit, "state.db.format-1.tmp")
+            self.kill_when(commit, "state.db.format-1")
+            agent = Agent(self, self.build / "bruit", "stored-a", 17001, "-data-dir=" + commit,
+                          LD_PRELOAD=self.scratch / "wall_clock.so",
+                          WALL_CLOCK_SHIFT=str(int(STORED_AT + DAY - time.time())))
+            entries = agent.entries()
+            agent.kill()
+            expected = json.loads((stored / "expected-list.json").read_bytes())["entries"]
+            self.assertEqual(list(entries), [entry["key"] for entry in expected])
+            for entry in expected:
+                entry.pop("ttl_seconds", None)
+                self.assertEqual({field: entries[entry["key"]][field] for field in entry}, entry)
+            self.assertEqual(self.rows(f"{commit}/state.db")[0], 2)
+            self.assertEqual(self.rows(f"{commit}/state.db.format-1"), self.rows(f"{commit}-original/state.db"))
 
 
 class MixedCluster(Case):

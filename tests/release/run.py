@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-QUICK = ["library.Interface", "library.Programs", "agents.Commands", "agents.StoredData"]
+QUICK = ["library.Interface", "library.Programs", "agents.Commands", "agents.StoredData", "agents.Migration"]
 LONG = ["library.GrownStructs", "agents.MixedCluster"]
 CANNOT_RUN = 77
 

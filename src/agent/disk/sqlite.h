@@ -1,5 +1,9 @@
 /*
- * The state on disk: an SQLite file with one table (space, key, value, and a checksum of these).
+ * The state on disk: an SQLite file with the table `state` (space, key, value, and a checksum of these), and the table
+ * `log` of the batches since (batch.h). A batch is appended to the log, so it costs the same for scattered keys as for
+ * ordered ones. The log is folded into `state` when it is large, and when the file is closed.
+ *
+ * That is format 2. Format 1 has no log; opening such a file migrates it, and leaves a copy as state.db.format-1.
  *
  * A batch is one transaction. The write-ahead log is synced at every commit (synchronous=FULL). So when
  * br_sqlite_write() has returned 0, the batch survives kill -9 and a power failure, and a batch that was interrupted

@@ -31,6 +31,12 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"clock", "the clocks differ",
          "Of two concurrent writes the older one may win, and values may expire at the wrong time after a restart.",
          "Run `date` on both hosts, and turn on time synchronisation (NTP) where it is wrong."},
+    [BR_FAULT_FORK] =
+        {"cloned-writer", "it has found different writes with one identity",
+         "A machine was cloned or rolled back while its agent ran. The writes that members still held are kept, but "
+         "keys that this writer had written may have been lost, or may return after a delete.",
+         "Check those keys. Stop an agent before you copy its machine or take a snapshot with memory. This finding "
+         "ends when this agent restarts."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",

@@ -37,6 +37,8 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
     BR_ASSERT(diagnosis->self != NULL);
     if (br_reply_is(stat, "store", "failed"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_DISK, diagnosis->self);
+    if (br_reply_uint(stat, "forks") > 0)
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_FORK, diagnosis->self);
     find_full_stores(diagnosis, stat);
     find_wrong_clock(diagnosis, stat);
 }

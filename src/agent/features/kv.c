@@ -410,6 +410,8 @@ static const char *execute_kv_stat(struct br_request *request)
     br_pack_uint(out, "merged", stat.merged);
     br_pack_uint(out, "syncs", stat.syncs);
     br_pack_uint(out, "resets", stat.resets);
+    br_pack_uint(out, "archived", stat.archived);
+    br_pack_uint(out, "forks", stat.forks);
     br_pack_uint(out, "clock_ahead", stat.clock_ahead);
     br_pack_uint(out, "bytes_out", stat.bytes_out);
     br_pack_uint(out, "bytes_in", stat.bytes_in);

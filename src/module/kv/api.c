@@ -12,9 +12,6 @@
 #define DOT_SIZE 16
 #define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 
-/* Bytes of a record besides the value, as an estimate. */
-#define RECORD_MORE 2048
-
 /* ------------------------------------------------------------------ reading */
 
 static bool is_shown(const struct br_kv *kv, const struct br_kv_sibling *sibling)
@@ -197,13 +194,9 @@ int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, st
     int status = kv == NULL ? BRUIT_ENOENT : check_sizes(kv, key, value, text, size);
     if (status != 0)
         return status;
-    if (!br_kv_disk_has_room(kv, key, value.size + RECORD_MORE))
+    if (!br_kv_has_room(kv, key, value.size + BR_KV_RECORD_MORE))
         return refuse(BRUIT_EFULL, text, size, "the disk is behind by ", kv->disk.bytes,
                       " bytes: try again later");
-    if (br_kv_actor_awaits_confirmation(kv))
-        return refuse(
-            BRUIT_EFULL, text, size, "with ", kv->store.context.actor_count,
-            " known writers, a restarted store first has its disk confirmed by others: try again later");
     return 0;
 }
 
@@ -257,51 +250,6 @@ static bool are_dots(const struct br_kv_dot *dots, size_t count)
     return true;
 }
 
-/* Removes the dots that a failed disk lost. A restart gives them to other writes, which the program has not seen. */
-static uint32_t drop_lost_dots(const struct br_kv *kv, struct br_kv_dot *dots, uint32_t count)
-{
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (dots[i].actor != kv->disk.failed_actor || br_kv_context_covers(&kv->store.context, dots[i]))
-            dots[kept++] = dots[i];
-    return kept;
-}
-
-int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
-{
-    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
-    struct br_kv_past past[BR_KV_PAST_MAX];
-    struct br_kv_before before;
-    struct br_kv_write write;
-    struct br_kv_merged merged;
-    if (!br_kv_actor_prepare_write(kv) || !br_kv_disk_has_room(kv, put->key, put->value.size + RECORD_MORE))
-        return BRUIT_EFULL; /* both are temporary */
-    struct br_buf *item = br_kv_item_space(kv, put);
-    if (item == NULL)
-        return BRUIT_ENOMEM;
-    br_kv_disk_before_change(kv, put->key, &before);
-    int status = br_kv_store_put(&kv->store, put, br_kv_now(kv), &write, past, &merged);
-    if (status != 0) {
-        br_buf_drop(kv->alloc, item);
-        return status;
-    }
-    BR_ASSERT(write.dot.counter == kv->store.counter);
-    kv->is_started = true;
-    br_kv_item_fill(item, &write);
-    before.incoming[before.incoming_count++] = write.dot;
-    br_kv_disk_after_change(kv, write.key, &before);
-    br_kv_expiry_on_key(kv, write.key);
-    br_kv_disk_wait(kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_WRITE,
-                                             .item = item,
-                                             .dot = write.dot,
-                                             .request = request,
-                                             .is_delete = put->is_delete,
-                                             .hash = put->is_delete ? br_kv_hash(write.key) : 0});
-    br_kv_notify_watchers(kv);
-    br_kv_sync_wake(kv);
-    return 0;
-}
-
 static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
                      const struct bruit_kv_write *how, uint32_t request)
 {
@@ -316,7 +264,7 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
                             .replaces_all = how->mode != BRUIT_KV_SEEN,
                             .replaces = dots};
     if (how->mode == BRUIT_KV_SEEN)
-        put.replaces_count = drop_lost_dots(kv, dots, (uint32_t)(how->seen.size / DOT_SIZE));
+        put.replaces_count = (uint32_t)(how->seen.size / DOT_SIZE);
     if (!is_delete) {
         put.life = (enum br_kv_life)how->lifetime;
         put.ttl_ms = how->lifetime == BRUIT_KV_EXPIRES ? how->ttl / BRUIT_MILLISECOND : 0;
@@ -459,6 +407,8 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .merged = kv->merged,
                                   .syncs = kv->sync.count,
                                   .resets = kv->resets,
+                                  .forks = kv->forks,
+                                  .archived = s->context.archive.count,
                                   .clock_ahead = kv->clock_ahead,
                                   .bytes_out = kv->bytes_out,
                                   .bytes_in = kv->bytes_in,

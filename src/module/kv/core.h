@@ -2,17 +2,22 @@
  * The state of the key-value module. Each part has a header in this folder with its own state and functions:
  *
  *     store/          the causal map: no time, network or disk
- *     disk/           records, loading, and disk failures (disk.h)
+ *     disk/           keeps the store on the disk, and reports what is durable
  *     replication/    messages to and from other members (replication.h)
+ *     commit.c        every change of a key, ours or a peer's
+ *     waits.c         writes and acknowledgements that wait for the disk
  *     request.c       our writes that the program waits for: durable here, held by k members
- *     actors.c        our actor ID, long absences, and the collection of old actors
+ *     actors.c        our actor ID, and the archiving of idle actors
+ *     fork.c          actors that have given a dot twice
+ *     load.c          reads the records after a restart
+ *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        expired values, values of members that are gone, tombstones
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
  *     api.c           the functions of <bruit/kv.h>
  *
- * One rule applies everywhere: no other member sees our write before it is durable here. After a crash its counter
- * would be used again, and one dot would identify two writes. br_kv_is_exposed() is false for such a write.
+ * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
+ * leave gaps in the writes of our actor that nothing ever fills. br_kv_is_exposed() is false for such a write.
  * Comparisons leave its key out, and then count as incomplete.
  */
 #ifndef BR_MODULE_KV_CORE_H
@@ -22,12 +27,14 @@
 #include "module/host.h"
 #include "module/kv/actors.h"
 #include "module/kv/budget.h"
-#include "module/kv/clock.h"
+#include "module/kv/commit.h"
 #include "module/kv/disk.h"
 #include "module/kv/expiry.h"
+#include "module/kv/fork.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
-#include "module/kv/store/map.h"
+#include "module/kv/upgrade.h"
+#include "module/kv/waits.h"
 
 #include <bruit/kv.h>
 
@@ -40,7 +47,9 @@ struct br_kv {
     struct br_kv_store store;
     struct br_kv_clock clock;
     struct br_kv_disk disk;
+    struct br_kv_waits waits;
     struct br_kv_actors actors;
+    struct br_kv_upgrade upgrade;
     struct br_kv_expiry expiry;
     struct br_kv_requests requests;
     struct br_kv_gossip gossip;
@@ -66,7 +75,7 @@ struct br_kv {
     size_t scratch_size;
     uint8_t *seen; /* owned; bruit_kv_entry.seen of the last read */
 
-    uint64_t writes, merged, resets, clock_ahead, bytes_out, bytes_in;
+    uint64_t writes, merged, resets, forks, clock_ahead, bytes_out, bytes_in;
 };
 
 /* NULL if the engine has no kv module. */
@@ -77,8 +86,8 @@ uint8_t *br_kv_scratch(struct br_kv *kv, size_t size);
 /* A writer over `size` bytes of scratch. Without memory its first write fails. */
 struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size);
 
-/* Applies a write of our own, and passes it to the disk and then to the others. `request` 0: nobody waits. */
-int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request);
+/* Call this before the first change or message. Afterwards nothing can be configured or loaded. */
+void br_kv_start(struct br_kv *kv);
 /* Call this after each change of the store. */
 void br_kv_notify_watchers(struct br_kv *kv);
 

@@ -239,9 +239,9 @@ static void collect_tombstone(struct br_kv *kv)
     struct bruit_bytes key = br_kv_store_name(&kv->store, tombstone->key);
     memcpy(name, key.data, key.size);
     key.data = name;
-    br_kv_disk_before_change(kv, key, &before);
+    br_kv_disk_before_change(&kv->disk, key, &before);
     if (br_kv_store_collect(&kv->store, br_kv_now(kv), 1) > 0)
-        br_kv_disk_after_change(kv, key, &before);
+        br_kv_disk_after_change(&kv->disk, key, &before);
 }
 
 static void collect_tombstones(struct br_kv *kv)

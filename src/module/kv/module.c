@@ -22,6 +22,11 @@
 
 #define RING_ITEMS_KEPT 64
 #define SCRATCH_KEPT 16384
+/* The index of dots stays so long after stores last differed. */
+#define INDEX_KEPT (20 * BRUIT_SECOND)
+
+/* A wall clock that jumps by more may belong to a machine that was suspended, and copied meanwhile. */
+#define WALL_JUMP (2 * BRUIT_SECOND)
 
 struct br_kv *br_kv_of(const struct bruit_engine *engine)
 {
@@ -49,6 +54,15 @@ struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size)
     return w;
 }
 
+void br_kv_start(struct br_kv *kv)
+{
+    if (BR_LIKELY(kv->is_started))
+        return;
+    kv->is_started = true;
+    br_kv_upgrade_start(kv);
+    br_kv_actors_archive(kv);
+}
+
 /* ------------------------------------------------------------------ hooks */
 
 static void kv_on_member(void *self, bruit_node node, uint32_t changes)
@@ -74,17 +88,34 @@ static bool kv_on_leave(void *self)
     return false;
 }
 
+static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
+{
+    if (news.is_back) {
+        kv->waits.durable = kv->store.counter;
+        br_kv_upgrade_save(kv);
+    }
+    br_kv_waits_settle(kv, news.error);
+}
+
 static void on_stored(void *self, uint64_t token, int status)
 {
-    br_kv_disk_stored(self, token, status);
+    struct br_kv *kv = self;
+    if (kv->disk.state == BR_KV_DISK_NONE)
+        return;
+    on_disk_news(kv, br_kv_disk_stored(&kv->disk, token, status));
+    bool has_unsaved = kv->store.context.archive.unsaved_count > 0 || kv->actors.has_leftovers;
+    if (has_unsaved && kv->disk.state == BR_KV_DISK_WORKING && !br_kv_disk_is_busy(&kv->disk))
+        br_kv_actors_archive(kv);
 }
 
 /* Returns 0 for a backlog, because the engine takes a deadline in the past for a stalled process. */
 static bruit_time kv_deadline(const void *self)
 {
     const struct br_kv *kv = self;
+    if ((kv->is_loaded && !kv->is_started) || br_kv_actors_have_grown(kv))
+        return 0;
     bruit_time next = br_time_min(br_kv_sync_deadline(kv), br_kv_serve_deadline(kv));
-    next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(kv)));
+    next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(&kv->disk)));
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
@@ -96,7 +127,9 @@ static void release_burst_memory(struct br_kv *kv)
 {
     if (kv->feeds.count > 0 || kv->sync.state != BR_KV_SYNC_IDLE)
         return;
-    br_ring_trim(&kv->disk.waits, RING_ITEMS_KEPT);
+    br_ring_trim(&kv->waits.ring, RING_ITEMS_KEPT);
+    if (kv->store.has_index && br_time_since(kv->sync.differed_at, br_kv_now(kv)) >= INDEX_KEPT)
+        br_kv_store_drop_index(&kv->store);
     br_ring_trim(&kv->log.segments, RING_ITEMS_KEPT);
     if (kv->scratch_size <= SCRATCH_KEPT)
         return;
@@ -108,7 +141,13 @@ static void kv_on_time(void *self)
 {
     struct br_kv *kv = self;
     release_burst_memory(kv);
-    br_kv_disk_tick(kv);
+    if (kv->is_loaded)
+        br_kv_start(kv);
+    struct br_kv_disk_news news = br_kv_disk_tick(&kv->disk);
+    if (news.error != 0)
+        on_disk_news(kv, news);
+    if (br_kv_actors_have_grown(kv))
+        br_kv_actors_archive(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);
     br_kv_expiry_tick(kv);
@@ -211,9 +250,10 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     if (kv == NULL)
         return;
     br_host_input(kv->host, now);
+    uint64_t expected = br_kv_clock_wall(&kv->clock, now);
+    if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
+        kv->actors.is_outdated = true;
     br_kv_clock_set(&kv->clock, unix_ns, now);
-    if (!kv->is_started && !kv->is_loaded) /* the wall time adds entropy to the actor ID */
-        br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
 }
 
 /* ------------------------------------------------------------------ the module */
@@ -233,9 +273,9 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
     kv->requests.due_at = kv->feeds.due_at = kv->gossip.expire_at = BRUIT_NEVER;
-    kv->actors.started_at = br_kv_now(kv);
     bruit_kv_options_default(&kv->options);
-    br_kv_disk_init(kv);
+    br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
+    br_kv_waits_init(kv);
     br_kv_sync_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
@@ -254,8 +294,9 @@ static void kv_fini(void *self)
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
     br_kv_expiry_fini(kv);
-    br_kv_disk_fini(kv);
-    br_kv_actors_fini(kv);
+    br_kv_waits_fini(kv);
+    br_kv_disk_fini(&kv->disk);
+    br_kv_upgrade_fini(kv);
     br_kv_store_fini(&kv->store);
     (void)bruit_host_resize(kv->host, kv->scratch, kv->scratch_size, 0);
     (void)bruit_host_resize(kv->host, kv->seen, kv->seen == NULL ? 0 : 16 * BR_KV_SIBLINGS_MAX, 0);

@@ -2,7 +2,6 @@
  * How writes travel between members. docs/internals/wire/kv.md has the formats.
  *
  *     replication/message.c     peers, sending, and dispatching what arrives
- *     replication/apply.c       passes writes of others to the store, the disk and the watchers
  *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
  *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
  *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
@@ -11,6 +10,7 @@
  *     replication/catchup.c     the first comparisons after a start; when the store is synced
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
+ *     replication/sync_archive.c  comparison with a peer: the archives
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
  *     replication/serve.c       comparison with a peer: answers its questions
  */
@@ -37,9 +37,9 @@ enum {
     BR_KV_LAST = 2,    /* the answer is complete: what it lacks is not available now */
     BR_KV_TURN = 4,    /* asks the receiver to start a comparison with the sender */
     BR_KV_PUSH = 8,    /* sent without a question */
-    BR_KV_STALE = 16,  /* the sender was away for longer than the horizon */
-    BR_KV_FORGOT = 32, /* the sender has forgotten actors, or learnt from a peer that has */
-    BR_KV_NEW = 64,    /* the sender cannot know what was forgotten: it has met only new or stale peers */
+    BR_KV_STALE = 16,  /* the sender may hold deleted values of forgotten actors (upgrade.c) */
+    BR_KV_FORGOT = 32, /* the sender descends from a store that has forgotten actors */
+    BR_KV_NEW = 64,    /* the sender cannot know whether it does */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 
     /* In answers, two of these bits have another meaning. */
@@ -62,9 +62,19 @@ void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind 
 void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, struct bruit_bytes name);
 #define BR_KV_BEGIN_MAX 288
 
-/* Our wall time may end a BR_KV_DIGEST. Version 0.1 neither sends nor reads it. */
 void br_kv_write_clock(const struct br_kv *kv, struct br_writer *w);
 void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r);
+
+/* What each release has added to the end of a BR_KV_DIGEST: 0.2 the wall time, 0.3 the sum of the archive. */
+struct br_kv_trailer {
+    uint32_t actors_max; /* that the sender can read in a context, as far as its release tells */
+    bool has_archive;
+    uint64_t archive;
+};
+void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w);
+struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r);
+/* In a BR_KV_CONTEXT to a member that has sent its sum, this byte and our sum precede the context. */
+#define BR_KV_WITH_ARCHIVE 2
 
 /* Sends a datagram, or opens a stream if the message is too long. Returns 0, or the error of the host. */
 int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
@@ -78,12 +88,6 @@ void br_kv_expire_broadcasts(struct br_kv *kv);
 /* The hook on_message. */
 void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                       const struct bruit_addr *from);
-
-/* ---- apply.c ---- */
-
-/* Both return 0, or the error of the store. With `forward`, new siblings are announced to all. */
-int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct br_kv_merged *merged);
-int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forward);
 
 /* ---- gossip.c ---- */
 
@@ -188,6 +192,7 @@ enum br_kv_sync_state {
     BR_KV_SYNC_IDLE,
     BR_KV_SYNC_DIGEST,   /* asked for the peer's digest and context */
     BR_KV_SYNC_READY,    /* has the peer's context, and no open question */
+    BR_KV_SYNC_ARCHIVE,  /* asked for parts of the archive */
     BR_KV_SYNC_BRANCHES, /* asked for branches or leaves */
     BR_KV_SYNC_WANT,     /* asked for keys */
 };
@@ -216,16 +221,18 @@ struct br_kv_sync {
     uint64_t salt;
     bruit_time end_at;
     bool is_incomplete; /* a key could not be merged, so the contexts must not be joined */
-    bool is_reset;      /* we are stale, and drop the values of actors that the peer does not know */
+    bool is_in_archive; /* `paths` belong to the archive; the keys follow */
+    bool lacks_archive; /* a part of the peer's archive is left for the next comparison */
+    bruit_time archive_at;
 
     /* Both sides at its beginning. */
     uint32_t life;               /* the peer's */
-    uint8_t peer_flags;          /* BR_KV_STALE, BR_KV_FORGOT, BR_KV_NEW */
+    uint8_t peer_flags;          /* of its first answer */
     struct br_kv_context theirs; /* from BR_KV_SYNC_READY on */
     struct br_kv_digest digest;  /* the peer's */
     struct br_kv_digest ours;
-    uint64_t ours_counter; /* our last durable write */
-    uint32_t ours_former;  /* the number of our former actors */
+    bool has_archive;                    /* the peer is of release 0.3 or later */
+    uint64_t their_archive, our_archive; /* their sums */
 
     /* Its remaining work. All arrays are owned. */
     struct br_kv_path *paths; /* a stack of paths that differ */
@@ -266,6 +273,7 @@ struct br_kv_sync {
     bool was_ignored;          /* the last one began with a peer that did not answer */
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we left to compare with us */
+    bruit_time differed_at;    /* when a peer's digest last differed from ours */
     bruit_time equal_at;       /* the end of the last complete one */
     uint64_t count;            /* complete ones */
 };
@@ -305,6 +313,16 @@ bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
 /* Sends `push`. */
 void br_kv_push_flush(struct br_kv *kv);
 
+/* ---- sync_archive.c ---- */
+
+/* Writes the answers to the items of `r` that fit into `w`. */
+void br_kv_archive_answer(const struct br_kv *kv, struct br_reader *r, struct br_writer *w);
+void br_kv_archive_write_question(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path);
+/* Counts malformed input and returns false. */
+bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r);
+/* Should the comparison go on to the keys now? */
+bool br_kv_archive_is_late(const struct br_kv *kv);
+
 /* ---- search.c ---- */
 
 void br_kv_ping(struct br_kv *kv, bruit_node to);
@@ -316,8 +334,10 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags);
 
 struct br_kv_catchup {
     bool is_active;
-    bool is_awaited; /* the program is told that the store is not synced */
-    bool is_done;    /* we have caught up in this life */
+    bool is_awaited;      /* the program is told that the store is not synced */
+    bool is_done;         /* we have caught up in this life */
+    bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
+    uint32_t new_meetings;
     bool seeds_go_first;
     bool wants_next;                /* a comparison has ended: look for the next peer at once */
     uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
@@ -336,6 +356,8 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
+/* The peer of the current comparison hides its state. */
+void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED and BR_KV_HAS_SOURCE that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);

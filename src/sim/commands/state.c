@@ -190,8 +190,10 @@ static void list_figures(struct br_report *report, const uint64_t figures[BR_FIG
         {BR_STATE_PARTITIONS, "partitions", "partitions"},
         {BR_STATE_OTHER_FAULTS, "other_faults", "pauses, failing disks, wrong clocks, lossy ways"},
         {BR_STATE_BURSTS, "bursts", "bursts of writes"},
-        {BR_STATE_HERMITS, "hermits", "nodes that went on by themselves before an absence"},
-        {BR_STATE_RESETS, "resets", "nodes that came back beyond the horizon, and were forgotten"},
+        {BR_STATE_ISOLATED, "isolated", "nodes that went on by themselves before an absence"},
+        {BR_STATE_CLONES, "clones", "disks that were copied to another node"},
+        {BR_STATE_ROLLBACKS, "rollbacks", "machines that were rolled back while they ran"},
+        {BR_STATE_TWINS, "twins", "pairs of writes with one identity that had to survive"},
     };
     struct br_sheet *sheet = br_report_sheet(report, "happened", "What happened, all runs together");
     br_sheet_column(sheet, "what", "what", 0);

@@ -5,7 +5,8 @@
  *     fault.c    the faults
  *     run.c      the cluster and its writes
  *     check.c    the checks
- *     world.c    keys, clocks and horizon of a seed
+ *     world.c    keys, clocks and writers of a seed
+ *     fork.c     machines that are rolled back while they run
  *     measure.c  speed and cost
  *
  * A seed is one run of some epochs. In each, nodes write, overwrite, delete and compare-and-set the same few keys,
@@ -51,11 +52,11 @@ struct br_write {
     uint32_t words;
     uint32_t size; /* of the value */
     bool is_delete;
-    bool is_owned;   /* dies with its writer */
-    bruit_time ttl;  /* 0: for ever */
-    bool is_buried;  /* replaced or deleted, and everybody who ran knew it */
-    bool is_spread;  /* somebody else has shown it */
-    bool may_return; /* its writer was away beyond the horizon, and cannot know that others have seen it */
+    bool is_owned;    /* dies with its writer */
+    bruit_time ttl;   /* 0: for ever */
+    bool is_buried;   /* replaced or deleted, and everybody who ran knew it */
+    bool is_forked;   /* its machine was rolled back, so that its actor has given dots twice */
+    uint64_t renamed; /* the actor of the dot that the stores have given it then, or 0 */
     uint8_t wanted;
     uint8_t held; /* as the writer was told */
     uint8_t holder_count;
@@ -107,9 +108,11 @@ struct br_state_world {
     bool has_uptimes;      /* machines run since a second ago or for years, and are started anew */
     bool has_wrong_clocks; /* from the beginning, and others after a restart */
     bool has_bad_disks;    /* they fail again and again */
-    bool has_hermits;      /* some are cut off from all before they are absent, and write, crash and write */
+    bool has_isolation;    /* some are cut off from all before they are absent, and write, crash and write */
     bool has_many_writers; /* 10,000 members have written and are gone */
-    bruit_time horizon;    /* 0: the default, which no run reaches; else the others forget who is absent */
+    bool
+        has_churn; /* years pass between the epochs, idle writers are archived at once, thousands come and go */
+    bool has_rollbacks; /* running machines are rolled back */
 };
 
 /* ------------------------------------------------------------------ a run (run.c) */
@@ -128,9 +131,11 @@ enum br_state_figure {
     BR_STATE_BACKUPS, /* put back */
     BR_STATE_PARTITIONS,
     BR_STATE_OTHER_FAULTS,
-    BR_STATE_HERMITS, /* who went on writing while cut off from all, before an absence */
-    BR_STATE_RESETS,  /* stores that were away for longer than the horizon, among others that had forgotten */
-    BR_STATE_EXCUSED, /* writes that need not have survived, and did not */
+    BR_STATE_ISOLATED, /* who went on writing while cut off from all, before an absence */
+    BR_STATE_CLONES,   /* disks that were copied to another node */
+    BR_STATE_ROLLBACKS,
+    BR_STATE_TWINS,    /* pairs of writes with one dot that both had to survive */
+    BR_STATE_EXCUSED,  /* writes that need not have survived, and did not */
     BR_STATE_QUIET_MS, /* from the end of the faults to equal stores, all epochs together */
     BR_STATE_EPOCHS,
     BR_STATE_FLEETING, /* times a value was shown beside one that had replaced it */
@@ -169,17 +174,18 @@ struct br_state_node {
     uint32_t request_capacity;
     uint64_t actor; /* of its last write; and that one's count */
     uint64_t counter;
-    bruit_time disk_lost; /* the last time; 0: never */
-    int64_t wall_offset;  /* of its wall clock, in seconds */
-    uint32_t hermitage;   /* the rule that cuts it off from all */
-    bool is_hermit;
+    bruit_time disk_lost;    /* the last time; 0: never */
+    int64_t wall_offset;     /* of its wall clock, in seconds */
+    uint32_t isolation_rule; /* the rule that cuts it off from all */
+    bool is_isolated;
     bruit_time down_since; /* BRUIT_NEVER: it runs */
-    bruit_time met;        /* when it was last equal with somebody, before it stopped */
-    bool is_stale;         /* what it shows may be older than what was known when all were equal */
-    bool is_failing;       /* its disk */
-    bool is_absent;        /* does not come back before the epoch after this one */
-    bool is_doomed;        /* it crashes when the callback of its program returns */
-    bool is_wiped;         /* its disk is lost, and it has not come back yet */
+    uint64_t backup_actor; /* its actor when its backup was made, and which of its lives that was */
+    uint32_t backup_life;
+    bool is_stale;    /* what it shows may be older than what was known when all were equal */
+    bool is_failing;  /* its disk */
+    bool is_absent;   /* does not come back before the epoch after this one */
+    bool is_crashing; /* it crashes when the callback of its program returns */
+    bool is_wiped;    /* its disk is lost, and it has not come back yet */
 };
 
 /* What ends a fault, or tries something again. */
@@ -191,7 +197,7 @@ enum br_state_undo_kind {
     BR_UNDO_DISK,
     BR_UNDO_BACKUP,
     BR_UNDO_JOIN,
-    BR_UNDO_HERMIT,
+    BR_UNDO_ISOLATION,
     BR_UNDO_BURST,
     BR_UNDO_LIMIT,
 };
@@ -212,9 +218,11 @@ struct br_state {
     struct br_state_undo *undos;
     uint32_t undo_count;
     uint32_t undo_capacity;
-    uint32_t rules;         /* active */
-    bool is_calm;           /* no new faults */
-    bruit_time assassin_at; /* not before */
+    uint32_t rules;       /* active */
+    bool is_calm;         /* no new faults */
+    bruit_time wipe_at;   /* no holders lose their disks before this */
+    int64_t years_passed; /* on all wall clocks, between the epochs */
+    uint64_t visitors;    /* writers that have come and gone */
     struct br_judgement *verdict;
 };
 
@@ -236,10 +244,10 @@ bruit_time br_state_between(struct br_state *state, bruit_time least, bruit_time
 bool br_state_chance(struct br_state *state, uint32_t percent);
 void *br_state_room(void *old, size_t count, size_t size);
 
-/* It may end by itself: nobody can say that it must be there. */
+/* It may end by itself, or has the weaker guarantee of fork.c. The other checks do not demand it. */
 static inline bool br_write_is_mortal(const struct br_write *write)
 {
-    return write->is_owned || write->ttl != 0 || write->may_return;
+    return write->is_owned || write->ttl != 0 || write->is_forked;
 }
 
 /* The writes that a node shows for a key, the winner first. */
@@ -248,8 +256,6 @@ uint32_t br_state_shown(struct br_state *state, uint32_t node, uint32_t key,
 
 /* Tells a node its wall clock. */
 void br_state_tell_wall(struct br_state *state, uint32_t node);
-/* Updates the node's `met`. A comparison that a failed disk could not record does not count. */
-void br_state_note_meeting(struct br_state *state, uint32_t node, const struct bruit_engine *engine);
 /* A node writes now, drawn like any other write. */
 void br_state_write(struct br_state *state, uint32_t node);
 /* Room in what is known of each node for one more write. */
@@ -262,8 +268,8 @@ uint32_t br_state_write_some(struct br_state *state, uint32_t key);
 void br_state_join(struct br_state *state, uint32_t node);
 
 void br_state_draw_world(struct br_state *state);
-/* Adds the writers of has_many_writers to the context of the first node. */
-void br_state_add_writers(struct br_state *state);
+/* Tells a running node of `count` more writers, whose values are all deleted. */
+void br_state_add_writers(struct br_state *state, uint32_t node, uint32_t count);
 void br_state_log_world(const struct br_state *state);
 
 /* The name of a key, and its number: BR_STATE_NONE when it is none of ours. */
@@ -291,7 +297,16 @@ void br_state_recall(struct br_state *state);
 /* All faults end; those who are absent stay so unless `all`. */
 void br_state_calm(struct br_state *state, bool all);
 /* A write was acknowledged by several: k - 1 of those who hold it lose their disks. */
-void br_state_assassinate(struct br_state *state, uint32_t write);
+void br_state_wipe_holders(struct br_state *state, uint32_t write);
+
+/* ------------------------------------------------------------------ rollbacks (fork.c) */
+
+/* A node has started from its backup. Makes it go on under the actor that it had then, as if it had never stopped. */
+void br_state_roll_back(struct br_state *state, uint32_t node);
+/* Does a new write of this actor continue a fork? */
+bool br_state_is_forked(const struct br_state *state, uint64_t actor);
+/* Checks that `node` shows both writes of each dot, where both must have survived. */
+void br_state_check_twins(struct br_state *state, uint32_t node);
 
 /* ------------------------------------------------------------------ what must hold (check.c) */
 
@@ -301,6 +316,10 @@ void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key);
 void br_state_check_return(struct br_state *state, uint32_t node);
 /* A write was acknowledged: notes who has it, and whether that are as many as were said. */
 void br_state_check_done(struct br_state *state, uint32_t write);
+/* Was the write acknowledged, and does a running node still have one of the disks that held it? */
+bool br_state_is_held(const struct br_state *state, const struct br_write *write);
+/* Has any write replaced it? */
+bool br_state_is_replaced(const struct br_state *state, uint32_t write);
 /* Whether all who run have equal stores, as they say themselves. */
 bool br_state_is_equal(const struct br_state *state);
 /* All is quiet: everything. */

@@ -22,7 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ASSASSIN_PERCENT 40
+#define WIPE_PERCENT 40
 
 /* ------------------------------------------------------------------ words */
 
@@ -75,22 +75,14 @@ static bool is_among(const uint32_t *writes, uint32_t count, uint32_t number)
     return false;
 }
 
-/* Who was away beyond the horizon drops what the others do not know, and has it again if it was new. */
-static bool was_reset(const struct br_state *state, uint32_t node)
-{
-    struct bruit_kv_stat stat;
-    return bruit_kv_stat(bruit_sim_engine(state->sim, node), &stat) == 0 && stat.resets > 0;
-}
-
 /* Something that was gone is back. */
 static void check_return_of(struct br_state *state, uint32_t node, uint32_t number)
 {
     const struct br_state_node *of = &state->nodes[node];
-    struct br_write *write = &state->history.writes[number];
-    write->is_spread = write->is_spread || node != write->node;
-    if (write->may_return)
+    const struct br_write *write = &state->history.writes[number];
+    if (write->is_forked)
         return;
-    if (has_bit(of->gone, number) && !was_reset(state, node))
+    if (has_bit(of->gone, number))
         br_state_fail(state, "resurrected", "key-%u: n%u shows %s again, which it had replaced or deleted",
                       (unsigned)write->key, (unsigned)node, tell_write(state, number).at);
     else if (write->is_buried && !of->is_stale)
@@ -194,7 +186,7 @@ static bool is_countable(const struct br_state *state, uint32_t number)
     return !write->is_delete && !br_write_is_mortal(write) && of_key->writes[of_key->count - 1] == number;
 }
 
-/* The writer comes first, so that it is the first that an assassin finds. */
+/* The writer comes first, so that it is the first to lose its disk. */
 static void find_holders(struct br_state *state, uint32_t number)
 {
     struct br_write *write = &state->history.writes[number];
@@ -221,15 +213,15 @@ void br_state_check_done(struct br_state *state, uint32_t number)
     find_holders(state, number);
     br_state_count(state, BR_STATE_ACKED, 1);
     br_state_count(state, BR_STATE_HELD, write->held > 1);
-    if (write->held > 1 && !br_state_is_over(state) && br_state_chance(state, ASSASSIN_PERCENT))
-        br_state_assassinate(state, number);
+    if (write->held > 1 && !br_state_is_over(state) && br_state_chance(state, WIPE_PERCENT))
+        br_state_wipe_holders(state, number);
 }
 
-static bool has_survivor(const struct br_state *state, const struct br_write *write, bool only_running)
+bool br_state_is_held(const struct br_state *state, const struct br_write *write)
 {
-    for (uint32_t i = 0; i < write->holder_count; i++) {
+    for (uint32_t i = 0; write->outcome == BR_WRITE_DONE && i < write->holder_count; i++) {
         uint32_t holder = write->holders[i];
-        bool is_there = !only_running || bruit_sim_engine(state->sim, holder) != NULL;
+        bool is_there = bruit_sim_engine(state->sim, holder) != NULL;
         if (is_there && (state->nodes[holder].disk_lost < write->done || state->nodes[holder].disk_lost == 0))
             return true;
     }
@@ -240,9 +232,9 @@ static bool has_survivor(const struct br_state *state, const struct br_write *wr
 static bool must_exist(const struct br_state *state, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];
-    if (write->outcome != BR_WRITE_DONE)
+    if (write->outcome != BR_WRITE_DONE || write->is_forked)
         return false;
-    if (has_survivor(state, write, true))
+    if (br_state_is_held(state, write))
         return true;
     bool is_anybody_away = false;
     for (uint32_t i = 0; i < state->config->nodes; i++)
@@ -252,8 +244,7 @@ static bool must_exist(const struct br_state *state, uint32_t number)
 
 /* ------------------------------------------------------------------ coming back */
 
-/* Something that is shown, or a delete, replaced it: then it need not be there. */
-static bool is_replaced(const struct br_state *state, uint32_t number)
+bool br_state_is_replaced(const struct br_state *state, uint32_t number)
 {
     const struct br_key_history *of_key = &state->history.keys[state->history.writes[number].key];
     for (uint32_t i = 0; i < of_key->count; i++)
@@ -272,7 +263,7 @@ void br_state_check_return(struct br_state *state, uint32_t node)
         bool is_owed = write->node == node && write->outcome == BR_WRITE_DONE && !write->is_delete &&
                        !br_write_is_mortal(write) &&
                        (state->nodes[node].disk_lost == 0 || state->nodes[node].disk_lost < write->done);
-        if (is_owed && !has_bit(state->nodes[node].shown, i) && !is_replaced(state, i))
+        if (is_owed && !has_bit(state->nodes[node].shown, i) && !br_state_is_replaced(state, i))
             br_state_fail(state, "lost", "key-%u: %s was acknowledged, and is not on its disk after a crash",
                           (unsigned)write->key, tell_write(state, i).at);
     }
@@ -474,6 +465,7 @@ void br_state_check_all(struct br_state *state)
         judge_key(state, key, real);
     free(real);
     check_list(state, first_running(state));
+    br_state_check_twins(state, first_running(state));
     for (uint32_t i = 0; i < state->config->nodes; i++)
         state->nodes[i].is_stale = bruit_sim_engine(state->sim, i) == NULL;
 }

@@ -20,10 +20,10 @@
 #define CUT_MAX 25
 /* Who crashed while cut off from all remembers nobody, and asks as an agent does that is told whom to join. */
 #define JOIN_AFTER (5 * BRUIT_SECOND)
-/* A write that was made while its node compared itself with another one may not be known there. */
-#define COMPARING (5 * BRUIT_SECOND)
+/* Writers that come and go on each side of a partition, in a world with churn. */
+#define VISITORS 1200
 /* Else most nodes would do little but come back with nothing. */
-#define ASSASSIN_EVERY (3 * BRUIT_SECOND)
+#define WIPE_EVERY (3 * BRUIT_SECOND)
 
 enum fault {
     PARTITION,
@@ -38,13 +38,15 @@ enum fault {
     CLOCK,
     HANG_DISK,
     BURST,
+    CLONE,
     FAULTS
 };
 
 /* Parts in a hundred. */
 static const uint8_t shares[FAULTS] = {
-    [PARTITION] = 16, [LOSS] = 6,   [CRASH] = 14,    [CRASH_AT_ONCE] = 9, [LOSE_DISK] = 9, [BACKUP] = 6,
-    [ABSENCE] = 6,    [PAUSE] = 11, [FAIL_DISK] = 6, [CLOCK] = 7,         [HANG_DISK] = 4, [BURST] = 6};
+    [PARTITION] = 16, [LOSS] = 6,    [CRASH] = 12, [CRASH_AT_ONCE] = 9, [LOSE_DISK] = 7,
+    [BACKUP] = 6,     [ABSENCE] = 6, [PAUSE] = 11, [FAIL_DISK] = 6,     [CLOCK] = 7,
+    [HANG_DISK] = 4,  [BURST] = 6,   [CLONE] = 4};
 
 /* ------------------------------------------------------------------ ends */
 
@@ -84,38 +86,9 @@ static bool is_anybody_stale(const struct br_state *state)
     return false;
 }
 
-/* A holder that stayed away for a horizon after a write no longer counts for it: its reset may drop the value. */
-static void release_holder(struct br_write *write, uint32_t node)
-{
-    for (uint32_t i = 1; i < write->holder_count; i++) /* the first is the writer */
-        if (write->holders[i] == node) {
-            write->holders[i] = write->holders[--write->holder_count];
-            if (write->held > 1)
-                write->held--;
-            return;
-        }
-}
-
-/* What it wrote shortly before an absence beyond the horizon it keeps, though others may have seen and deleted it. */
-static void note_absence(struct br_state *state, uint32_t node)
-{
-    const struct br_state_node *of = &state->nodes[node];
-    bruit_time now = bruit_sim_now(state->sim);
-    if (state->world.horizon == 0 || of->met + state->world.horizon > now)
-        return;
-    for (uint32_t i = 0; i < state->history.count; i++) {
-        struct br_write *write = &state->history.writes[i];
-        if (write->node == node && write->is_spread && write->time + COMPARING > of->met)
-            write->may_return = true;
-        if (write->time + COMPARING > of->met && write->done + state->world.horizon < now)
-            release_holder(write, node);
-    }
-}
-
 static void come_back(struct br_state *state, uint32_t node, bool has_disk)
 {
     struct br_state_node *of = &state->nodes[node];
-    note_absence(state, node);
     if (of->is_failing)
         (void)bruit_sim_fail_disk(state->sim, node, 0); /* it has a disk: there is nothing to allocate */
     of->is_stale = of->is_stale || of->is_failing || (!has_disk && is_anybody_stale(state));
@@ -157,8 +130,10 @@ static bool is_down(const struct br_state *state, uint32_t node)
 /* What the node has written since is nowhere but at others, who know it by the names that its disk would give next. */
 static void put_back(struct br_state *state, uint32_t node)
 {
-    if (bruit_sim_condition(state->sim, node) != BRUIT_SIM_RUNNING || state->nodes[node].is_doomed)
+    if (bruit_sim_condition(state->sim, node) != BRUIT_SIM_RUNNING || state->nodes[node].is_crashing)
         return; /* something else befell it */
+    const struct br_state_node *of = &state->nodes[node];
+    bool is_rollback = of->backup_actor != 0 && of->backup_life == bruit_sim_starts(state->sim, node);
     br_state_log(state, "n%u crashes, and the backup is put back", (unsigned)node);
     br_state_count(state, BR_STATE_CRASHES, 1);
     br_state_count(state, BR_STATE_BACKUPS, 1);
@@ -167,7 +142,9 @@ static void put_back(struct br_state *state, uint32_t node)
         br_state_fail(state, "load", "no memory for the backup of n%u", (unsigned)node);
     state->nodes[node].disk_lost = bruit_sim_now(state->sim);
     come_back(state, node, true);
-    if (!br_state_is_over(state))
+    if (is_rollback && !br_state_is_over(state))
+        br_state_roll_back(state, node);
+    for (uint32_t i = is_rollback ? 3 : 1; i > 0 && !br_state_is_over(state); i--)
         br_state_write(state, node); /* before it has heard from anybody */
 }
 
@@ -198,17 +175,17 @@ static void leave_for_long(struct br_state *state, uint32_t node)
 static void go_on_alone(struct br_state *state, uint32_t node)
 {
     struct br_state_node *of = &state->nodes[node];
-    bool is_running = bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !of->is_doomed;
+    bool is_running = bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !of->is_crashing;
     if (is_running && !state->is_calm && br_state_chance(state, 75)) {
         br_state_write(state, node);
         if (br_state_chance(state, 50) && !br_state_is_over(state))
             come_back(state, node, true);
-        br_state_undo_later(state, br_state_between(state, 0, 4 * BRUIT_SECOND), BR_UNDO_HERMIT, node);
+        br_state_undo_later(state, br_state_between(state, 0, 4 * BRUIT_SECOND), BR_UNDO_ISOLATION, node);
         return;
     }
     br_state_log(state, "n%u is not cut off any more", (unsigned)node);
-    (void)bruit_sim_rule_remove(state->sim, of->hermitage); /* it is there */
-    of->is_hermit = false;
+    (void)bruit_sim_rule_remove(state->sim, of->isolation_rule); /* it is there */
+    of->is_isolated = false;
     if (is_running)
         leave_for_long(state, node);
 }
@@ -217,7 +194,7 @@ static void write_wave(struct br_state *state, uint32_t node)
 {
     if (state->is_calm || bruit_sim_condition(state->sim, node) != BRUIT_SIM_RUNNING)
         return;
-    for (uint32_t i = 0; i < WAVE_WRITES && !state->nodes[node].is_doomed && !br_state_is_over(state); i++)
+    for (uint32_t i = 0; i < WAVE_WRITES && !state->nodes[node].is_crashing && !br_state_is_over(state); i++)
         br_state_write(state, node);
     if (br_state_chance(state, 67))
         br_state_undo_later(state, br_state_between(state, 0, 500 * BRUIT_MILLISECOND), BR_UNDO_BURST, node);
@@ -267,7 +244,7 @@ void br_state_undo_one(struct br_state *state)
     case BR_UNDO_JOIN: join_again(state, undo.node); break;
     case BR_UNDO_BURST: write_wave(state, undo.node); break;
     case BR_UNDO_LIMIT: set_limit(state, undo.node, false); break;
-    case BR_UNDO_HERMIT: go_on_alone(state, undo.node); break;
+    case BR_UNDO_ISOLATION: go_on_alone(state, undo.node); break;
     }
 }
 
@@ -296,7 +273,7 @@ static uint32_t count_down(const struct br_state *state)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < state->config->nodes; i++)
-        count += bruit_sim_condition(state->sim, i) != BRUIT_SIM_RUNNING || state->nodes[i].is_doomed;
+        count += bruit_sim_condition(state->sim, i) != BRUIT_SIM_RUNNING || state->nodes[i].is_crashing;
     return count;
 }
 
@@ -308,7 +285,7 @@ static uint32_t draw_victim(struct br_state *state)
     for (uint32_t tries = 0; tries < 100; tries++) {
         uint32_t node = br_state_below(state, state->config->nodes);
         const struct br_state_node *of = &state->nodes[node];
-        if (bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !of->is_failing && !of->is_doomed)
+        if (bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !of->is_failing && !of->is_crashing)
             return node;
     }
     return BR_STATE_NONE;
@@ -337,6 +314,10 @@ static void disturb(struct br_state *state, bool is_cut)
                      (unsigned)order[0], is_cut ? "" : "in part, ", rule.both_ways ? "both ways" : "one way");
         br_state_undo_later(state, br_state_between(state, 2 * BRUIT_SECOND, 25 * BRUIT_SECOND),
                             BR_UNDO_PARTITION, id);
+        if (is_cut && state->world.has_churn && state->visitors < 4 * VISITORS) {
+            br_state_add_writers(state, order[0], VISITORS);
+            br_state_add_writers(state, order[nodes - 1], VISITORS);
+        }
     }
     free(order);
 }
@@ -357,12 +338,40 @@ static void back_up(struct br_state *state, uint32_t node)
     if (bruit_sim_back_up(state->sim, node) != 0)
         return;
     br_state_log(state, "a backup of n%u is made", (unsigned)node);
+    struct br_state_node *of = &state->nodes[node];
+    const struct br_kv *kv = br_kv_of(bruit_sim_engine(state->sim, node));
+    bool has_memory = state->world.has_rollbacks && kv->store.counter > 0 && !br_kv_disk_is_failed(&kv->disk);
+    of->backup_actor = has_memory ? kv->store.actor : 0;
+    of->backup_life = bruit_sim_starts(state->sim, node);
+    for (uint32_t i = 0; has_memory && i < 3 && !br_state_is_over(state); i++)
+        br_state_write(state, node);
     br_state_undo_later(state, br_state_between(state, BRUIT_SECOND, 30 * BRUIT_SECOND), BR_UNDO_BACKUP,
                         node);
 }
 
+/* Another node loses its disk and starts with a copy of this one's. Both restart and write, unheard by each other. */
+static void clone_disk(struct br_state *state, uint32_t node)
+{
+    uint32_t other = draw_victim(state);
+    if (other == BR_STATE_NONE || other == node)
+        return;
+    br_state_log(state, "the disk of n%u is copied to n%u", (unsigned)node, (unsigned)other);
+    br_state_count(state, BR_STATE_CLONES, 1);
+    crash(state, node);
+    crash(state, other);
+    if (br_sim_copy_disk(state->sim, node, other) != 0)
+        br_state_fail(state, "load", "no memory for a copy of the disk of n%u", (unsigned)node);
+    state->nodes[other].disk_lost = bruit_sim_now(state->sim);
+    state->nodes[other].is_stale = state->nodes[other].is_stale || state->nodes[node].is_stale;
+    for (uint32_t i = 0; i < 2 && !br_state_is_over(state); i++) {
+        come_back(state, i == 0 ? node : other, true);
+        if (!br_state_is_over(state))
+            br_state_write(state, i == 0 ? node : other);
+    }
+}
+
 /* Cut off from everybody, it goes on by itself before it is absent. */
-static void become_hermit(struct br_state *state, uint32_t node)
+static void isolate_node(struct br_state *state, uint32_t node)
 {
     struct bruit_sim_rule rule;
     bruit_sim_rule_default(&rule);
@@ -370,19 +379,18 @@ static void become_hermit(struct br_state *state, uint32_t node)
     rule.to = (struct bruit_sim_set){&node, 1, true};
     rule.both_ways = rule.block = true;
     struct br_state_node *of = &state->nodes[node];
-    if (of->is_hermit || bruit_sim_rule_add(state->sim, &rule, &of->hermitage) != 0)
+    if (of->is_isolated || bruit_sim_rule_add(state->sim, &rule, &of->isolation_rule) != 0)
         return;
-    of->is_hermit = true;
+    of->is_isolated = true;
     br_state_log(state, "n%u is cut off from all", (unsigned)node);
-    br_state_count(state, BR_STATE_HERMITS, 1);
-    br_state_undo_later(state, br_state_between(state, 0, 4 * BRUIT_SECOND), BR_UNDO_HERMIT, node);
+    br_state_count(state, BR_STATE_ISOLATED, 1);
+    br_state_undo_later(state, br_state_between(state, 0, 4 * BRUIT_SECOND), BR_UNDO_ISOLATION, node);
 }
 
 static void fail_disk(struct br_state *state, uint32_t node)
 {
     if (bruit_sim_fail_disk(state->sim, node, BRUIT_EIO) != 0)
         return;
-    br_state_note_meeting(state, node, bruit_sim_engine(state->sim, node));
     br_state_log(state, "the disk of n%u fails", (unsigned)node);
     br_state_count(state, BR_STATE_OTHER_FAULTS, 1);
     state->nodes[node].is_failing = true;
@@ -469,8 +477,10 @@ void br_state_fault(struct br_state *state)
     enum fault fault = draw_fault(state);
     if (state->world.has_bad_disks && br_state_chance(state, 30))
         fault = FAIL_DISK;
-    if (state->world.horizon != 0 && br_state_chance(state, 15))
+    if (state->world.has_churn && br_state_chance(state, 15))
         fault = ABSENCE;
+    if (state->world.has_rollbacks && br_state_chance(state, 15))
+        fault = BACKUP;
     uint32_t node = draw_victim(state);
     if (fault == PARTITION || fault == LOSS) {
         disturb(state, fault == PARTITION);
@@ -491,10 +501,11 @@ void br_state_fault(struct br_state *state)
         crash(state, node);
         lose_disk(state, node, br_state_between(state, BRUIT_SECOND, 20 * BRUIT_SECOND));
         break;
+    case CLONE: clone_disk(state, node); break;
     case BACKUP: back_up(state, node); break;
     case ABSENCE:
-        if (state->world.has_hermits)
-            become_hermit(state, node);
+        if (state->world.has_isolation)
+            isolate_node(state, node);
         else
             leave_for_long(state, node);
         break;
@@ -507,29 +518,29 @@ void br_state_fault(struct br_state *state)
     }
 }
 
-/* ------------------------------------------------------------------ the assassin */
+/* ------------------------------------------------------------------ holders that lose their disks */
 
 /* From within the callback in which the writer is told: nothing else has happened since. */
-static void strike(struct br_state *state, uint32_t node)
+static void wipe_holder(struct br_state *state, uint32_t node)
 {
-    state->nodes[node].is_doomed = true;
+    state->nodes[node].is_crashing = true;
     crash(state, node);
     lose_disk(state, node, br_state_between(state, BRUIT_SECOND, 20 * BRUIT_SECOND));
 }
 
-void br_state_assassinate(struct br_state *state, uint32_t number)
+void br_state_wipe_holders(struct br_state *state, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];
     uint32_t deaths = write->held - 1u;
     bruit_time now = bruit_sim_now(state->sim);
-    if (state->is_calm || now < state->assassin_at || count_down(state) + deaths >= state->config->nodes / 3)
+    if (state->is_calm || now < state->wipe_at || count_down(state) + deaths >= state->config->nodes / 3)
         return;
-    state->assassin_at = now + br_state_between(state, 0, 2 * ASSASSIN_EVERY);
+    state->wipe_at = now + br_state_between(state, 0, 2 * WIPE_EVERY);
     br_state_log(state, "%u of those who hold w%u are to lose their disks", (unsigned)deaths,
                  (unsigned)number);
     for (uint32_t i = 0; i < write->holder_count && deaths > 0; i++)
-        if (!state->nodes[write->holders[i]].is_doomed && !is_down(state, write->holders[i])) {
-            strike(state, write->holders[i]);
+        if (!state->nodes[write->holders[i]].is_crashing && !is_down(state, write->holders[i])) {
+            wipe_holder(state, write->holders[i]);
             deaths--;
         }
 }

@@ -98,7 +98,7 @@ uint32_t br_history_named(const struct br_history *history, uint32_t key, uint64
     const struct br_key_history *of_key = &history->keys[key];
     for (uint32_t i = of_key->count; i-- > 0;) {
         const struct br_write *write = &history->writes[of_key->writes[i]];
-        if (write->actor == actor && write->counter == counter)
+        if ((write->actor == actor && write->counter == counter) || write->renamed == actor)
             return of_key->writes[i];
     }
     return BR_STATE_NONE;

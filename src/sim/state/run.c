@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "module/kv/core.h"
 #include "sim/world/clock.h"
 #include "sim/state/campaign.h"
 
@@ -18,6 +17,7 @@
 #include <string.h>
 
 #define EPOCHS 2
+#define MANY_WRITERS 10000
 /* How long an epoch of faults is: 50 writes a second at most, of which gossip carries all. */
 #define EPOCH_MIN (40 * BRUIT_SECOND)
 #define WRITES_A_SECOND 25
@@ -28,10 +28,11 @@
 #define PATIENCE (15 * 60 * BRUIT_SECOND)
 #define QUIET (15 * BRUIT_SECOND)
 #define WALL_EVERY (60 * BRUIT_SECOND)
-/* With a short horizon actors are scarce: so many, and one for each second of faults, since lost disks use them up. */
-#define ACTORS_A_NODE 4
-/* An actor is forgotten two horizons after its last value. */
-#define HORIZONS 3
+/* With churn, so many years pass between the epochs, while the absent nodes are off. */
+#define YEARS_AWAY 3
+#define YEAR INT64_C(31557600)
+/* Time for the others to collect tombstones and archive the writers of those nodes. */
+#define ARCHIVING (90 * BRUIT_SECOND)
 /* 2026, as a wall clock shows it at true time 0. */
 #define WALL_START (UINT64_C(1767225600) * BRUIT_SECOND)
 
@@ -155,7 +156,7 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
 
 void br_state_tell_wall(struct br_state *state, uint32_t node)
 {
-    int64_t offset = state->nodes[node].wall_offset * (int64_t)BRUIT_SECOND;
+    int64_t offset = (state->nodes[node].wall_offset + state->years_passed * YEAR) * (int64_t)BRUIT_SECOND;
     uint64_t wall = WALL_START + bruit_sim_now(state->sim) + (uint64_t)offset;
     if (bruit_sim_engine(state->sim, node) != NULL)
         bruit_kv_wall_time(bruit_sim_engine(state->sim, node), wall, bruit_sim_clock(state->sim, node));
@@ -168,30 +169,18 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     struct bruit_kv_options options;
     struct bruit_kv_stat stat;
     bruit_kv_options_default(&options);
-    if (state->world.horizon != 0) {
-        options.horizon = state->world.horizon;
-        options.actors_max = state->config->nodes * ACTORS_A_NODE +
-                             (state->config->keys + state->config->writes) / WRITES_A_SECOND;
-        options.actors_kept = state->config->nodes;
-    }
+    if (state->world.has_churn)
+        options.actors_kept = 0;
     options.entropy = br_sim_mix(state->config->seed ^ (uint64_t)node << 32 ^ bruit_sim_starts(sim, node));
     (void)bruit_kv_configure(engine, &options); /* what is sane, right after birth */
     br_state_tell_wall(state, node);
     (void)bruit_kv_stat(engine, &stat);
     of->cursor = stat.change;
     of->request_count = 0;
-    of->is_doomed = false;
+    of->is_crashing = false;
     of->down_since = BRUIT_NEVER;
     memset(of->shown, 0, of->words * sizeof *of->shown);
     memset(of->gone, 0, of->words * sizeof *of->gone);
-}
-
-void br_state_note_meeting(struct br_state *state, uint32_t node, const struct bruit_engine *engine)
-{
-    struct bruit_kv_stat stat;
-    if (engine != NULL && bruit_kv_stat(engine, &stat) == 0 && stat.synced_at != 0 && !stat.is_failed)
-        state->nodes[node].met =
-            bruit_sim_now(state->sim) - (bruit_sim_clock(state->sim, node) - stat.synced_at);
 }
 
 static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
@@ -200,8 +189,6 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     struct bruit_kv_stat stat;
     (void)bruit_kv_stat(engine, &stat);
     state->nodes[node].down_since = bruit_sim_now(sim);
-    br_state_note_meeting(state, node, engine);
-    br_state_count(state, BR_STATE_RESETS, stat.resets);
     if (stat.is_failed) /* its disk has not got what was in memory */
         state->nodes[node].is_stale = true;
 }
@@ -310,8 +297,10 @@ static void epoch(struct br_state *state, uint32_t number)
     const struct br_state_config *config = state->config;
     uint32_t writes = config->writes / EPOCHS, first = number * config->keys / EPOCHS;
     uint32_t fresh = (number + 1) * config->keys / EPOCHS - first;
-    if (number > 0 && state->world.horizon != 0) /* those who are absent are forgotten meanwhile */
-        pass_time(state, bruit_sim_now(state->sim) + HORIZONS * state->world.horizon);
+    if (number > 0 && state->world.has_churn) {
+        state->years_passed += YEARS_AWAY;
+        pass_time(state, bruit_sim_now(state->sim) + ARCHIVING);
+    }
     br_state_log(state, "epoch %u begins", (unsigned)number + 1);
     write_under_faults(state, first, fresh, fresh + writes);
     if (br_state_is_over(state))
@@ -383,7 +372,8 @@ static void run(struct br_state *state)
         return;
     }
     br_state_log_world(state);
-    br_state_add_writers(state);
+    if (state->world.has_many_writers)
+        br_state_add_writers(state, 0, MANY_WRITERS);
     tell_walls(state->sim, state);
     for (uint32_t i = 0; i < EPOCHS && !br_state_is_over(state); i++)
         epoch(state, i);

@@ -14,13 +14,8 @@
 #define DAY (86400 * BRUIT_SECOND)
 #define YEAR INT64_C(31557600)
 
-/* Longer than any fault but an absence lasts, and short enough to be waited for. */
-#define SHORT_HORIZON (120 * BRUIT_SECOND)
-
 /* Larger clusters have plain worlds: few seeds of them are run, and long keys and values would not fit into memory. */
 #define NODES_MAX 100
-
-#define MANY_WRITERS 10000
 
 void br_state_draw_world(struct br_state *state)
 {
@@ -35,33 +30,39 @@ void br_state_draw_world(struct br_state *state)
     world->has_uptimes = br_rng_below(&rng, 2) == 0;
     world->has_wrong_clocks = br_rng_below(&rng, 2) == 0;
     world->has_bad_disks = br_rng_below(&rng, 3) == 0;
-    world->has_hermits = br_rng_below(&rng, 2) == 0;
+    world->has_isolation = br_rng_below(&rng, 2) == 0;
     if (br_rng_below(&rng, 2) == 0)
-        world->horizon = SHORT_HORIZON;
+        world->has_churn = true;
     else
         world->has_many_writers = br_rng_below(&rng, 16) == 0;
+    world->has_rollbacks = br_rng_below(&rng, 4) == 0;
 }
 
-void br_state_add_writers(struct br_state *state)
+void br_state_add_writers(struct br_state *state, uint32_t node, uint32_t count)
 {
-    struct br_kv *kv = br_kv_of(bruit_sim_engine(state->sim, 0));
-    for (uint64_t actor = 1; state->world.has_many_writers && actor <= MANY_WRITERS; actor++) {
-        struct br_kv_dot dot = {actor, 1};
+    if (bruit_sim_condition(state->sim, node) != BRUIT_SIM_RUNNING)
+        return;
+    struct br_kv *kv = br_kv_of(bruit_sim_engine(state->sim, node));
+    br_state_log(state, "%u writers come and go at n%u", (unsigned)count, (unsigned)node);
+    br_kv_start(kv);
+    for (uint32_t i = 0; i < count; i++) {
+        struct br_kv_dot dot = {++state->visitors, 1};
         if (br_kv_context_reserve(&kv->store.context, &dot, 1) == BR_KV_ACCEPTED)
-            (void)br_kv_context_add(&kv->store.context, dot, br_kv_now(kv));
+            (void)br_kv_context_add(&kv->store.context, dot);
     }
+    bruit_sim_kick(state->sim, node);
 }
 
 void br_state_log_world(const struct br_state *state)
 {
     static const char *const keys[] = {"short keys", "keys of all lengths", "keys of 512 bytes"};
     const struct br_state_world *world = &state->world;
-    br_state_log(state, "a world of %s%s%s%s%s%s%s%s", keys[world->keys],
+    br_state_log(state, "a world of %s%s%s%s%s%s%s%s%s", keys[world->keys],
                  world->has_large_values ? ", large values" : "",
                  world->has_uptimes ? ", machines that were started at any time" : "",
                  world->has_wrong_clocks ? ", wrong clocks" : "", world->has_bad_disks ? ", bad disks" : "",
-                 world->has_hermits ? ", hermits" : "", world->horizon != 0 ? ", a short horizon" : "",
-                 world->has_many_writers ? ", many writers" : "");
+                 world->has_isolation ? ", isolated nodes" : "", world->has_churn ? ", years of churn" : "",
+                 world->has_rollbacks ? ", rollbacks" : "", world->has_many_writers ? ", many writers" : "");
 }
 
 /* ------------------------------------------------------------------ keys */

@@ -1,5 +1,5 @@
 /* The writes of a campaign: draws and makes them, adds them to the history, and recognises their values. */
-#include "module/kv/core.h"
+#include "base/bytes.h"
 #include "sim/state/campaign.h"
 
 #include <inttypes.h>
@@ -35,12 +35,10 @@ static uint32_t write_of(struct br_state *state, uint32_t node, uint32_t key,
     struct br_write *write = number < state->history.count ? &state->history.writes[number] : NULL;
     bool is_it = write != NULL && write->key == key && !write->is_delete &&
                  is_value(entry->value, number, write->size);
-    if (is_it &&
-        write->outcome != BR_WRITE_DONE) { /* what its writer's disk refused goes on under another name */
-        write->actor = entry->actor;
-        write->counter = entry->counter;
-    }
-    if (is_it && write->actor == entry->actor && write->counter == entry->counter)
+    if (is_it && write->is_forked && write->actor != entry->actor)
+        write->renamed = entry->actor;
+    if (is_it && (write->renamed == entry->actor ||
+                  (write->actor == entry->actor && write->counter == entry->counter)))
         return number;
     br_state_fail(state, "siblings", "n%u shows key-%u with a value that nobody wrote (%zu bytes, w%u)",
                   (unsigned)node, (unsigned)key, entry->value.size, (unsigned)number);
@@ -137,32 +135,16 @@ static void expect_request(struct br_state *state, uint32_t node, uint32_t reque
     of->requests[of->request_count++] = (struct br_state_request){request, write};
 }
 
-/* Somebody else who runs has seen a write of that name. Whoever is away and has will show it when it is back. */
-static bool is_known(const struct br_state *state, const struct br_write *write)
-{
-    struct br_kv_dot dot = {write->actor, write->counter};
-    for (uint32_t i = 0; i < state->config->nodes; i++) {
-        const struct bruit_engine *engine = bruit_sim_engine(state->sim, i);
-        if (i != write->node && engine != NULL && br_kv_context_covers(&br_kv_of(engine)->store.context, dot))
-            return true;
-    }
-    return false;
-}
-
-/*
- * Two writes of one name would be one to others. A name may be given again that got lost before anybody was told, or
- * with a disk before anybody else had heard of it.
- */
+/* Two writes of one dot would be one to others. */
 static void check_counter(struct br_state *state, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];
     struct br_state_node *of = &state->nodes[write->node];
-    bool is_suspect = of->actor == write->actor && of->counter >= write->counter;
+    bool is_suspect = !write->is_forked && (of->actor != write->actor || of->counter >= write->counter);
     for (uint32_t i = number; is_suspect && i-- > 0;) {
         const struct br_write *earlier = &state->history.writes[i];
         bool is_same = earlier->actor == write->actor && earlier->counter == write->counter;
-        if (is_same && earlier->outcome == BR_WRITE_DONE &&
-            (of->disk_lost < earlier->done || is_known(state, earlier)))
+        if (is_same)
             br_state_fail(state, "named twice",
                           "n%u gives w%u the name that w%u had, %016" PRIx64 " %" PRIu64,
                           (unsigned)write->node, (unsigned)number, (unsigned)i, write->actor, write->counter);
@@ -186,6 +168,7 @@ static void note_write(struct br_state *state, uint32_t number, int status, uint
         return;
     }
     (void)bruit_kv_stat(bruit_sim_engine(state->sim, node), &stat);
+    write->is_forked = br_state_is_forked(state, stat.actor);
     write->actor = stat.actor;
     write->counter = stat.counter;
     check_counter(state, number);
@@ -294,7 +277,7 @@ static void write_at(struct br_state *state, uint32_t node, uint32_t key)
     write->node = node;
     write->life = bruit_sim_starts(state->sim, node);
     write->time = bruit_sim_now(state->sim);
-    write->is_delete = plan.replaced_count > 0 && br_state_chance(state, state->world.horizon != 0 ? 50 : 20);
+    write->is_delete = plan.replaced_count > 0 && br_state_chance(state, state->world.has_churn ? 50 : 20);
     write->size = write->is_delete ? 0 : draw_size(state);
     write->wanted = draw_ack(state);
     draw_lifetime(state, write);
@@ -309,7 +292,7 @@ static uint32_t draw_writer(struct br_state *state)
 {
     for (uint32_t tries = 0; tries < 100; tries++) {
         uint32_t node = br_state_below(state, state->config->nodes);
-        if (bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !state->nodes[node].is_doomed)
+        if (bruit_sim_condition(state->sim, node) == BRUIT_SIM_RUNNING && !state->nodes[node].is_crashing)
             return node;
     }
     return BR_STATE_NONE;

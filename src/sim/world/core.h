@@ -400,6 +400,8 @@ bruit_time br_sim_store_time(const struct br_sim_node *node);
 void br_sim_store_tell(struct br_sim_node *node);
 /* Hands everything to the program: 0, or its error. */
 int br_sim_store_load(struct br_sim_node *node);
+/* Replaces the records on one disk by those of another. Kill both nodes first. Returns 0, or BRUIT_ENOMEM. */
+int br_sim_copy_disk(struct bruit_sim *sim, uint32_t from, uint32_t to);
 /* New transactions of this disk wait until that true time. Returns 0, or BRUIT_ENOMEM. */
 int br_sim_hang_disk(struct bruit_sim *sim, uint32_t index, bruit_time until);
 void br_sim_store_crash(struct br_sim_node *node);

@@ -52,7 +52,7 @@ struct br_sim_store {
     int at_error;      /* they will not be: why */
     bruit_time ready;  /* when they are; BRUIT_NEVER: nothing is being written */
     bruit_time hangs_until;
-    int error;         /* of every write from now on; 0: none */
+    int error; /* of every write from now on; 0: none */
     struct br_rng rng;
 };
 
@@ -288,8 +288,8 @@ static void begin(struct br_sim_node *node)
     store->at_token = store->token;
     store->at_error = store->error;
     bruit_time start = br_time_max(node->shard->now, store->hangs_until);
-    store->ready = br_time_add(br_time_add(start, config->disk_latency),
-                               br_sim_up_to(&store->rng, config->disk_jitter));
+    store->ready =
+        br_time_add(br_time_add(start, config->disk_latency), br_sim_up_to(&store->rng, config->disk_jitter));
 }
 
 void br_sim_store_pull(struct br_sim_node *node)
@@ -418,6 +418,16 @@ int bruit_sim_put_back(struct bruit_sim *sim, uint32_t index)
     struct br_sim_node *node = br_sim_node(sim, index);
     br_sim_store_wipe(node);
     return node->store == NULL ? 0 : apply_all(node->store, &node->store->backup);
+}
+
+int br_sim_copy_disk(struct bruit_sim *sim, uint32_t from, uint32_t to)
+{
+    struct br_sim_store *source = store_of(br_sim_node(sim, from)), *target = store_of(br_sim_node(sim, to));
+    if (source == NULL || target == NULL)
+        return BRUIT_ENOMEM;
+    write_anew(source);
+    br_sim_store_wipe(br_sim_node(sim, to));
+    return apply_all(target, &source->kept);
 }
 
 void br_sim_disk_defaults(struct bruit_sim_config *config)

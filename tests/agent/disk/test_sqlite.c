@@ -107,6 +107,28 @@ static void test_the_last_operation_of_a_batch_wins(void **state)
     br_sqlite_close(store);
 }
 
+/* Many rounds over the same keys, so that the log is folded several times, and then hides rows of the table. */
+static void test_the_log_wins_over_the_table(void **state)
+{
+    static char padding[900];
+    (void)state;
+    memset(padding, 'x', sizeof padding - 1);
+    struct br_sqlite *store = open_store();
+    struct bruit_store_op ops[1003] = {put("kv", "b", "old"), put("kv", "d", "old"), put("kv", "f", "old")};
+    for (size_t i = 3; i < 1003; i++)
+        ops[i] = put("kv", "padding", i == 1002 ? NULL : padding);
+    for (int i = 0; i < 6; i++)
+        assert_int_equal(br_sqlite_write(store, ops, 1003, why), 0);
+    struct bruit_store_op last[] = {put("kv", "g", "1"), put("kv", "d", NULL), put("kv", "a", "2"),
+                                    put("kv", "b", "3")};
+    assert_int_equal(br_sqlite_write(store, last, 4, why), 0);
+    assert_string_equal(all_of(store), "kv.a=2 kv.b=3 kv.f=old kv.g=1 ");
+    br_sqlite_close(store);
+    store = open_store();
+    assert_string_equal(all_of(store), "kv.a=2 kv.b=3 kv.f=old kv.g=1 ");
+    br_sqlite_close(store);
+}
+
 static int expect_bytes(void *context, struct bruit_bytes space, struct bruit_bytes key,
                         struct bruit_bytes value)
 {
@@ -326,9 +348,9 @@ static void test_refuses_what_a_newer_one_wrote(void **state)
     br_sqlite_close(open_store());
     (void)snprintf(path, sizeof path, "%s/state.db", folder);
     int fd = open(path, O_RDWR);
-    assert_int_equal(pwrite(fd, "\0\0\0\2", 4, 60), 4);
+    assert_int_equal(pwrite(fd, "\0\0\0\3", 4, 60), 4);
     close(fd);
-    expect_refusal(folder, BRUIT_EFORMAT, "has format 2", "run the one that wrote it");
+    expect_refusal(folder, BRUIT_EFORMAT, "has format 3", "run the one that wrote it");
 }
 
 /* Somebody else's SQLite file: bytes 68 to 71 say whose it is. */
@@ -470,6 +492,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_what_was_written_is_read_after_a_restart),
         TEST(test_the_last_operation_of_a_batch_wins),
+        TEST(test_the_log_wins_over_the_table),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
         TEST(test_a_kill_loses_nothing_and_tears_nothing),

@@ -196,7 +196,7 @@ static void run_chaos(uint64_t seed)
     struct bruit_kv_options options;
     bruit_kv_options_default(&options);
     if (seed % 4 == 0) /* stores that are away for two minutes are reset */
-        options.horizon = 120 * S;
+        options.actors_kept = 0;
     kv_options = &options;
     for (uint32_t i = 0; i < NODES; i++) {
         kv_start(w, world_add(w));

@@ -5,6 +5,7 @@
  */
 #include "base/bytes.h"
 #include "codec/kv.h"
+#include "module/kv/core.h"
 #include "support/kv.h"
 #include "support/peer.h"
 
@@ -322,6 +323,9 @@ static void test_catching_up_costs_what_differs(void **state)
     world_cut(w, 0, 1, false);
     assert_int_equal(world_join(w, 1, 0), 0);
     uint64_t before = kv_bytes_sent(w, 0) + kv_bytes_sent(w, 1), all = traffic(w);
+    world_run(w, 50 * MS);
+    br_kv_sync_soon(br_kv_of(w->nodes[1].engine), 0, 0); /* if n0 asks first, it also fetches the old values */
+    world_settle(w, 1);
     for (int i = 0; i < 30 && !kv_all_equal(w); i++)
         world_run(w, 1 * S);
     assert_true(kv_all_equal(w));

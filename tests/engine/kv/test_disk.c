@@ -110,7 +110,7 @@ static void test_a_restart_keeps_and_forgets(void **state)
     assert_true(kv_has(w, 3, "kept", "1"));
     assert_true(kv_has(w, 3, "deleted", "1")); /* it does not know yet */
     assert_null(kv_get(w, 3, "gone before"));
-    assert_int_equal(kv_stat(w, 3).actor, actor);
+    assert_int_not_equal(kv_stat(w, 3).actor, actor);
     world_run(w, 30 * S);
     for (uint32_t i = 0; i < 4; i++) {
         assert_true(kv_has(w, i, "kept", "1"));
@@ -483,10 +483,7 @@ static void test_a_large_store_returns_in_parts(void **state)
     world_free(w);
 }
 
-/*
- * A write that was never durable is replaced by another one, and the disk fails for both: the second is told as another
- * store's. It must not name the first, whose number a restart gives to the next write, perhaps of the same key.
- */
+/* The disk fails for two writes, which spread from memory. A write after a restart must not be taken for them. */
 static void test_what_a_failed_disk_lost_is_named_by_nobody(void **state)
 {
     (void)state;
@@ -514,10 +511,7 @@ static void test_what_a_failed_disk_lost_is_named_by_nobody(void **state)
     world_free(w);
 }
 
-/*
- * The same where the others learn by comparing, and the member goes on under its old number after the restart, since it
- * has met somebody who knew all its writes: its next one has the name of the lost one, and must not count as replaced.
- */
+/* The same where the others learn by comparing, and the member then meets somebody who has missed the lost write. */
 static void test_nor_when_stores_are_compared(void **state)
 {
     (void)state;
@@ -658,7 +652,7 @@ static void put_back(struct world *w, uint32_t i, struct backup backup)
     kv_restart(w, i, i == 0 ? 1 : 0);
 }
 
-/* A backup is put back: others know the names that would come next as those of other writes. Comparing tells. */
+/* A backup is put back: it gets what it lacks, and its next write is not taken for an earlier one. */
 static void test_a_disk_of_the_past_gets_a_new_name(void **state)
 {
     (void)state;
@@ -670,9 +664,7 @@ static void test_a_disk_of_the_past_gets_a_new_name(void **state)
     kv_put(w, 0, "c", "3");
     world_run(w, 15 * S);
     put_back(w, 0, backup);
-    uint64_t actor = kv_stat(w, 0).actor;
     world_run(w, 15 * S);
-    assert_true(kv_stat(w, 0).actor != actor);
     assert_true(kv_has(w, 0, "b", "2"));
     kv_put(w, 0, "d", "4");
     world_run(w, 15 * S);
@@ -737,55 +729,47 @@ static void test_what_a_backup_lacks_can_be_replaced(void **state)
     world_free(w);
 }
 
-/* Who writes only after it has compared is known to be up to date, and goes on as whom it was. */
-static void test_who_has_compared_keeps_its_name(void **state)
+/* A host is cloned with its disk. Both copies compare for long, and then write without hearing of each other. */
+static void test_copies_of_a_disk_lose_no_write(void **state)
 {
     (void)state;
     struct world *w = disk_cluster(22, 3);
-    kv_put(w, 0, "a", "1");
-    world_run(w, 30 * S);
-    uint64_t actor = kv_stat(w, 0).actor;
-    for (uint32_t i = 0; i < 5; i++) {
-        world_kill(w, 0);
-        kv_restart(w, 0, 1);
-        world_run(w, 45 * S);
-        kv_put(w, 0, "a", "2");
-        world_run(w, 15 * S);
-        assert_true(kv_stat(w, 0).actor == actor);
-    }
-    assert_int_equal(kv_stat(w, 1).actors, 1);
-    world_kill(w, 0);
-    kv_restart(w, 0, 1);
-    kv_put(w, 0, "a", "3");
+    kv_put(w, 1, "first", "1");
     world_run(w, 15 * S);
-    assert_true(kv_stat(w, 0).actor != actor);
-    assert_int_equal(kv_stat(w, 1).actors, 2);
+    put_back(w, 2, make_backup(&w->nodes[1]));
+    put_back(w, 1, make_backup(&w->nodes[1]));
+    world_run(w, 90 * S);
+    kv_put(w, 1, "from-1", "1");
+    kv_put(w, 2, "from-2", "2");
+    world_run(w, 60 * S);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(kv_stat(w, i).keys, 3);
+        assert_int_equal(kv_stat(w, i).forks, 0);
+    }
     world_free(w);
 }
 
-/* One that crashes all the time, and writes as soon as it is back, does not use up the names that there are. */
-static void test_names_do_not_run_out(void **state)
+/* One that crashes all the time may write as soon as it is back, and does not use up the places of writers. */
+static void test_actors_do_not_run_out(void **state)
 {
     (void)state;
     struct bruit_kv_options few;
     bruit_kv_options_default(&few);
-    few.actors_max = 32;
-    struct world *w = disk_cluster(23, 3);
-    kv_options = &few;
+    few.actors_max = 16;
+    struct world *w = kv_cluster_with(23, 3, &few, true);
     for (uint32_t i = 0; i < 60; i++) {
-        char key[16];
-        snprintf(key, sizeof key, "k%u", i);
+        char value[16];
+        snprintf(value, sizeof value, "life %u", i);
         world_kill(w, 0);
         kv_restart(w, 0, 1);
-        for (uint32_t tries = 0; tries < 60 && kv_put_how(w, 0, key, "v", NULL, NULL) == BRUIT_EFULL; tries++)
-            world_run(w, 1 * S); /* with few names left, it waits until its disk is confirmed */
-        world_run(w, 1 * S);
+        kv_put(w, 0, "k", value);
+        world_run(w, 2 * S);
+        assert_true(kv_has(w, 2, "k", value));
     }
     kv_options = NULL;
-    world_run(w, 15 * S);
-    assert_in_range(kv_stat(w, 0).actors, 2, 16);
-    assert_int_equal(kv_stat(w, 1).keys, 60);
-    assert_true(kv_all_equal(w));
+    world_run(w, 30 * S);
+    assert_int_equal(kv_stat(w, 1).actors + kv_stat(w, 1).archived, 60);
+    assert_int_equal(kv_siblings(w, 1, "k"), 1);
     world_free(w);
 }
 
@@ -814,6 +798,7 @@ static void test_a_new_name_under_load(void **state)
     (void)state;
     struct world *w = disk_cluster(16, 3);
     w->disk_delay = 100 * MS;
+    kv_put(w, 0, "first", "v");
     uint64_t actor = kv_stat(w, 0).actor;
     char key[16];
     uint32_t refused = 0;
@@ -877,7 +862,7 @@ static void test_damaged_records_are_refused(void **state)
     world_run(w, 5 * S);
     world_kill(w, 0);
     struct world_node *node = &w->nodes[0];
-    assert_true(node->record_count >= 3); /* k, d, a */
+    assert_true(node->record_count >= 2); /* k, d */
     for (size_t i = 0; i < node->record_count; i++) {
         struct world_record *r = &node->records[i];
         for (size_t size = 0; size < r->value_size; size++) {
@@ -1098,8 +1083,8 @@ int main(void)
         cmocka_unit_test(test_a_disk_of_the_past_gets_a_new_name),
         cmocka_unit_test(test_a_backup_that_is_put_back_may_write_at_once),
         cmocka_unit_test(test_what_a_backup_lacks_can_be_replaced),
-        cmocka_unit_test(test_who_has_compared_keeps_its_name),
-        cmocka_unit_test(test_names_do_not_run_out),
+        cmocka_unit_test(test_copies_of_a_disk_lose_no_write),
+        cmocka_unit_test(test_actors_do_not_run_out),
         cmocka_unit_test(test_a_new_name_under_load),
         cmocka_unit_test(test_a_wrong_clock_at_a_restart_expires_nothing),
         cmocka_unit_test(test_damaged_records_are_refused),

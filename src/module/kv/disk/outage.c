@@ -1,21 +1,17 @@
 /*
- * Disk errors, and the return to a disk that works again.
+ * The results of the disk: what is durable, errors, and the return to a disk that works again.
  *
- * Meanwhile the module continues in memory. No other member has seen our writes that were not durable (core.h).
- * After a restart from the old disk, their dots could be used again. So these writes are made again under a new
- * actor.
- *
- * From time to time a small operation tests the disk. When it succeeds, nobody knows which of our last records it
- * has, and it lacks all later changes. So the whole state is written again: first the keys in portions, then the
- * context that covers them, and our current actor. Only then are writes durable again. A crash before that finds the
- * context and the actor from before the error, and some newer keys. That is the same as a store that was away for a
- * while.
+ * During an outage the module continues in memory. From time to time a small operation tests the disk. When it
+ * succeeds, nobody knows which of our last records it has, and it lacks all later changes. So the whole store is
+ * written again, in portions: first the keys, then the archive and the context that cover them. Only then are writes
+ * durable again. A crash before that finds the context from before the error, and some newer keys. That is the same as
+ * a store that was away for a while.
  *
  * Keys that were deleted meanwhile must also be deleted on the disk. Their names are remembered for this; there are
  * at most as many as the disk had keys.
  */
 #include "base/check.h"
-#include "module/kv/core.h"
+#include "module/kv/disk.h"
 
 /* The interval of test operations. A host that retries failed operations queues each of them, so keep it long. */
 #define TRY_EVERY (10 * BRUIT_SECOND)
@@ -23,121 +19,44 @@
 /* Bytes that recovery writes at a time. The rest of the queue is for new changes. */
 #define PORTION_SIZE (BRUIT_STORE_QUEUE_MAX / 4)
 
-/* ------------------------------------------------------------------ changes during an outage */
+/* Room that an idle disk keeps after a burst of deletes. */
+#define REMOVALS_KEPT 64
 
-void br_kv_outage_before_change(const struct br_kv *kv, struct bruit_bytes key, struct br_kv_before *before)
+/* Forgets the removals up to `token`. Those that have failed are repeated by the recovery. */
+static void end_removals(struct br_kv_disk *disk, uint64_t token, bool have_failed)
 {
-    uint32_t slot = br_kv_disk_is_failed(&kv->disk) ? br_kv_store_find(&kv->store, key) : BR_KV_NONE;
-    before->is_recorded = slot != BR_KV_NONE && br_kv_store_key(&kv->store, slot)->is_recorded;
+    for (struct br_kv_removal *removal;
+         (removal = br_ring_front(&disk->removals)) != NULL && removal->token <= token;) {
+        if (have_failed)
+            br_kv_disk_mark_deleted(disk, br_buf_bytes(removal->key));
+        br_buf_drop(disk->alloc, removal->key);
+        (void)br_ring_pop(&disk->removals);
+    }
 }
 
-void br_kv_outage_after_change(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_before *before)
+static void settle_ops(struct br_kv_disk *disk, uint64_t token)
 {
-    BR_ASSERT(kv->disk.state != BR_KV_DISK_WORKING);
-    struct br_kv_disk *disk = &kv->disk;
-    uint32_t slot = br_kv_disk_is_failed(&kv->disk) ? br_kv_store_find(&kv->store, key) : BR_KV_NONE;
-    if (br_kv_store_has(&kv->store, slot)) {
-        if (disk->state == BR_KV_DISK_RECOVERING)
-            br_kv_disk_save_key(kv, key, slot);
-        return;
+    BR_ASSERT(disk->state == BR_KV_DISK_WORKING);
+    BR_ASSERT(token <= disk->token);
+    BR_ASSERT(disk->mark_bytes <= disk->bytes);
+    disk->stored = token > disk->stored ? token : disk->stored;
+    if (disk->mark <= disk->stored) {
+        disk->bytes -= disk->mark_bytes;
+        disk->mark = disk->token;
+        disk->mark_bytes = disk->bytes;
     }
-    if (!before->is_recorded)
-        return;
-    if (slot != BR_KV_NONE)
-        br_kv_store_set_recorded(&kv->store, slot, false);
-    br_kv_disk_mark_deleted(kv, key);
+    end_removals(disk, disk->stored, false);
 }
 
 /* ------------------------------------------------------------------ failure */
 
-/* Removes our writes that never became durable from a past. A restart gives their dots to other writes. */
-static uint32_t keep_durable(struct br_kv_past *past, uint32_t count, uint64_t actor, uint64_t durable)
+static void enter_failed(struct br_kv_disk *disk)
 {
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        bool is_lost = past[i].dot.actor == actor && past[i].dot.counter > durable;
-        if (is_lost && (!past[i].is_prefix || durable == 0))
-            continue;
-        past[kept] = past[i];
-        if (is_lost)
-            past[kept].dot.counter = durable; /* of a prefix, what is left */
-        kept++;
-    }
-    return kept;
-}
-
-static struct br_kv_put in_place_of(const struct br_kv_write *old)
-{
-    return (struct br_kv_put){.key = old->key,
-                              .value = old->value,
-                              .is_delete = old->is_delete,
-                              .life = old->life,
-                              .ttl_ms = old->ttl_ms,
-                              .owner = old->owner,
-                              .hlc = old->hlc,
-                              .replaces = &old->dot,
-                              .replaces_count = 1};
-}
-
-/*
- * Repeats a write under our new actor. Neither the message nor the store may keep the old dot in its past: a restart
- * uses that dot again. Returns false if the write was replaced meanwhile.
- */
-static bool reissue_write(struct br_kv *kv, struct br_kv_wait *wait)
-{
-    BR_ASSERT(wait->kind == BR_KV_WAIT_WRITE);
-    struct br_kv_past past[BR_KV_PAST_MAX], ignored[BR_KV_PAST_MAX];
-    struct br_kv_write old, write;
-    struct br_reader r;
-    struct br_kv_merged merged;
-    struct br_kv_before before;
-    br_reader_init(&r, br_kv_item_bytes(wait->item));
-    br_kv_read_item(&r, br_bytes(NULL, 0), &old, past);
-    uint32_t slot = r.failed ? BR_KV_NONE : br_kv_store_find(&kv->store, old.key);
-    if (slot == BR_KV_NONE || br_kv_store_find_dot(&kv->store, slot, old.dot) == BR_KV_NONE)
-        return false;
-    struct br_kv_put put = in_place_of(&old);
-    br_kv_outage_before_change(kv, old.key, &before);
-    struct br_buf *item = br_kv_item_space(kv, &put);
-    if (item == NULL || br_kv_store_put(&kv->store, &put, br_kv_now(kv), &write, ignored, &merged) != 0) {
-        br_buf_drop(kv->alloc, item);
-        return false;
-    }
-    br_kv_outage_after_change(kv, old.key, &before); /* of a delete nothing may be left */
-    write.past = past;
-    write.past_count = keep_durable(past, old.past_count, old.dot.actor, kv->disk.durable);
-    br_kv_item_fill(item, &write);
-    uint32_t sibling = br_kv_store_find_dot(&kv->store, slot, write.dot);
-    if (sibling != BR_KV_NONE) /* comparisons must send the same past as the message */
-        br_kv_store_set_past(&kv->store, sibling, past, write.past_count);
-    br_kv_wait_release(kv, wait);
-    wait->item = item;
-    wait->dot = write.dot;
-    return true;
-}
-
-static void end_waits(struct br_kv *kv, int error)
-{
-    struct br_kv_disk *disk = &kv->disk;
-    while (br_ring_front(&disk->waits) != NULL) {
-        struct br_kv_wait wait = br_kv_wait_pop(disk);
-        if (wait.kind != BR_KV_WAIT_WRITE || reissue_write(kv, &wait)) {
-            br_kv_wait_finish(kv, &wait, error);
-            continue;
-        }
-        br_kv_request_durable(kv, wait.request, wait.dot, NULL, error);
-        br_kv_wait_release(kv, &wait);
-    }
-}
-
-static void enter_failed(struct br_kv *kv)
-{
-    BR_ASSERT(kv->disk.state != BR_KV_DISK_NONE);
-    struct br_kv_disk *disk = &kv->disk;
+    BR_ASSERT(disk->state != BR_KV_DISK_NONE);
     disk->state = BR_KV_DISK_FAILED;
     disk->has_dropped_op = false;
     disk->awaited = 0;
-    disk->try_at = disk->needs_restart ? BRUIT_NEVER : br_time_add(br_kv_now(kv), TRY_EVERY);
+    disk->try_at = disk->needs_restart ? BRUIT_NEVER : br_time_add(bruit_host_now(disk->host), TRY_EVERY);
 }
 
 static const char *why_it_failed(int error)
@@ -145,132 +64,116 @@ static const char *why_it_failed(int error)
     return error == BRUIT_EFULL ? "it is full: make room" : bruit_strerror(error);
 }
 
-static void begin_outage(struct br_kv *kv, int error)
+static struct br_kv_disk_news begin_outage(struct br_kv_disk *disk, int error)
 {
-    BR_ASSERT(kv->disk.state == BR_KV_DISK_WORKING);
+    BR_ASSERT(disk->state == BR_KV_DISK_WORKING);
     BR_ASSERT(error != 0);
-    struct br_kv_disk *disk = &kv->disk;
-    uint64_t old = kv->store.actor, durable = disk->durable;
-    BR_TRACE(kv->tracer, kv_disk_failed, .why = why_it_failed(error));
-    enter_failed(kv);
-    if (disk->stored >= disk->actor_token) /* else the disk still names the actor before */
-        disk->failed_actor = old;
-    disk->has_actor = false;
-    br_kv_actor_end(kv);
-    br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
-    end_waits(kv, error);
-    /* A restart uses these dots again, so our context must not cover them. */
-    br_kv_context_take_back(&kv->store.context, (struct br_kv_dot){.actor = old, .counter = durable});
-    br_kv_notify_watchers(kv);
+    BR_TRACE(br_host_tracer(disk->host), kv_disk_failed, .why = why_it_failed(error));
+    end_removals(disk, UINT64_MAX, true);
+    enter_failed(disk);
+    return (struct br_kv_disk_news){.error = error};
 }
 
 /* ------------------------------------------------------------------ recovery */
 
 /* Deletes a record that does not exist. */
-static void test_disk(struct br_kv *kv)
+static void test_disk(struct br_kv_disk *disk)
 {
-    BR_ASSERT(kv->disk.state == BR_KV_DISK_FAILED);
-    struct br_kv_disk *disk = &kv->disk;
+    BR_ASSERT(disk->state == BR_KV_DISK_FAILED);
     if (disk->needs_restart ||
-        bruit_host_store(kv->host, br_bytes_text("?"), br_bytes(NULL, 0), &disk->awaited) != 0)
-        enter_failed(kv);
+        bruit_host_store(disk->host, br_bytes_text("?"), br_bytes(NULL, 0), &disk->awaited) != 0)
+        enter_failed(disk);
     else
         disk->try_at = BRUIT_NEVER;
 }
 
-/* All keys are queued, so the context that covers them may follow. */
-static void end_outage(struct br_kv *kv)
+/* All keys and the archive are queued, so the context may follow. */
+static void end_outage(struct br_kv_disk *disk)
 {
-    BR_ASSERT(kv->disk.state == BR_KV_DISK_RECOVERING);
-    BR_ASSERT(br_ring_count(&kv->disk.waits) == 0);
-    struct br_kv_disk *disk = &kv->disk;
+    BR_ASSERT(disk->state == BR_KV_DISK_RECOVERING);
     uint64_t last = disk->token;
     disk->state = BR_KV_DISK_WORKING;
-    kv->actors.confirmations_due = 0;
     disk->awaited = 0;
-    disk->durable = kv->store.counter;
     disk->deltas = BR_KV_DELTAS_MAX; /* the disk may have any of them */
-    br_kv_disk_save_context(kv);
+    br_kv_disk_save_context(disk);
     if (disk->token == last)
         disk->has_dropped_op = true; /* no memory for the context */
-    br_kv_disk_save_actor(kv);
-    if (kv->actors.has_forgotten)
-        br_kv_disk_save_forgotten(kv);
-    BR_TRACE(kv->tracer, kv_disk_back, .count = kv->store.live_keys);
+    BR_TRACE(br_host_tracer(disk->host), kv_disk_back, .count = disk->store->live_keys);
 }
 
-/* Returns false after the last key. Dirty keys stay dirty, because the recovery may fail. */
-static bool recover_key(struct br_kv *kv)
+/* Returns false after the last key and bucket. Dirty keys stay dirty, because the recovery may fail. */
+static bool recover_record(struct br_kv_disk *disk)
 {
-    struct br_kv_disk *disk = &kv->disk;
     if (disk->dirty_next < disk->dirty_count) {
         struct bruit_bytes name = br_buf_bytes(disk->dirty[disk->dirty_next++].key);
-        br_kv_disk_save_key(kv, name, br_kv_store_find(&kv->store, name));
+        br_kv_disk_save_key(disk, name, br_kv_store_find(disk->store, name));
         return true;
     }
-    uint32_t slot = br_kv_store_next_slot(&kv->store, disk->cursor);
+    uint32_t slot = br_kv_store_next_slot(disk->store, disk->cursor);
     if (slot == BR_KV_NONE)
-        return false;
-    br_kv_disk_save_key(kv, br_kv_store_name(&kv->store, slot), slot);
+        return br_kv_disk_save_bucket(disk);
+    br_kv_disk_save_key(disk, br_kv_store_name(disk->store, slot), slot);
     disk->cursor = slot + 1;
     return true;
 }
 
-static void recover_portion(struct br_kv *kv)
+static void recover_portion(struct br_kv_disk *disk)
 {
-    struct br_kv_disk *disk = &kv->disk;
     disk->bytes = disk->mark_bytes = 0;
     while (disk->bytes < PORTION_SIZE && !disk->has_dropped_op)
-        if (!recover_key(kv)) {
-            end_outage(kv);
+        if (!recover_record(disk)) {
+            end_outage(disk);
             return;
         }
     disk->awaited = disk->token;
 }
 
-static void on_outage_result(struct br_kv *kv, uint64_t token, int status)
+static void on_outage_result(struct br_kv_disk *disk, uint64_t token, int status)
 {
-    struct br_kv_disk *disk = &kv->disk;
     bool is_answer = disk->awaited != 0 && token >= disk->awaited;
     if (disk->needs_restart || (status != 0 && (is_answer || disk->state == BR_KV_DISK_RECOVERING))) {
-        enter_failed(kv);
+        enter_failed(disk);
         return;
     }
     if (!is_answer)
         return;
-    if (disk->state != BR_KV_DISK_RECOVERING)
+    if (disk->state != BR_KV_DISK_RECOVERING) {
         disk->cursor = disk->dirty_next = 0;
+        for (uint32_t i = 0; i < BR_KV_BUCKETS; i++)
+            br_kv_archive_set_unsaved(&disk->store->context.archive, i, true);
+    }
     disk->state = BR_KV_DISK_RECOVERING;
     disk->stored = token;
-    recover_portion(kv);
+    recover_portion(disk);
 }
 
 /* ------------------------------------------------------------------ results and time */
 
-void br_kv_disk_stored(struct br_kv *kv, uint64_t token, int status)
+struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token, int status)
 {
-    struct br_kv_disk *disk = &kv->disk;
-    if (disk->state != BR_KV_DISK_WORKING)
-        on_outage_result(kv, token, status);
-    else if (status == 0 && !disk->has_dropped_op)
-        br_kv_disk_settle(kv, token < disk->token ? token : disk->token);
-    else /* after a dropped operation, success does not make the waiting writes durable */
-        begin_outage(kv, status != 0 ? status : BRUIT_ENOMEM);
+    if (br_kv_disk_is_failed(disk)) {
+        on_outage_result(disk, token, status);
+        return (struct br_kv_disk_news){.is_back = disk->state == BR_KV_DISK_WORKING};
+    }
+    if (status != 0 || disk->has_dropped_op) /* after a dropped operation, success makes nothing durable */
+        return begin_outage(disk, status != 0 ? status : BRUIT_ENOMEM);
+    settle_ops(disk, token < disk->token ? token : disk->token);
+    return (struct br_kv_disk_news){0};
 }
 
-bruit_time br_kv_disk_deadline(const struct br_kv *kv)
+bruit_time br_kv_disk_deadline(const struct br_kv_disk *disk)
 {
-    const struct br_kv_disk *disk = &kv->disk;
     return disk->has_dropped_op ? 0 : disk->state == BR_KV_DISK_WORKING ? BRUIT_NEVER : disk->try_at;
 }
 
-void br_kv_disk_tick(struct br_kv *kv)
+struct br_kv_disk_news br_kv_disk_tick(struct br_kv_disk *disk)
 {
-    struct br_kv_disk *disk = &kv->disk;
     if (disk->state == BR_KV_DISK_WORKING && disk->has_dropped_op)
-        begin_outage(kv, BRUIT_ENOMEM);
-    else if (disk->has_dropped_op)
-        enter_failed(kv);
-    else if (disk->state != BR_KV_DISK_WORKING && disk->try_at <= br_kv_now(kv))
-        test_disk(kv);
+        return begin_outage(disk, BRUIT_ENOMEM);
+    if (disk->has_dropped_op)
+        enter_failed(disk);
+    else if (disk->state != BR_KV_DISK_WORKING && disk->try_at <= bruit_host_now(disk->host))
+        test_disk(disk);
+    br_ring_trim(&disk->removals, REMOVALS_KEPT);
+    return (struct br_kv_disk_news){0};
 }

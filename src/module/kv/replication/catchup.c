@@ -25,6 +25,8 @@
 #define PINGS_MAX 5
 /* A busy peer always has a key that waits for its disk, and a full store never completes a comparison. */
 #define WALKS_MAX 3
+/* After so many comparisons with new or stale peers, we assume that there are no others. */
+#define MEETINGS 6
 
 struct br_kv_contact {
     uint8_t pings;
@@ -33,6 +35,7 @@ struct br_kv_contact {
     bool is_synced;
     bool has_source; /* it is catching up, and has found a synced peer */
     bool is_compared;
+    bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
 };
 
 /* NULL without memory: the peer is then ignored. */
@@ -63,10 +66,12 @@ void br_kv_catchup_fini(struct br_kv *kv)
 static void begin_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
-    if (c->is_active || c->is_done || kv->options.sync_interval == 0 || br_kv_is_stale(kv))
+    if (c->is_active || c->is_done || kv->options.sync_interval == 0)
         return;
-    *c = (struct br_kv_catchup){
-        .is_active = true, .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP), .round_at = BRUIT_NEVER};
+    *c = (struct br_kv_catchup){.has_met_current = c->has_met_current,
+                                .is_active = true,
+                                .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
+                                .round_at = BRUIT_NEVER};
 }
 
 static void end_catchup(struct br_kv *kv)
@@ -134,7 +139,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     if (contact == NULL)
         return;
     contact->has_answered = true;
-    contact->is_synced = !(flags & BR_KV_UNSYNCED);
+    contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     if (!contact->is_synced || !may_interrupt(kv, from))
         return;
@@ -146,6 +151,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 {
     struct br_kv_catchup *c = &kv->catchup;
     bool is_source = !(kv->sync.peer_flags & BR_KV_UNSYNCED);
+    if (is_complete && (!(kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE)) || ++c->new_meetings >= MEETINGS))
+        c->has_met_current = true;
     if (!c->is_active) {
         c->is_done |= is_complete && is_source;
         return;
@@ -160,6 +167,14 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         complete_catchup(kv);
     else
         c->wants_next = true;
+}
+
+void br_kv_catchup_on_hidden(struct br_kv *kv)
+{
+    struct br_kv_contact *contact = kv->catchup.is_active ? contact_of(kv, kv->sync.node) : NULL;
+    if (contact != NULL)
+        *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
+    kv->catchup.source = 0;
 }
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)

@@ -41,8 +41,8 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put)
         const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, at));
         most.past_count += 1 + (pending == NULL ? 0 : pending->count);
     }
-    if (most.past_count > BR_KV_PAST_MAX || br_kv_disk_is_failed(&kv->disk))
-        most.past_count = BR_KV_PAST_MAX; /* a write that is reissued in an outage brings its old past */
+    if (most.past_count > BR_KV_PAST_MAX)
+        most.past_count = BR_KV_PAST_MAX;
     return br_buf_space(kv->alloc, SIZE_SIZE + br_kv_item_size_max(&most));
 }
 
@@ -173,11 +173,11 @@ static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, stru
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
         return;
-    if (status != 0 || !br_kv_horizon_hold(kv, dot))
+    if (status != 0)
         br_kv_send_ack(kv, &member.addr, ack, dot, 1);
-    else if (br_ring_count(&kv->disk.waits) < BR_KV_WAITS_MAX / 2) /* the other half is for writes of ours */
-        br_kv_disk_wait(
-            kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_ACK, .ack = ack, .to = member.addr, .dot = dot});
+    else if (br_ring_count(&kv->waits.ring) < BR_KV_WAITS_MAX / 2) /* the other half is for writes of ours */
+        br_kv_wait(kv,
+                   &(struct br_kv_wait){.kind = BR_KV_WAIT_ACK, .ack = ack, .to = member.addr, .dot = dot});
 }
 
 /* ------------------------------------------------------------------ receiving */
@@ -241,13 +241,13 @@ static bool is_fetched(struct br_kv *kv, struct br_kv_dot dot)
 
 static void fetch_key(struct br_kv *kv, bruit_node from, struct bruit_bytes key)
 {
-    struct br_kv_before ours;
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64 + 20 * BR_KV_SIBLINGS_MAX];
     struct br_writer w;
-    br_kv_key_dots(kv, key, &ours);
+    uint32_t count = br_kv_store_dots(&kv->store, key, dots);
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_session(kv, &w, BR_KV_WANT, 0, 0);
-    br_kv_write_want(&w, &(struct br_kv_want){.key = key, .dots = ours.dots, .dot_count = ours.count});
+    br_kv_write_want(&w, &(struct br_kv_want){.key = key, .dots = dots, .dot_count = count});
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, from, br_writer_bytes(&w)); /* lost: the next announcement repeats it */
 }

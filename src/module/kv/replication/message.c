@@ -84,6 +84,23 @@ void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r)
         br_kv_health_on_clock(kv, from, br_kv_read_number(r, BR_KV_STAMP_MAX / BRUIT_SECOND) * 1000);
 }
 
+void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w)
+{
+    br_kv_write_clock(kv, w);
+    br_write_u64(w, kv->store.context.archive.sum);
+}
+
+struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    struct br_kv_trailer trailer = {.actors_max =
+                                        br_reader_left(r) > 0 ? BR_KV_ACTORS_OF_0_2 : BR_KV_ACTORS_OF_0_1};
+    br_kv_read_clock(kv, from, r);
+    if (!r->failed && br_reader_left(r) > 0)
+        trailer =
+            (struct br_kv_trailer){.actors_max = UINT32_MAX, .has_archive = true, .archive = br_read_u64(r)};
+    return trailer;
+}
+
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)
 {
     bruit_handle handle = message.size == 0 ? 0 : bruit_host_broadcast(kv->host, message, 0);
@@ -168,7 +185,7 @@ void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes
     br_reader_init(&r, body);
     enum br_kv_kind kind = br_kv_read_head(&r);
     kv->bytes_in += message.size;
-    kv->is_started = true;
+    br_kv_start(kv);
     switch (kind) {
     case BR_KV_WRITE: br_kv_on_write(kv, &r, message); break;
     case BR_KV_ANNOUNCE: br_kv_on_announce(kv, &r); break;

@@ -34,7 +34,7 @@ void br_kv_mirrors_choose(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     BR_ASSERT(sync->mirror_count == 0);
-    if (sync->is_reset || sync->digest.key_count < sync->ours.key_count + MISSING_KEYS_MIN)
+    if (sync->digest.key_count < sync->ours.key_count + MISSING_KEYS_MIN)
         return;
     for (uint32_t draw = 0; draw < 4 * BR_KV_MIRRORS_MAX && sync->mirror_count < BR_KV_MIRRORS_MAX; draw++) {
         bruit_node node = br_kv_random_peer(kv);

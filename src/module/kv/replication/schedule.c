@@ -39,9 +39,8 @@ void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
 static bruit_time usual_interval(struct br_kv *kv)
 {
     bruit_time interval = kv->options.sync_interval;
-    if (!kv->sync.is_in_use) /* well within the horizon, or the store would become stale */
-        interval =
-            br_time_max(interval, br_time_min(br_time_mul(interval, UNUSED_FACTOR), kv->options.horizon / 8));
+    if (!kv->sync.is_in_use)
+        interval = br_time_mul(interval, UNUSED_FACTOR);
     return interval - interval / 4 + bruit_host_random_below(kv->host, interval / 2 + 1);
 }
 
@@ -91,19 +90,18 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
-/* A stale store ignores joins and turns, which mostly come from stale stores too. It needs a current peer. */
 void br_kv_sync_choose_peer(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    bruit_node named = br_kv_is_stale(kv) ? kv->actors.current_peer : sync->next;
+    bruit_node named = sync->next;
     if (named != 0 && bruit_host_is_peer(kv->host, named)) {
         sync->node = named;
-        sync->cause = named == sync->next && sync->next_is_turn ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
+        sync->cause = sync->next_is_turn ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
     } else {
         sync->node = br_kv_random_peer(kv);
         sync->cause = BR_KV_SYNC_DRAWN;
     }
-    sync->next = kv->actors.current_peer = 0;
+    sync->next = 0;
     sync->next_is_turn = false;
 }
 

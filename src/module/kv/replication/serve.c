@@ -5,6 +5,7 @@
  *     question (id, name)              answer (same id, BR_KV_ANSWER, name, our life)
  *     DIGEST digest                    DIGEST digest                  if both are equal
  *                                      CONTEXT digest context         otherwise
+ *     ARCHIVE path count...            ARCHIVE (branch or ranges)...  sync_archive.c
  *     BRANCHES path...                 LEAVES (branch or leaf)...     children of a branch, or its few keys
  *     WANT key or hash, dots...        KEYS key gone siblings...      as many as fit; BR_KV_LAST: these are all
  *
@@ -25,6 +26,9 @@
 
 /* Questions that wait for the disk are looked at again after this. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
+
+/* Many members ask a stale store that has just returned. One comparison answers all of them. */
+#define CHECK_DELAY (100 * BRUIT_MILLISECOND)
 
 struct br_kv_digest br_kv_own_digest(const struct br_kv *kv, uint64_t salt)
 {
@@ -54,40 +58,60 @@ static void write_context(struct br_kv *kv, struct br_writer *w, bool has_names)
     uint32_t own =
         kv->disk.state == BR_KV_DISK_WORKING ? br_kv_context_find(c, kv->store.actor) : BR_KV_ACTOR_NONE;
     uint64_t base = own == BR_KV_ACTOR_NONE ? 0 : c->actors[own].base;
-    if (base > kv->disk.durable)
-        c->actors[own].base = kv->disk.durable;
+    if (base > kv->waits.durable)
+        c->actors[own].base = kv->waits.durable;
     br_kv_context_encode(c, w, has_names);
     if (own != BR_KV_ACTOR_NONE)
         c->actors[own].base = base;
 }
 
-/*
- * A stale store hides its context from new peers, and from current peers that have forgotten actors. They would take
- * its old values for new ones.
- */
+static bool is_equal_to(const struct br_kv *kv, const struct br_kv_digest *ours,
+                        const struct br_kv_digest *theirs, struct br_kv_trailer trailer)
+{
+    return ours->root == theirs->root && ours->context == theirs->context &&
+           (!trailer.has_archive || trailer.archive == kv->store.context.archive.sum);
+}
+
+/* A digest that differs, instead of the context, ends the comparison of the peer. */
 static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_session *session,
                           struct br_reader *r)
 {
+    const struct br_kv_context *context = &kv->store.context;
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
-    br_kv_read_clock(kv, from, r);
+    struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
-    if (theirs.context != 0)
+    bool is_hidden = br_kv_upgrade_hides_from(kv, session->flags);
+    bool is_short =
+        is_hidden || context->actor_count > trailer.actors_max || is_equal_to(kv, &ours, &theirs, trailer);
+    if (theirs.context != 0 || trailer.archive != 0)
         br_kv_sync_wake(kv);
-    br_kv_horizon_on_question(kv, from, session->flags);
-    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_horizon_flags(kv) | br_kv_catchup_flags(kv);
-    bool is_hidden =
-        (flags & BR_KV_STALE) &&
-        ((session->flags & BR_KV_NEW) || (session->flags & (BR_KV_STALE | BR_KV_FORGOT)) == BR_KV_FORGOT);
-    bool is_equal = is_hidden || (ours.root == theirs.root && ours.context == theirs.context);
-    size_t size = BR_KV_BEGIN_MAX + 64 + (is_equal ? 0 : br_kv_context_size_max(&kv->store.context));
-    struct br_writer w = br_kv_scratch_writer(kv, size);
-    br_kv_begin_session(kv, &w, is_equal ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
+    if (is_hidden && !(session->flags & BR_KV_NEW))
+        br_kv_sync_soon(kv, from, CHECK_DELAY);
+    if (!is_short)
+        kv->sync.differed_at = br_kv_now(kv);
+    uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_upgrade_flags(kv) | br_kv_catchup_flags(kv);
+    struct br_writer w =
+        br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + 64 + (is_short ? 0 : br_kv_context_size_max(context)));
+    br_kv_begin_session(kv, &w, is_short ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
     br_kv_write_digest(&w, &ours);
-    if (is_equal)
-        br_kv_write_clock(kv, &w);
-    else
+    if (is_short) {
+        br_kv_write_trailer(kv, &w);
+    } else {
+        if (trailer.has_archive) {
+            br_write_u8(&w, BR_KV_WITH_ARCHIVE);
+            br_write_u64(&w, context->archive.sum);
+        }
         write_context(kv, &w, ours.actors != theirs.actors);
+    }
+    send_answer(kv, from, &w);
+}
+
+static void answer_archive(struct br_kv *kv, bruit_node from, uint32_t id, bool is_bulk, struct br_reader *r)
+{
+    struct br_writer w = br_kv_scratch_writer(kv, is_bulk ? BR_KV_BULK_MAX : BR_KV_CHUNK);
+    br_kv_begin_session(kv, &w, BR_KV_ARCHIVE, id, BR_KV_ANSWER);
+    br_kv_archive_answer(kv, r, &w);
     send_answer(kv, from, &w);
 }
 
@@ -97,7 +121,7 @@ static void write_leaf(const struct br_kv *kv, struct br_writer *w, struct br_kv
 {
     uint32_t keys[BR_KV_LEAVES_MAX]; /* many names may have one hash */
     uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
-    bool is_whole = count <= BR_KV_LEAVES_MAX && !br_kv_disk_has_pending_delete(kv, path);
+    bool is_whole = count <= BR_KV_LEAVES_MAX && !br_kv_has_pending_delete(kv, path);
     count = count <= BR_KV_LEAVES_MAX ? count : 0;
     br_write_u8(w, is_whole ? BR_KV_IS_LEAF : BR_KV_IS_HALF_LEAF);
     br_kv_write_leaf_head(w, &(struct br_kv_leaf_head){.path = path, .key_count = count});
@@ -189,6 +213,7 @@ struct keys_answer {
     struct br_writer w;
     uint32_t count;
     bool is_full;
+    bool is_compared;  /* the question is part of a comparison */
     bool is_announced; /* include only the siblings that we announced recently */
 };
 
@@ -198,6 +223,16 @@ _Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_
                    BRUIT_STREAM_MESSAGE_MAX,
                "the largest key fits a message");
 
+/* The peer has found that a key differs, but has the same dots as we have. They may name other writes (fork.c). */
+static void add_twins(const struct br_kv *kv, struct br_kv_key_delta *delta, const struct br_kv_want *want)
+{
+    const struct br_kv_store *s = &kv->store;
+    if (delta->key == BR_KV_NONE || br_kv_store_sibling_count(s, delta->key) != want->dot_count)
+        return;
+    for (uint32_t i = br_kv_store_first(s, delta->key); i != BR_KV_NONE; i = br_kv_store_next(s, i))
+        delta->siblings[delta->sibling_count++] = i;
+}
+
 /* Adds the siblings that the peer lacks, and its dots that are gone here. The buffer grows for the first key. */
 static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struct bruit_bytes name,
                     const struct br_kv_want *want)
@@ -206,7 +241,7 @@ static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struc
     struct br_kv_key_delta delta = {.key = key, .name = name, .gone = gone};
     if (key != BR_KV_NONE && !br_kv_key_is_exposed(kv, key))
         return; /* BR_KV_LAST tells the peer that the key is not available now */
-    delta.gone_count = br_kv_store_gone(&kv->store, key, want->dots, want->dot_count, gone);
+    delta.gone_count = br_kv_find_gone(kv, key, want->dots, want->dot_count, gone);
     for (uint32_t i = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, key); i != BR_KV_NONE;
          i = br_kv_store_next(&kv->store, i)) {
         struct br_kv_dot dot = br_kv_store_dot(&kv->store, i);
@@ -214,6 +249,8 @@ static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struc
         if (is_shown && !has_dot(want, dot))
             delta.siblings[delta.sibling_count++] = i;
     }
+    if (a->is_compared && delta.sibling_count == 0 && delta.gone_count == 0)
+        add_twins(kv, &delta, want);
     size_t size = br_kv_key_delta_size(kv, &delta), used = br_writer_size(&a->w);
     if (size > br_writer_room(&a->w) && a->count > 0) {
         a->is_full = true;
@@ -249,7 +286,7 @@ static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, bool is_
 {
     struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     struct br_kv_want want;
-    struct keys_answer a = {.is_announced = id == 0 && br_kv_is_stale(kv)};
+    struct keys_answer a = {.is_compared = id != 0, .is_announced = id == 0 && br_kv_is_stale(kv)};
     a.w = br_kv_scratch_writer(kv, is_bulk ? BR_KV_BULK_MAX : BR_KV_CHUNK);
     br_kv_begin_session(kv, &a.w, BR_KV_KEYS, id, BR_KV_ANSWER);
     size_t begin = br_writer_size(&a.w);
@@ -274,10 +311,10 @@ static void take_turn(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
-    br_kv_read_clock(kv, from, r);
+    struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
     br_kv_health_on_keys(kv, from, theirs.key_count);
-    if (ours.root != theirs.root || ours.context != theirs.context)
+    if (!is_equal_to(kv, &ours, &theirs, trailer))
         br_kv_sync_turn(kv, from);
 }
 
@@ -300,6 +337,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
             answer_digest(kv, from, &session, &r);
         break;
     case BR_KV_BRANCHES: answer_branches(kv, from, (uint32_t)session.id, is_bulk, &r); break;
+    case BR_KV_ARCHIVE: answer_archive(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     case BR_KV_WANT: answer_want(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     default: r.failed = true;
     }
@@ -310,7 +348,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
 /* False while the first write of our actor waits for the disk: the context would reveal the actor. */
 static bool has_durable_context(const struct br_kv *kv)
 {
-    return kv->disk.state != BR_KV_DISK_WORKING || kv->disk.durable > 0 || kv->store.counter == 0;
+    return kv->disk.state != BR_KV_DISK_WORKING || kv->waits.durable > 0 || kv->store.counter == 0;
 }
 
 static bool is_parked(const struct br_kv *kv, bruit_node from, const struct br_kv_session *session)

@@ -6,10 +6,11 @@
  *     IDLE             the planned time has come                  DIGEST
  *     DIGEST           the digests are equal                      IDLE
  *     DIGEST           the peer sends its context                 READY
+ *     READY            the archives differ                        ARCHIVE
  *     READY            paths differ                               BRANCHES
  *     READY            keys differ                                WANT
  *     READY            nothing is left                            IDLE
- *     BRANCHES, WANT   the answer is handled                      READY
+ *     any question     the answer is handled                      READY
  *     any              no answer, a wrong one, or the time limit  IDLE
  *
  * READY lasts while the budget is used up, our disk is behind, or only mirrors have work left (mirror.c). The peer has
@@ -44,6 +45,8 @@
 /* A new peer that lacks more keys than this is left to compare with us. */
 #define NEWCOMER_KEYS 1024
 #define BULK_WANTS_MAX 1536
+/* Between two comparisons that each fetch a part of a large archive. */
+#define ARCHIVE_PAUSE (200 * BRUIT_MILLISECOND)
 
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome);
 static void continue_sync(struct br_kv *kv);
@@ -118,9 +121,9 @@ static void start_sync(struct br_kv *kv)
     sync->at = BRUIT_NEVER;
     if (sync->node == 0)
         return; /* planned again when there is somebody */
-    kv->is_started = true;
+    br_kv_start(kv);
     sync->is_incomplete = false;
-    sync->is_reset = false;
+    sync->is_in_archive = sync->lacks_archive = false;
     sync->was_ignored = false;
     sync->peer_flags = 0;
     sync->bulk = 0;
@@ -129,11 +132,10 @@ static void start_sync(struct br_kv *kv)
     sync->salt = bruit_host_random(kv->host);
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
-    sync->ours_counter = kv->disk.state == BR_KV_DISK_WORKING ? kv->disk.durable : kv->store.counter;
-    sync->ours_former = kv->actors.former_count;
-    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_horizon_flags(kv));
+    sync->our_archive = kv->store.context.archive.sum;
+    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_upgrade_flags(kv));
     br_kv_write_digest(&w, &sync->ours);
-    br_kv_write_clock(kv, &w);
+    br_kv_write_trailer(kv, &w);
     ask_question(kv, BR_KV_SYNC_DIGEST, &w);
 }
 
@@ -154,6 +156,19 @@ bool br_kv_sync_is_unanswered(const struct br_kv *kv)
 }
 
 /* ------------------------------------------------------------------ asking for paths and keys */
+
+static void ask_archive(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_writer w;
+    begin_question(kv, &w, BR_KV_ARCHIVE, BR_KV_BEGIN_MAX + BR_KV_PATHS_MAX * 16, sync->bulk);
+    for (sync->asked_count = 0; sync->path_count > 0 && sync->asked_count < BR_KV_PATHS_MAX;) {
+        struct br_kv_path path = sync->paths[--sync->path_count];
+        br_kv_archive_write_question(kv, &w, path);
+        sync->asked[sync->asked_count++] = path;
+    }
+    ask_question(kv, BR_KV_SYNC_ARCHIVE, &w);
+}
 
 static void ask_branches(struct br_kv *kv)
 {
@@ -176,13 +191,13 @@ static void ask_branches(struct br_kv *kv)
 static void write_wants(struct br_kv *kv, struct br_writer *w, const struct br_kv_wanted *wanted)
 {
     uint32_t keys[BR_KV_LEAVES_MAX];
-    struct br_kv_before ours;
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     struct br_kv_path path = {.prefix = wanted->hash, .depth = 16};
     uint32_t count = br_kv_store_below(&kv->store, path, keys, BR_KV_LEAVES_MAX);
     for (uint32_t i = 0; i < count && count <= BR_KV_LEAVES_MAX; i++) {
         struct bruit_bytes name = br_kv_store_name(&kv->store, keys[i]);
-        br_kv_key_dots(kv, name, &ours);
-        br_kv_write_want(w, &(struct br_kv_want){.key = name, .dots = ours.dots, .dot_count = ours.count});
+        uint32_t held = br_kv_store_dots(&kv->store, name, dots);
+        br_kv_write_want(w, &(struct br_kv_want){.key = name, .dots = dots, .dot_count = held});
     }
     if (count == 0 || wanted->by_hash)
         br_kv_write_want(w, &(struct br_kv_want){.hash = wanted->hash});
@@ -211,13 +226,34 @@ static void ask_keys(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ answers: the digest */
 
+/* After the archive, the peer's root is no longer recent enough to leave the keys out. */
+static void begin_keys(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    bool is_root_old = sync->is_in_archive;
+    sync->lacks_archive |= sync->path_count > 0;
+    sync->is_in_archive = false;
+    sync->path_count = 0;
+    if (!br_kv_upgrade_check(kv, sync->peer_flags, &sync->theirs)) {
+        finish_sync(kv, false, "the check of our old disk must wait");
+        return;
+    }
+    br_kv_mirrors_choose(kv);
+    if (is_root_old || br_kv_store_root(&kv->store) != sync->digest.root)
+        br_kv_sync_queue_path(kv, (struct br_kv_path){0});
+    continue_sync(kv);
+}
+
 static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
 {
     BR_ASSERT(kv->sync.state == BR_KV_SYNC_DIGEST);
     struct br_kv_sync *sync = &kv->sync;
     const struct br_kv_store *s = &kv->store;
     br_kv_read_digest(r, &sync->digest);
+    sync->has_archive = br_reader_left(r) > 0 && r->at[0] == BR_KV_WITH_ARCHIVE && br_read_u8(r) != 0;
+    sync->their_archive = sync->has_archive ? br_read_u64(r) : 0;
     uint64_t actors = br_kv_context_actors_digest(&s->context);
+    sync->differed_at = br_kv_now(kv);
     br_kv_context_init(&sync->theirs, kv->alloc, s->limits.actors_max, s->limits.runs_max,
                        bruit_host_random(kv->host));
     sync->state = BR_KV_SYNC_READY;
@@ -228,36 +264,19 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
             br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         if (status == BRUIT_EFULL && sync->digest.key_count <= s->limits.keys_max)
             br_kv_health_refused(kv, BRUIT_KV_LIMIT_WRITERS);
-        finish_sync(kv, false, "their context cannot be read");
-        return;
-    }
-    if (br_kv_is_stale(kv) && (flags & BR_KV_NEW)) {
-        br_kv_horizon_met_stale(kv);
-        sync->failures = 3; /* some ten seconds until the next one: there may be nobody else */
-        finish_sync(kv, false, "they know nothing yet");
-        return;
-    }
-    if (br_kv_horizon_skip_peer(kv, flags)) {
-        sync->cause = BR_KV_SYNC_TURN; /* a turn would use up one of the peer's skips */
-        finish_sync(kv, false, "they were away for too long");
+        finish_sync(kv, false, "peer's context cannot be read");
         return;
     }
     if (yield_to_newcomer(kv, flags))
         return;
     sync->peer_flags = flags;
-    sync->is_reset =
-        br_kv_is_stale(kv) && !(sync->peer_flags & BR_KV_STALE) && (sync->peer_flags & BR_KV_FORGOT);
-    if (sync->is_reset && !br_kv_horizon_reset(kv, &sync->theirs)) {
-        finish_sync(kv, false, "a reset must wait for the disk or for memory");
+    if (sync->their_archive == 0 || sync->their_archive == s->context.archive.sum) {
+        begin_keys(kv);
         return;
     }
-    if (sync->is_reset) {
-        BR_TRACE(kv->tracer, kv_reset, .name = bruit_member_name(bruit_host_engine(kv->host), sync->node));
-        kv->resets++;
-    }
-    br_kv_mirrors_choose(kv);
-    if (br_kv_store_root(s) != sync->digest.root)
-        br_kv_sync_queue_path(kv, (struct br_kv_path){0});
+    sync->is_in_archive = true;
+    sync->archive_at = br_kv_now(kv);
+    br_kv_sync_queue_path(kv, (struct br_kv_path){0});
     continue_sync(kv);
 }
 
@@ -265,19 +284,31 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
 {
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
-    br_kv_read_clock(kv, kv->sync.node, r);
+    struct br_kv_trailer trailer = br_kv_read_trailer(kv, kv->sync.node, r);
     if (r->failed) {
         br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         finish_sync(kv, false, "an answer that cannot be read");
         return;
     }
     kv->sync.peer_flags = flags;
-    kv->sync.is_in_use |= theirs.context != 0;
-    bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context;
-    if (is_equal && ((flags & BR_KV_FORGOT) || kv->sync.ours.actors != theirs.actors))
-        br_kv_horizon_mark_forgotten(
-            kv); /* the peer has forgotten actors, or retired some that we never knew */
-    finish_sync(kv, is_equal, is_equal ? "equal" : "they were away for too long");
+    kv->sync.is_in_use |= theirs.context != 0 || trailer.archive != 0;
+    bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context &&
+                    (!trailer.has_archive || trailer.archive == kv->sync.our_archive);
+    if (!is_equal)
+        br_kv_catchup_on_hidden(kv);
+    else /* the peer has all our actors, so the check drops nothing */
+        (void)br_kv_upgrade_check(kv, flags, &kv->store.context);
+    finish_sync(kv, is_equal, is_equal ? "equal" : "the peer's state is outdated");
+}
+
+static void on_archive(struct br_kv *kv, struct br_reader *r)
+{
+    if (!br_kv_archive_read_answer(kv, r))
+        finish_sync(kv, false, "an answer that cannot be read");
+    else if (kv->sync.path_count == 0 || br_kv_archive_is_late(kv))
+        begin_keys(kv);
+    else
+        continue_sync(kv);
 }
 
 /* ------------------------------------------------------------------ answers: paths and keys */
@@ -321,23 +352,12 @@ static void on_keys(struct br_kv *kv, struct br_reader *r, bool is_last)
 
 /* ------------------------------------------------------------------ going on */
 
-/*
- * A stale peer began its comparison while we were stale too, and its push arrives during or after our reset. We would
- * take its deleted values for new ones. Version 0.1 does not mark such pushes, so a reset ignores all.
- */
-static bool is_outdated_push(const struct br_kv *kv, uint8_t flags)
-{
-    bool is_resetting = has_context(&kv->sync) && kv->sync.is_reset;
-    return (flags & BR_KV_PUSH) &&
-           (is_resetting || ((flags & BR_KV_STALE) && kv->actors.has_forgotten && !br_kv_is_stale(kv)));
-}
-
 void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                        bruit_node from, struct br_reader *r)
 {
     struct br_kv_sync *sync = &kv->sync;
     uint32_t life = session->flags & BR_KV_ANSWER ? br_read_u32(r) : 0;
-    if (is_outdated_push(kv, session->flags))
+    if ((session->flags & BR_KV_PUSH) && br_kv_upgrade_ignores_push(kv, session->flags))
         return;
     if (kind == BR_KV_KEYS && ((session->flags & BR_KV_PUSH) || session->id == 0)) {
         (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
@@ -362,11 +382,13 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     if (sync->state == BR_KV_SYNC_DIGEST)
         sync->life = life;
     if (sync->life != life)
-        finish_sync(kv, false, "they began anew meanwhile");
+        finish_sync(kv, false, "peer restarted");
     else if (sync->state == BR_KV_SYNC_DIGEST && kind == BR_KV_DIGEST)
         on_digest(kv, session->flags, r);
     else if (sync->state == BR_KV_SYNC_DIGEST && kind == BR_KV_CONTEXT)
         on_context(kv, session->flags, r);
+    else if (sync->state == BR_KV_SYNC_ARCHIVE && kind == BR_KV_ARCHIVE)
+        on_archive(kv, r);
     else if (sync->state == BR_KV_SYNC_BRANCHES && kind == BR_KV_LEAVES)
         on_paths(kv, r);
     else if (sync->state == BR_KV_SYNC_WANT && kind == BR_KV_KEYS)
@@ -388,7 +410,7 @@ static void continue_sync(struct br_kv *kv)
     BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
     sync->state = BR_KV_SYNC_READY;
-    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)) || br_kv_disk_is_busy(kv))
+    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)) || br_kv_disk_is_busy(&kv->disk))
         return;
     br_kv_mirrors_expire(kv);
     br_kv_mirrors_ask(kv);
@@ -398,13 +420,14 @@ static void continue_sync(struct br_kv *kv)
         sync->asked = br_alloc_array(kv->alloc, BR_KV_PATHS_MAX, sizeof *sync->asked);
     if (sync->asked == NULL)
         finish_sync(kv, false, "no memory");
+    else if (sync->is_in_archive && sync->path_count > 0)
+        ask_archive(kv);
     else if (sync->wanted_count >= BR_KV_WANTS_MAX || (sync->wanted_count > 0 && sync->path_count == 0))
         ask_keys(kv);
     else if (sync->path_count > 0)
         ask_branches(kv);
     else
-        finish_sync(kv, !sync->is_incomplete,
-                    sync->is_incomplete ? "not all of it could be had" : "repaired");
+        finish_sync(kv, !sync->is_incomplete, sync->is_incomplete ? "incomplete" : "repaired");
 }
 
 /* ------------------------------------------------------------------ the end */
@@ -442,12 +465,13 @@ static void give_turn(struct br_kv *kv)
     uint8_t bytes[BR_KV_BEGIN_MAX + 64];
     struct br_writer w;
     struct br_kv_digest ours = br_kv_own_digest(kv, sync->salt);
-    if (ours.root == sync->digest.root && ours.context == sync->digest.context)
+    if (ours.root == sync->digest.root && ours.context == sync->digest.context &&
+        (sync->their_archive == kv->store.context.archive.sum || !sync->has_archive))
         return;
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_session(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
     br_kv_write_digest(&w, &ours);
-    br_kv_write_clock(kv, &w);
+    br_kv_write_trailer(kv, &w);
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, sync->node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
 }
@@ -477,16 +501,25 @@ static void join_contexts(struct br_kv *kv)
     BR_ASSERT(sync->wanted_count == 0);
     BR_ASSERT(br_kv_mirrors_deadline(kv) == BRUIT_NEVER);
     uint64_t before = br_kv_context_digest(&kv->store.context);
-    int status = br_kv_store_join(&kv->store, &sync->theirs, br_kv_now(kv));
-    if (status != 0) {
+    int status = br_kv_store_join(&kv->store, &sync->theirs);
+    if (status != 0)
         br_kv_health_refused(kv, status == BRUIT_EFULL ? BRUIT_KV_LIMIT_WRITERS : BRUIT_KV_LIMIT_MEMORY);
-        return;
-    }
     br_kv_actor_renew_if_impersonated(kv);
-    if ((sync->peer_flags & BR_KV_FORGOT) || br_kv_context_lacks_retired(&kv->store.context, &sync->theirs))
-        br_kv_horizon_mark_forgotten(kv);
     if (br_kv_context_digest(&kv->store.context) != before)
-        br_kv_disk_save_context(kv);
+        br_kv_disk_save_context(&kv->disk);
+}
+
+static void note_complete(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    br_kv_health_synced(kv, sync->node);
+    if (has_context(sync))
+        join_contexts(kv);
+    br_kv_upgrade_on_compared(kv, sync->peer_flags);
+    br_kv_context_compared(&kv->store.context);
+    sync->equal_at = br_kv_now(kv);
+    if (sync->lacks_archive)
+        br_kv_sync_soon(kv, sync->node, ARCHIVE_PAUSE);
 }
 
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
@@ -497,20 +530,15 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
                  .outcome = outcome);
     br_kv_push_flush(kv);
     if (is_complete)
-        br_kv_health_synced(kv, sync->node);
-    if (is_complete && has_context(sync))
-        join_contexts(kv);
+        note_complete(kv);
+    br_kv_actors_archive(kv);
     if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
         give_turn(kv);
-    if (is_complete && (sync->peer_flags & BR_KV_STALE) && br_kv_is_stale(kv))
-        br_kv_horizon_met_stale(kv);
-    else if (is_complete)
-        br_kv_horizon_synced(kv, has_context(sync) ? &sync->theirs : NULL);
     bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
                      sync->wanted_count == 0;
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
     sync->count += is_complete;
-    sync->is_in_use |= kv->store.context.actor_count > 0 || kv->actors.has_forgotten;
+    sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
     sync->failures = is_complete ? 0 : sync->failures + 1;
     release_sync(kv);
@@ -526,7 +554,7 @@ bruit_time br_kv_sync_deadline(const struct br_kv *kv)
         return sync->at;
     if (sync->state != BR_KV_SYNC_READY)
         return br_time_min(sync->end_at, sync->repeat_at);
-    bruit_time ready_at = br_kv_disk_is_busy(kv) ? BRUIT_NEVER : br_kv_budget_when(&kv->budget);
+    bruit_time ready_at = br_kv_disk_is_busy(&kv->disk) ? BRUIT_NEVER : br_kv_budget_when(&kv->budget);
     if (awaits_only_mirrors(kv))
         ready_at = br_time_max(ready_at, br_kv_mirrors_deadline(kv));
     return br_time_min(sync->end_at, ready_at);
@@ -540,7 +568,7 @@ void br_kv_sync_tick(struct br_kv *kv)
         if (sync->at <= now)
             start_sync(kv);
     } else if (sync->end_at <= now || !bruit_host_is_peer(kv->host, sync->node)) {
-        finish_sync(kv, false, "it took too long, or they are gone");
+        finish_sync(kv, false, "timed out, or peer is gone");
     } else if (sync->state == BR_KV_SYNC_READY) {
         continue_sync(kv);
     } else if (sync->repeat_at <= now && sync->attempts >= ATTEMPTS) {

@@ -2,8 +2,8 @@
  * Handles the answers of a peer during a comparison (sync.c asks the questions). Leaves and branches show where to
  * look further and which keys differ. Keys are merged, and data that the peer lacks is sent to it.
  *
- * If the peer does not show a key that we have, the writes in its context were deleted, and it lacks the rest. If we
- * were away beyond the horizon, writes of actors that the peer does not know were deleted too (actors.c).
+ * If the peer does not show a key that we have, it lacks the writes that its context does not cover. About the others
+ * it is asked: only the peer can tell whether it has deleted them, or holds other writes under those dots (fork.c).
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -50,7 +50,7 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     BR_ASSERT(kv->sync.node != 0);
     struct br_kv_sync *sync = &kv->sync;
     struct br_writer w;
-    if (sync->pushed >= PUSHED_MAX)
+    if (sync->pushed >= PUSHED_MAX || br_kv_upgrade_hides_from(kv, sync->peer_flags))
         return;
     size_t size = br_kv_key_delta_size(kv, delta);
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
@@ -61,7 +61,7 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     br_writer_init(&w, sync->push, sync->push_capacity);
     if (sync->push_size == 0)
         br_kv_begin_session(kv, &w, BR_KV_KEYS, 0,
-                            br_kv_is_stale(kv) && !sync->is_reset ? BR_KV_PUSH | BR_KV_STALE : BR_KV_PUSH);
+                            br_kv_is_stale(kv) ? BR_KV_PUSH | BR_KV_STALE : BR_KV_PUSH);
     else
         (void)br_write_space(&w, sync->push_size);
     br_kv_write_key_delta(kv, &w, delta);
@@ -69,20 +69,11 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     sync->push_size = br_writer_size(&w);
 }
 
-/*
- * During a reset: has the peer forgotten the actor of this write? Contexts forget actors as a whole. A write that
- * arrived during this comparison is covered by our context, and is new, not forgotten.
- */
-static bool is_forgotten(const struct br_kv *kv, struct br_kv_dot dot)
+/* The peer does not send the ranges that we have too. We hold a value of them if it came while we joined them. */
+static bool is_archived_dot(const struct br_kv *kv, struct br_kv_dot dot)
 {
-    return kv->sync.is_reset && br_kv_context_base(&kv->sync.theirs, dot.actor) == 0 &&
-           !br_kv_context_covers(&kv->store.context, dot);
-}
-
-/* For a write that the peer does not show: has the peer seen and removed it? */
-static bool is_gone(const struct br_kv *kv, struct br_kv_dot dot)
-{
-    return br_kv_context_covers(&kv->sync.theirs, dot) || is_forgotten(kv, dot);
+    return br_kv_archive_covers(&kv->store.context.archive, dot.actor,
+                                (struct br_kv_run){dot.counter, dot.counter});
 }
 
 static bool was_received(const struct br_kv_state *received, struct br_kv_dot dot)
@@ -107,7 +98,7 @@ static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name,
     for (; i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         struct br_kv_dot dot = br_kv_store_dot(s, i);
         bool is_theirs = br_kv_context_covers(&kv->sync.theirs, dot) || was_received(received, dot);
-        if (!is_theirs && !is_forgotten(kv, dot))
+        if (!is_theirs)
             delta.siblings[delta.sibling_count++] = i;
     }
     if (delta.sibling_count > 0 || gone_count > 0)
@@ -191,7 +182,7 @@ static void on_branch(struct br_kv *kv, const struct br_kv_branch *branch)
     }
 }
 
-/* Handles a key that the peer does not show. It has removed the siblings in its context, and lacks the others. */
+/* Handles a key that the peer does not show. */
 static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
 {
     if (is_half) {
@@ -199,18 +190,16 @@ static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
         return;
     }
     const struct br_kv_store *s = &kv->store;
-    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    uint8_t name[BR_KV_KEY_MAX];
-    struct bruit_bytes ours = br_kv_store_name(s, key);
-    struct br_kv_state state = {.gone = gone, .joining = &kv->sync.theirs};
-    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i))
-        if (!br_kv_store_sibling(s, i)->is_delete && is_gone(kv, br_kv_store_dot(s, i)))
-            gone[state.gone_count++] = br_kv_store_dot(s, i);
-    memcpy(name, ours.data, ours.size); /* the store may free its copy */
-    state.key = br_bytes(name, ours.size);
-    push_key(kv, key, state.key, NULL, NULL, 0);
-    if (state.gone_count > 0 && br_kv_apply_key(kv, &state, false) != 0)
-        kv->sync.is_incomplete = true;
+    bool is_covered = false;
+    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+        struct br_kv_dot dot = br_kv_store_dot(s, i);
+        if (!br_kv_store_sibling(s, i)->is_delete)
+            is_covered |= br_kv_context_covers(&kv->sync.theirs, dot) || is_archived_dot(kv, dot);
+    }
+    if (is_covered)
+        br_kv_sync_queue_key(kv, (struct br_kv_wanted){.hash = br_kv_store_key(s, key)->hash});
+    else
+        push_key(kv, key, br_kv_store_name(s, key), NULL, NULL, 0);
 }
 
 /* Both lists ascend by hash. What is equal in both needs nothing. */
@@ -308,43 +297,19 @@ static void forget_wanted(struct br_kv *kv, uint64_t hash)
         }
 }
 
-/*
- * Drops the siblings of forgotten actors from a key that the peer also holds; its answer cannot name them as gone. It
- * may have forgotten a retired actor since it sent its context.
- */
-static int drop_forgotten(struct br_kv *kv, const struct br_kv_state *received)
-{
-    const struct br_kv_context *theirs = &kv->sync.theirs;
-    struct br_kv_before ours;
-    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    struct br_kv_state state = {.key = received->key, .gone = gone, .joining = theirs};
-    br_kv_key_dots(kv, received->key, &ours);
-    for (uint32_t i = 0; i < ours.count; i++) {
-        struct br_kv_dot dot = ours.dots[i];
-        if (was_received(received, dot))
-            continue;
-        if (br_kv_context_covers(theirs, dot) ? br_kv_context_is_retired(theirs, dot.actor)
-                                              : is_forgotten(kv, dot))
-            gone[state.gone_count++] = dot;
-    }
-    return state.gone_count == 0 ? 0 : br_kv_apply_key(kv, &state, false);
-}
-
 /* Merges a key of the peer. After an answer, pushes in return what the peer lacks of that key. */
 static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool is_answer, bool forward)
 {
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX], dots[BR_KV_SIBLINGS_MAX];
-    uint32_t gone_count = 0;
-    if (is_answer) {
-        for (uint32_t i = 0; i < state->write_count; i++)
-            dots[i] = state->writes[i].dot;
-        uint32_t key = br_kv_store_find(&kv->store, state->key);
-        gone_count = br_kv_store_gone(&kv->store, key, dots, state->write_count, gone);
-    }
-    if (br_kv_apply_key(kv, state, forward) != 0 || (is_answer && drop_forgotten(kv, state) != 0))
+    if (br_kv_apply_key(kv, state, forward) != 0)
         return false;
-    if (is_answer)
-        push_key(kv, br_kv_store_find(&kv->store, state->key), state->key, state, gone, gone_count);
+    if (!is_answer)
+        return true;
+    uint32_t key = br_kv_store_find(&kv->store, state->key), count = 0;
+    for (uint32_t i = 0; i < state->write_count; i++)
+        if (!state->writes[i].is_delete)
+            dots[count++] = state->writes[i].dot;
+    push_key(kv, key, state->key, state, gone, br_kv_find_gone(kv, key, dots, count, gone));
     return true;
 }
 

@@ -15,6 +15,8 @@
 
 #define SCANNED_MAX 16
 
+static void review_actor(struct br_kv_context *c, struct br_kv_actor *actor);
+
 /* Digests are compared between members: any fixed key will do. */
 static const uint8_t digest_key[16] = "bruit kv context";
 
@@ -36,6 +38,7 @@ void br_kv_context_init(struct br_kv_context *c, struct br_alloc *alloc, uint32_
                                 .secret = secret,
                                 .free = BR_KV_ACTOR_NONE};
     br_table_init(&c->by_id, alloc);
+    br_kv_archive_init(&c->archive, alloc);
 }
 
 void br_kv_context_fini(struct br_kv_context *c)
@@ -46,6 +49,7 @@ void br_kv_context_fini(struct br_kv_context *c)
     br_alloc_free(c->alloc, c->actors, c->slot_capacity * sizeof *c->actors);
     br_alloc_free(c->alloc, c->order, c->slot_capacity * sizeof *c->order);
     br_table_fini(&c->by_id);
+    br_kv_archive_fini(&c->archive);
     br_kv_context_init(c, c->alloc, c->actors_max, c->runs_max, c->secret); /* own is nobody */
 }
 
@@ -94,16 +98,30 @@ static bool actor_covers(const struct br_kv_actor *actor, uint64_t counter)
     return at < actor->runs.count && br_kv_runs_at(&actor->runs, at)->from <= counter;
 }
 
+/* Saves the scan of a bucket for each new write of a listed actor. */
+static bool may_be_archived(const struct br_kv_context *c, uint32_t at)
+{
+    return c->archive.count > 0 &&
+           (at == BR_KV_ACTOR_NONE || c->actors[at].is_in_archive || c->reviewed_sum != c->archive.sum);
+}
+
 bool br_kv_context_covers(const struct br_kv_context *c, struct br_kv_dot dot)
 {
     uint32_t at = br_kv_context_find(c, dot.actor);
-    return at != BR_KV_ACTOR_NONE && actor_covers(&c->actors[at], dot.counter);
+    if (at != BR_KV_ACTOR_NONE && actor_covers(&c->actors[at], dot.counter))
+        return true;
+    return may_be_archived(c, at) &&
+           br_kv_archive_covers(&c->archive, dot.actor, (struct br_kv_run){dot.counter, dot.counter});
 }
 
 bool br_kv_context_covers_all(const struct br_kv_context *c, struct br_kv_dot last)
 {
-    uint32_t at = br_kv_context_find(c, last.actor);
-    return at != BR_KV_ACTOR_NONE && last.counter <= c->actors[at].base;
+    return last.counter <= br_kv_context_base(c, last.actor);
+}
+
+bool br_kv_context_knows(const struct br_kv_context *c, uint64_t id)
+{
+    return br_kv_context_last(c, id) > 0;
 }
 
 bool br_kv_context_is_shared(const struct br_kv_context *c, struct br_kv_dot dot)
@@ -141,13 +159,18 @@ uint64_t br_kv_actor_last(const struct br_kv_actor *actor)
 uint64_t br_kv_context_last(const struct br_kv_context *c, uint64_t id)
 {
     uint32_t at = br_kv_context_find(c, id);
-    return at == BR_KV_ACTOR_NONE ? 0 : br_kv_actor_last(&c->actors[at]);
+    uint64_t last = at == BR_KV_ACTOR_NONE ? 0 : br_kv_actor_last(&c->actors[at]);
+    for (struct br_kv_run run; may_be_archived(c, at) && br_kv_archive_find(&c->archive, id, last + 1, &run);)
+        last = run.to;
+    return last;
 }
 
 uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t id)
 {
     uint32_t at = br_kv_context_find(c, id);
-    return at == BR_KV_ACTOR_NONE ? 0 : c->actors[at].base;
+    uint64_t base = at == BR_KV_ACTOR_NONE ? 0 : c->actors[at].base;
+    uint64_t archived = may_be_archived(c, at) ? br_kv_archive_base(&c->archive, id) : 0;
+    return archived > base ? archived : base;
 }
 
 static uint64_t count_missing(const struct br_kv_actor *actor)
@@ -177,13 +200,13 @@ static uint64_t fold(uint64_t so_far, uint64_t a, uint64_t b)
     return br_siphash24(digest_key, br_bytes(bytes, sizeof bytes));
 }
 
-/* Empty and retired actors do not count. */
+/* Empty and archived actors do not count. */
 uint64_t br_kv_context_digest(const struct br_kv_context *c)
 {
     uint64_t digest = 0;
     for (uint32_t i = 0; i < c->actor_count; i++) {
         const struct br_kv_actor *actor = &c->actors[c->order[i]];
-        if (actor->is_retired || br_kv_actor_last(actor) == 0)
+        if (actor->is_archived || br_kv_actor_last(actor) == 0)
             continue;
         uint64_t one = fold(0, actor->id, actor->base);
         for (uint32_t j = 0; j < actor->runs.count; j++)
@@ -264,6 +287,7 @@ uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id)
         c->free = (uint32_t)c->actors[at].base;
     BR_ASSERT(at < c->slot_capacity);
     c->actors[at] = (struct br_kv_actor){.id = id, .is_used = true};
+    review_actor(c, &c->actors[at]);
     uint32_t place = find_actor_place(c, id);
     memmove(c->order + place + 1, c->order + place, (c->actor_count - place) * sizeof *c->order);
     c->order[place] = at;
@@ -272,7 +296,7 @@ uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id)
     return at;
 }
 
-static void drop_actor(struct br_kv_context *c, uint32_t at)
+void br_kv_context_unlist(struct br_kv_context *c, uint32_t at)
 {
     BR_ASSERT(c->actors[at].sibling_count == 0);
     struct br_kv_actor *actor = &c->actors[at];
@@ -313,7 +337,7 @@ static void drop_empty(struct br_kv_context *c, const struct br_kv_dot *dots, ui
         uint32_t at = br_kv_context_find(c, dots[i].actor);
         if (at != BR_KV_ACTOR_NONE && br_kv_actor_last(&c->actors[at]) == 0 &&
             c->actors[at].sibling_count == 0)
-            drop_actor(c, at);
+            br_kv_context_unlist(c, at);
     }
 }
 
@@ -389,7 +413,7 @@ static void add_counter(struct br_kv_context *c, struct br_kv_actor *actor, uint
     }
 }
 
-uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot, bruit_time now)
+uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot)
 {
     uint32_t at = br_kv_context_find(c, dot.actor);
     BR_ASSERT(at != BR_KV_ACTOR_NONE);
@@ -397,62 +421,54 @@ uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot, bruit_
     if (actor_covers(actor, dot.counter))
         return at;
     add_counter(c, actor, dot.counter);
-    actor->changed = now;
-    actor->is_retired = false;
+    actor->is_archived = actor->is_archived && br_kv_context_has_archived(c, actor);
     return at;
 }
 
-/* ---- retiring ------------------------------------------------------------------------------------------ */
+/* ---- the archive --------------------------------------------------------------------------------------- */
 
-bool br_kv_context_is_retired(const struct br_kv_context *c, uint64_t id)
+bool br_kv_context_has_archived(const struct br_kv_context *c, const struct br_kv_actor *actor)
 {
-    uint32_t at = br_kv_context_find(c, id);
-    return at != BR_KV_ACTOR_NONE && c->actors[at].is_retired;
+    bool has_all = actor->base == 0 || br_kv_archive_base(&c->archive, actor->id) >= actor->base;
+    for (uint32_t i = 0; i < actor->runs.count && has_all; i++)
+        has_all = br_kv_archive_covers(&c->archive, actor->id, *br_kv_runs_at(&actor->runs, i));
+    return has_all;
 }
 
-bool br_kv_context_retire(struct br_kv_context *c, uint64_t id, bruit_time now)
+/* A listed actor has at least the base of the archive, so that its later writes leave no gap. */
+static void review_actor(struct br_kv_context *c, struct br_kv_actor *actor)
 {
-    uint32_t at = br_kv_context_find(c, id);
-    if (at == BR_KV_ACTOR_NONE || c->actors[at].is_retired || c->actors[at].sibling_count > 0)
-        return false;
-    c->actors[at].is_retired = true;
-    c->actors[at].changed = now;
-    return true;
-}
-
-static bool is_forgettable(const struct br_kv_context *c, const struct br_kv_actor *actor, bruit_time horizon)
-{
-    return actor->is_used && actor->is_retired && actor->changed < horizon && actor->sibling_count == 0 &&
-           actor->id != c->own;
-}
-
-bool br_kv_context_is_forgettable(const struct br_kv_context *c, uint64_t id, bruit_time horizon)
-{
-    uint32_t at = br_kv_context_find(c, id);
-    return at != BR_KV_ACTOR_NONE && is_forgettable(c, &c->actors[at], horizon);
-}
-
-void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last)
-{
-    uint32_t at = br_kv_context_find(c, last.actor);
-    if (at == BR_KV_ACTOR_NONE)
+    struct br_kv_run first;
+    actor->is_in_archive = br_kv_archive_find(&c->archive, actor->id, 1, &first);
+    actor->is_archived = actor->is_in_archive && br_kv_context_has_archived(c, actor);
+    if (!actor->is_in_archive || first.from > 1 || first.to <= actor->base)
         return;
-    struct br_kv_actor *actor = &c->actors[at];
-    actor->base = last.counter < actor->base ? last.counter : actor->base;
-    if (br_kv_actor_last(actor) == 0 && actor->sibling_count == 0)
-        drop_actor(c, at);
+    actor->base = first.to;
+    while (actor->runs.count > 0 && br_kv_runs_at(&actor->runs, 0)->from <= actor->base + 1) {
+        uint64_t to = br_kv_runs_at(&actor->runs, 0)->to;
+        actor->base = to > actor->base ? to : actor->base;
+        remove_run(c, actor, 0);
+    }
 }
 
-uint32_t br_kv_context_forget(struct br_kv_context *c, bruit_time horizon)
+void br_kv_context_review(struct br_kv_context *c)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->slot_count; i++) {
-        if (!is_forgettable(c, &c->actors[i], horizon))
-            continue;
-        drop_actor(c, i);
-        count++;
-    }
-    return count;
+    for (uint32_t i = 0; i < c->actor_count && c->reviewed_sum != c->archive.sum; i++)
+        review_actor(c, &c->actors[c->order[i]]);
+    c->reviewed_sum = c->archive.sum;
+}
+
+enum br_kv_refusal br_kv_context_archive(struct br_kv_context *c, uint32_t at)
+{
+    const struct br_kv_actor *actor = &c->actors[at];
+    BR_ASSERT(actor->is_used);
+    BR_ASSERT(actor->sibling_count == 0);
+    enum br_kv_refusal refusal =
+        actor->base == 0 ? BR_KV_ACCEPTED
+                         : br_kv_archive_add(&c->archive, actor->id, (struct br_kv_run){1, actor->base});
+    for (uint32_t i = 0; i < actor->runs.count && refusal == BR_KV_ACCEPTED; i++)
+        refusal = br_kv_archive_add(&c->archive, actor->id, *br_kv_runs_at(&actor->runs, i));
+    return refusal;
 }
 
 /* ---- bytes --------------------------------------------------------------------------------------------- */
@@ -470,10 +486,8 @@ void br_kv_context_encode(const struct br_kv_context *c, struct br_writer *w, bo
     br_write_u8(w, has_names ? 1 : 0);
     for (uint32_t i = 0; i < c->actor_count; i++) {
         const struct br_kv_actor *actor = &c->actors[c->order[i]];
-        struct br_kv_actor_item item = {.actor = actor->id,
-                                        .base = actor->base,
-                                        .run_count = actor->runs.count,
-                                        .is_retired = actor->is_retired};
+        struct br_kv_actor_item item = {
+            .actor = actor->id, .base = actor->base, .run_count = actor->runs.count};
         br_kv_write_actor(w, has_names, &item);
         uint64_t after = actor->base;
         for (uint32_t j = 0; j < actor->runs.count; j++) {
@@ -523,7 +537,6 @@ static int decode_actor(struct br_kv_context *c, struct br_reader *r, const stru
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
     struct br_kv_actor *actor = &c->actors[br_kv_context_add_actor(c, id)];
     actor->base = item.base;
-    actor->is_retired = item.is_retired;
     return decode_runs(c, r, actor, item.run_count);
 }
 

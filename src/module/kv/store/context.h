@@ -8,13 +8,14 @@
  * with this dot in its context was merged. Gossip arrives out of order, which causes the runs; comparisons with peers
  * close the gaps.
  *
- * Each known actor has a fixed number here. The numbers of actors and of runs are limited. An actor that is gone for
- * long is *retired*: its dots stay in the context, but no longer count for the digest, and others are told to retire
- * it too. Later it is forgotten.
+ * A context never loses a dot. But the dots of an actor without values may move to its archive (archive.h), which the
+ * functions that ask for dots consult too. The other actors are *listed*: each has a fixed number here, their count is
+ * limited, and only they are encoded and digested.
  */
 #ifndef BR_MODULE_KV_STORE_CONTEXT_H
 #define BR_MODULE_KV_STORE_CONTEXT_H
 
+#include "module/kv/store/archive.h"
 #include "module/kv/store/runs.h"
 #include "base/alloc.h"
 #include "base/table.h"
@@ -28,12 +29,15 @@ struct br_kv_actor {
     uint64_t base;
     struct br_kv_runs runs; /* ascending, apart from each other and from base */
     uint32_t sibling_count; /* the store's: siblings of that actor, tombstones included */
-    bool is_retired;
-    bool is_used;       /* else the slot is free */
-    bruit_time changed; /* when it last had a new dot or was found with siblings, or when it was retired */
-    uint64_t compared;  /* the base at the last comparison with somebody, */
-    uint64_t shared;    /* and at the one before */
-    uint64_t saved;     /* the base in the last context that went to the disk */
+    bool is_used;           /* else the slot is free */
+    bool is_in_archive;     /* the archive has some of its dots, */
+    bool is_archived;       /* or all of them; it then does not count for the digest */
+    bool is_forked;         /* two of its writes had one dot (module/kv/fork.c) */
+    uint64_t heard;         /* the counter of its newest write that came by gossip, */
+    uint64_t heard_hlc;     /* and the timestamp of that write */
+    uint64_t compared;      /* the base at the last comparison with somebody, */
+    uint64_t shared;        /* and at the one before */
+    uint64_t saved;         /* the base in the last context that went to the disk */
 };
 
 struct br_kv_context {
@@ -46,10 +50,12 @@ struct br_kv_context {
     uint32_t *order; /* the slots in use, by id; owned, slot_capacity of them */
     uint32_t actor_count;
     uint32_t actors_max;
-    uint64_t own;       /* our actor: it always has a place and is never forgotten; 0: none */
+    uint64_t own;       /* our actor: it always has a place; 0: none */
     uint32_t run_count; /* of all actors */
     uint32_t runs_max;
     uint64_t secret; /* of the table */
+    struct br_kv_archive archive;
+    uint64_t reviewed_sum; /* of the archive, when the flags of the actors were last brought up to date */
 };
 
 void br_kv_context_init(struct br_kv_context *c, struct br_alloc *alloc, uint32_t actors_max,
@@ -83,27 +89,17 @@ uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t actor);
 enum br_kv_refusal br_kv_context_reserve(struct br_kv_context *c, const struct br_kv_dot *dots,
                                          uint32_t count);
 
-/* Adds a dot for which room was reserved; returns the actor's number. A retired actor is in service again by it. */
-uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot, bruit_time now);
+/* Adds a dot for which room was reserved; returns the actor's number. */
+uint32_t br_kv_context_add(struct br_kv_context *c, struct br_kv_dot dot);
 
 /*
- * Unites: afterwards `c` covers what either covered. Actors that `other` tells as retired are retired in `c` when
- * they have no siblings here, and not made known. `except` (0: nobody) is left as it is. BR_KV_ACCEPTED, or why not.
+ * Adds the dots of the listed actors of `other`, but none of `except` (0: nobody). Returns BR_KV_ACCEPTED, or why
+ * nothing was added.
  */
 enum br_kv_refusal br_kv_context_join(struct br_kv_context *c, const struct br_kv_context *other,
-                                      uint64_t except, bruit_time now);
+                                      uint64_t except);
 
-/* Does `other` tell of retired actors that `c` does not know? Then `c` is like one that has forgotten them. */
-bool br_kv_context_lacks_retired(const struct br_kv_context *c, const struct br_kv_context *other);
-
-/*
- * Joins our own saved context. Retired actors are added too, and start a new horizon, because an absent store may
- * still hold their values.
- */
-enum br_kv_refusal br_kv_context_restore(struct br_kv_context *c, const struct br_kv_context *saved,
-                                         bruit_time now);
-
-/* Equal for equal contexts (retired actors aside); of the names of the actors alone. O(actors + runs). */
+/* Equal for equal listed actors, archived ones aside; and of their IDs alone. O(actors + runs). */
 uint64_t br_kv_context_digest(const struct br_kv_context *c);
 uint64_t br_kv_context_actors_digest(const struct br_kv_context *c);
 
@@ -124,35 +120,24 @@ void br_kv_context_encode(const struct br_kv_context *c, struct br_writer *w, bo
 int br_kv_context_decode(struct br_kv_context *c, struct bruit_bytes input,
                          const struct br_kv_context *names);
 
-/* Is the actor known and retired? */
-bool br_kv_context_is_retired(const struct br_kv_context *c, uint64_t actor);
+/* Does the context have any dot of this actor? */
+bool br_kv_context_knows(const struct br_kv_context *c, uint64_t actor);
 
-/* Retires an actor; false: it is unknown, retired already, or has siblings. */
-bool br_kv_context_retire(struct br_kv_context *c, uint64_t actor, bruit_time now);
-
-/* Forgets the actors that were retired before `horizon`, but never our own: how many. And is this one of them? */
-uint32_t br_kv_context_forget(struct br_kv_context *c, bruit_time horizon);
-bool br_kv_context_is_forgettable(const struct br_kv_context *c, uint64_t actor, bruit_time horizon);
-
-/*
- * Uncovers the dots of an actor after `last`. An actor without dots is removed, because peers would conclude from it
- * that they have forgotten actors.
- */
-void br_kv_context_take_back(struct br_kv_context *c, struct br_kv_dot last);
-
-/*
- * Uncovers the dots up to `last` of the actor with this number, though it may have siblings of them. Those that `other`
- * covers stay. Without room it returns false, and nothing changes.
- */
-bool br_kv_context_unlearn(struct br_kv_context *c, uint32_t actor, uint64_t last,
-                           const struct br_kv_context *other);
+/* Copies the dots of the actor with this number, which has no siblings, to the archive. BR_KV_ACCEPTED, or why not. */
+enum br_kv_refusal br_kv_context_archive(struct br_kv_context *c, uint32_t actor);
+/* Brings the listed actors up to date after the archive has grown. */
+void br_kv_context_review(struct br_kv_context *c);
+/* Removes the actor with this number, which has no siblings, from the list. What the archive lacks of it is lost. */
+void br_kv_context_unlist(struct br_kv_context *c, uint32_t actor);
 
 /* ---- only for the files of this folder ---- */
 
 /* Reserves room for `extra` more actors. One place is kept free for our own. */
 enum br_kv_refusal br_kv_context_reserve_actors(struct br_kv_context *c, uint32_t extra);
-/* Adds an actor without dots into reserved room, and returns its number. */
+/* Lists an actor in reserved room, with the base that the archive has of it. Returns its number. */
 uint32_t br_kv_context_add_actor(struct br_kv_context *c, uint64_t id);
+/* Does the archive have all dots of an actor, which may belong to another context? */
+bool br_kv_context_has_archived(const struct br_kv_context *c, const struct br_kv_actor *actor);
 /* The greatest covered counter, or 0. */
 uint64_t br_kv_actor_last(const struct br_kv_actor *actor);
 

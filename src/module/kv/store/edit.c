@@ -102,6 +102,8 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     s->live_keys += (uint32_t)keys_by;
     s->live_siblings += (uint32_t)by;
     s->owned_count += sibling->life == BR_KV_OWNED ? (uint32_t)by : 0;
+    if (s->has_index)
+        br_kv_index_change(s, at, by > 0);
     if (BR_LIKELY(!br_kv_is_reserved(br_kv_key_name(key))))
         return;
     s->reserved.live_keys += (uint32_t)keys_by;

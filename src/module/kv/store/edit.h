@@ -50,6 +50,9 @@ bool br_kv_past_is_settled(const struct br_kv_store *s, const struct br_kv_past 
 bool br_kv_sibling_is_shared(const struct br_kv_store *s, uint32_t sibling);
 #define BR_KV_SETTLED_MAX 32
 
+/* Keeps the index of dots up to date: a live sibling has come, or is about to go. */
+void br_kv_index_change(struct br_kv_store *s, uint32_t sibling, bool is_added);
+
 size_t br_kv_pending_size(uint32_t count);
 
 #endif

@@ -33,6 +33,7 @@ static void init_containers(struct br_kv_store *s)
     br_kv_tree_init(&s->tree, s->alloc);
     br_kv_order_init(&s->order, br_load_u64(s->secret + 8));
     br_table_init(&s->by_name, s->alloc);
+    br_table_init(&s->by_dot, s->alloc);
     br_kv_slots_init(&s->keys, s->alloc, sizeof(struct br_kv_key));
     br_kv_slots_init(&s->siblings, s->alloc, sizeof(struct br_kv_sibling));
     br_heap_init(&s->alarms, s->alloc);
@@ -69,6 +70,7 @@ void br_kv_store_fini(struct br_kv_store *s)
     br_kv_context_fini(&s->context);
     br_kv_tree_fini(&s->tree);
     br_table_fini(&s->by_name);
+    br_table_fini(&s->by_dot);
     br_kv_slots_fini(&s->keys);
     br_kv_slots_fini(&s->siblings);
     br_heap_fini(&s->alarms);
@@ -189,6 +191,16 @@ struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibli
     return br_bytes(at->owner_size == 0 ? NULL : br_kv_sibling_data(at) + at->value_size, at->owner_size);
 }
 
+uint32_t br_kv_store_dots(const struct br_kv_store *s, struct bruit_bytes key,
+                          struct br_kv_dot dots[BR_KV_SIBLINGS_MAX])
+{
+    uint32_t slot = br_kv_store_find(s, key), count = 0;
+    for (uint32_t at = slot == BR_KV_NONE ? slot : br_kv_store_first(s, slot); at != BR_KV_NONE;
+         at = br_kv_store_next(s, at))
+        dots[count++] = br_kv_store_dot(s, at);
+    return count;
+}
+
 uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct br_kv_dot dot)
 {
     uint32_t at = br_kv_store_first(s, key);
@@ -217,23 +229,9 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
     bool is_shared = pending == NULL || br_kv_sibling_is_shared(s, sibling);
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++) {
         struct br_kv_past one = pending->past[i];
-        if (!br_kv_past_is_settled(s, &one) ||
-            (!is_shared && !br_kv_context_is_retired(&s->context, one.dot.actor)))
+        if (!br_kv_past_is_settled(s, &one) || !is_shared)
             past[write->past_count++] = one;
     }
-}
-
-void br_kv_store_set_past(struct br_kv_store *s, uint32_t sibling, const struct br_kv_past *past,
-                          uint32_t count)
-{
-    BR_ASSERT(count <= BR_KV_PAST_MAX);
-    size_t size = br_kv_pending_size(count);
-    struct br_kv_pending *pending = count == 0 ? NULL : br_alloc_resize(s->alloc, NULL, 0, size);
-    if (pending != NULL) {
-        pending->count = count;
-        memcpy(pending->past, past, count * sizeof *past);
-    }
-    br_kv_sibling_set_pending(s, sibling, pending);
 }
 
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key)
@@ -298,11 +296,14 @@ uint32_t br_kv_store_gone(const struct br_kv_store *s, uint32_t key, const struc
     return gone_count;
 }
 
-int br_kv_store_join(struct br_kv_store *s, const struct br_kv_context *context, bruit_time now)
+int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context)
 {
     bool is_forged = br_kv_context_last(context, s->actor) > s->counter;
     s->is_impersonated = s->is_impersonated || is_forged;
-    enum br_kv_refusal refusal = br_kv_context_join(&s->context, context, is_forged ? s->actor : 0, now);
+    enum br_kv_refusal refusal = br_kv_archive_absorb(&s->context.archive, &context->archive);
+    br_kv_context_review(&s->context);
+    if (refusal == BR_KV_ACCEPTED)
+        refusal = br_kv_context_join(&s->context, context, is_forged ? s->actor : 0);
     if (refusal == BR_KV_ACCEPTED)
         return 0;
     s->stats.refused[refusal]++;

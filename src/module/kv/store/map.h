@@ -85,6 +85,8 @@ struct br_kv_store {
     struct br_kv_tree tree;
     struct br_kv_order order;
     struct br_table by_name;
+    struct br_table by_dot; /* live siblings, while has_index (dots.c) */
+    bool has_index;
     struct br_kv_slots keys;     /* struct br_kv_key */
     struct br_kv_slots siblings; /* struct br_kv_sibling */
     struct br_heap alarms;       /* siblings by the time the module set or their expiry */
@@ -96,7 +98,7 @@ struct br_kv_store {
     uint64_t bytes;              /* keys, values and owners held */
     uint32_t live_keys;          /* keys with something to show */
     uint32_t live_siblings;
-    uint32_t empty_keys; /* without siblings, of which changes are remembered */
+    uint32_t empty_keys;  /* without siblings, of which changes are remembered */
     uint32_t last_merged; /* a slot of `keys`, perhaps freed since: lookups try it first */
     uint32_t tombstone_count;
     uint32_t owned_count; /* siblings that die with a member */
@@ -149,20 +151,23 @@ struct br_kv_dot br_kv_store_dot(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_value(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibling);
 
+/* Writes the dots of all siblings of a key to `dots`, and returns their number. */
+uint32_t br_kv_store_dots(const struct br_kv_store *s, struct bruit_bytes key,
+                          struct br_kv_dot dots[BR_KV_SIBLINGS_MAX]);
+
 /* The sibling of that dot at that key, or BR_KV_NONE. */
 uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct br_kv_dot dot);
 
+/* The live sibling of that dot at any key, or BR_KV_NONE. The first call builds an index: O(siblings). */
+uint32_t br_kv_store_find_value(struct br_kv_store *s, struct br_kv_dot dot);
+void br_kv_store_drop_index(struct br_kv_store *s);
+
 /*
  * Describes a sibling for a message or a record: its remaining ttl (at least 1 ms), and its pending dots in `past`
- * (room for BR_KV_PAST_MAX). Settled dots of retired actors are omitted: a peer that never knew the actor would wait
- * for them for ever.
+ * (room for BR_KV_PAST_MAX).
  */
 void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
                         struct br_kv_write *write, struct br_kv_past *past);
-
-/* Replaces the past of a sibling. Without memory it becomes empty, and a peer may show a replaced value for a while. */
-void br_kv_store_set_past(struct br_kv_store *s, uint32_t sibling, const struct br_kv_past *past,
-                          uint32_t count);
 
 /* The version of a key for compare-and-set: on all nodes equal for the same live siblings; 0: nothing live. */
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key);
@@ -272,9 +277,10 @@ uint32_t br_kv_store_gone(const struct br_kv_store *s, uint32_t key, const struc
 
 /*
  * Joins the context of somebody all of whose keys have been merged or found equal since it was told. 0, BRUIT_EFULL,
- * BRUIT_ENOMEM. A part about our own actor that we do not know is left out and sets is_impersonated.
+ * BRUIT_ENOMEM. A part about our own actor that we do not know is left out and sets is_impersonated. The archive of
+ * `context` is emptied.
  */
-int br_kv_store_join(struct br_kv_store *s, const struct br_kv_context *context, bruit_time now);
+int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context);
 
 /*
  * From the disk, before anything else: one key with all its siblings, whether the context covers them or not; all or

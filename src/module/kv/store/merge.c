@@ -243,7 +243,7 @@ static void commit_write(struct br_kv_merge *m, uint32_t index, struct br_kv_mer
     const struct br_kv_write *write = &m->writes[index];
     if (m->fates[index] == BR_KV_SKIP)
         return;
-    uint32_t actor = br_kv_context_add(&s->context, write->dot, m->now);
+    uint32_t actor = br_kv_context_add(&s->context, write->dot);
     merged->is_news = true;
     merged->has_gap = merged->has_gap || s->context.actors[actor].base < write->dot.counter;
     if (write->dot.actor == s->actor && write->dot.counter > s->counter)

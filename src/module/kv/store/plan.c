@@ -68,7 +68,8 @@ static uint32_t find_dot_place(const struct br_kv_merge *m, struct br_kv_dot dot
 
 /*
  * Decides about a write whose dot we hold. If it comes as a tombstone, the peer has seen it replaced. Two values with
- * one dot come from a copied disk: all members keep the later timestamp.
+ * one dot come from a copied machine. The module gives both new dots first (module/kv/fork.c); without that, the later
+ * timestamp stays.
  */
 static enum br_kv_fate fate_of_held(struct br_kv_merge *m, const struct br_kv_write *write, uint32_t place,
                                     uint32_t slot)
@@ -96,10 +97,7 @@ static bool is_repeated(const struct br_kv_merge *m, uint32_t index)
     return false;
 }
 
-/*
- * Is this a dot of our actor that we have not issued? One that we have issued may still be unknown, after a crash
- * between the record of its key and that of the context.
- */
+/* Is this a dot of our actor that we have not issued? */
 static bool is_forged(struct br_kv_store *s, struct br_kv_dot dot)
 {
     if (dot.actor != s->actor || dot.counter <= s->counter)
@@ -155,16 +153,6 @@ static bool is_leaving(const struct br_kv_merge *m, struct br_kv_dot dot)
         if (br_kv_dot_equal(m->writes[i].dot, dot))
             return false;
     return is_dot_gone(m, dot) || (m->state->context != NULL && br_kv_context_covers(m->state->context, dot));
-}
-
-/*
- * Is the sibling dropped by a reset (module/kv/actors.c), although neither side has seen it replaced? It must not
- * become a tombstone, which would delete it on all members.
- */
-static bool is_dropped(const struct br_kv_merge *m, struct br_kv_dot dot)
-{
-    return is_dot_gone(m, dot) && m->state->joining != NULL && !br_kv_context_covers(&m->s->context, dot) &&
-           !br_kv_context_covers(m->state->joining, dot);
 }
 
 static void plan_leaving(struct br_kv_merge *m)
@@ -259,10 +247,6 @@ static uint32_t any_heir(const struct br_kv_merge *m)
     for (uint32_t place = 0; place < m->places; place++)
         if ((m->leaving >> place & 1) == 0)
             return BR_KV_HEIR_SIBLING + place;
-    uint32_t heir = BR_KV_HEIR_SIBLING;
-    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), heir++)
-        if (!is_dropped(m, br_kv_store_dot(m->s, at)))
-            return heir;
     return BR_KV_HEIR_SIBLING;
 }
 
@@ -338,7 +322,7 @@ static bool plan_inheritance(struct br_kv_merge *m)
     uint32_t place = 0;
     for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++) {
         const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(m->s, at));
-        if (pending != NULL && (m->leaving >> place & 1) != 0 && !is_dropped(m, br_kv_store_dot(m->s, at)))
+        if (pending != NULL && (m->leaving >> place & 1) != 0)
             fits = fits && inherit(m, br_kv_store_dot(m->s, at), pending->past, pending->count);
     }
     uint32_t before = m->past_count;

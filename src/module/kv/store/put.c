@@ -34,7 +34,7 @@ static bool collect_past(const struct br_kv_store *s, uint32_t key, const struct
     for (uint32_t i = 0; i < put->replaces_count && !put->replaces_all; i++) {
         struct br_kv_dot dot = put->replaces[i];
         if (dot.actor == s->actor && dot.counter > s->counter)
-            continue; /* seen before a crash that took it away: the dot will be another write's */
+            continue; /* we have not made that write, and it must not name a later one */
         bool is_prefix = whole && br_kv_context_covers_all(&s->context, dot);
         fits = fits && br_kv_past_add(list, &write->past_count, &(struct br_kv_past){dot, is_prefix});
     }
@@ -63,8 +63,7 @@ static void collect_settled_past(const struct br_kv_store *s, uint32_t key, cons
         if (pending == NULL || !is_replaced(put, br_kv_store_dot(s, at)) || br_kv_sibling_is_shared(s, at))
             continue;
         for (uint32_t i = 0; i < pending->count && write->past_count < BR_KV_SETTLED_MAX; i++)
-            if (!br_kv_context_is_retired(&s->context, pending->past[i].dot.actor))
-                (void)br_kv_past_add(list, &write->past_count, &pending->past[i]);
+            (void)br_kv_past_add(list, &write->past_count, &pending->past[i]);
     }
 }
 

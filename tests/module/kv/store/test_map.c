@@ -536,7 +536,8 @@ static void begin_sync(struct world *w, struct sync *sync, uint32_t to, uint32_t
 
 static int do_join(struct world *w, struct br_kv_store *s, void *context)
 {
-    return br_kv_store_join(s, context, w->now);
+    (void)w;
+    return br_kv_store_join(s, context);
 }
 
 /* The next key, when it differs; after the last one the contexts are joined. */
@@ -633,7 +634,7 @@ static void restart(struct world *w, uint32_t index)
     br_writer_init(&writer, bytes, sizeof bytes);
     br_kv_context_encode(&old->context, &writer, true);
     assert_int_equal(br_kv_context_decode(&context, br_writer_bytes(&writer), NULL), 0);
-    assert_int_equal(br_kv_store_join(&fresh, &context, w->now), 0);
+    assert_int_equal(br_kv_store_join(&fresh, &context), 0);
     br_kv_context_fini(&context);
     assert_int_equal(br_kv_store_root(&fresh), br_kv_store_root(old));
     assert_int_equal(br_kv_context_digest(&fresh.context), br_kv_context_digest(&old->context));
@@ -1325,9 +1326,9 @@ static void test_a_write_of_ours_that_we_never_made(void **state)
     struct br_kv_dot dot = {77, 1};
     for (; dot.counter <= 2; dot.counter++) {
         assert_int_equal(br_kv_context_reserve(&forged, &dot, 1), BR_KV_ACCEPTED);
-        (void)br_kv_context_add(&forged, dot, 0);
+        (void)br_kv_context_add(&forged, dot);
     }
-    assert_int_equal(br_kv_store_join(s, &forged, 0), 0);
+    assert_int_equal(br_kv_store_join(s, &forged), 0);
     br_kv_context_fini(&forged);
     assert_true(s->is_impersonated);
     assert_int_equal(br_kv_context_last(&s->context, 77), 1);
@@ -1515,16 +1516,16 @@ static void test_many_keys(void **state)
     finish(w);
 }
 
-static void add_dots(struct world *w, struct br_kv_context *c, uint64_t actor, uint64_t from, uint64_t to)
+static void add_dots(struct br_kv_context *c, uint64_t actor, uint64_t from, uint64_t to)
 {
     for (struct br_kv_dot dot = {actor, from}; dot.counter <= to; dot.counter++) {
         assert_int_equal(br_kv_context_reserve(c, &dot, 1), BR_KV_ACCEPTED);
-        (void)br_kv_context_add(c, dot, w->now);
+        (void)br_kv_context_add(c, dot);
     }
 }
 
-/* A retired actor still covers; others retire it, too, unless they know more of it; new writes bring it back. */
-static void test_actors_retire(void **state)
+/* An archived actor leaves the list and the digest, but still covers. New writes bring it back, without a gap. */
+static void test_actors_are_archived(void **state)
 {
     (void)state;
     struct world *w = &world;
@@ -1532,61 +1533,25 @@ static void test_actors_retire(void **state)
     struct br_kv_context a, b;
     br_kv_context_init(&a, &w->alloc, 8, 8, 1);
     br_kv_context_init(&b, &w->alloc, 8, 8, 2);
-    add_dots(w, &a, 5, 1, 3);
-    add_dots(w, &b, 5, 1, 3);
-    add_dots(w, &a, 6, 1, 1);
-    add_dots(w, &b, 6, 1, 1);
-    assert_int_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
-    w->now = 100;
-    assert_true(br_kv_context_retire(&a, 5, w->now));
-    assert_false(br_kv_context_retire(&a, 5, w->now));
-    assert_int_not_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
-    assert_int_equal(br_kv_context_actors_digest(&a), br_kv_context_actors_digest(&b));
-    assert_true(br_kv_context_covers(&a, (struct br_kv_dot){5, 3}));
-    assert_int_equal(br_kv_context_join(&b, &a, 0, w->now), BR_KV_ACCEPTED);
-    assert_int_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
-    /* It is back: b sees a new write, and a's old news does not retire it again; a learns from b. */
-    add_dots(w, &b, 5, 4, 4);
-    assert_int_equal(br_kv_context_join(&b, &a, 0, w->now), BR_KV_ACCEPTED);
-    assert_int_not_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
-    assert_int_equal(br_kv_context_join(&a, &b, 0, w->now), BR_KV_ACCEPTED);
-    assert_int_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
-    assert_int_equal(br_kv_context_forget(&a, 1000), 0);
-    /* Forgotten, it is not made known again by somebody who has it retired. */
-    assert_true(br_kv_context_retire(&a, 5, w->now));
-    assert_true(br_kv_context_retire(&b, 5, w->now));
-    assert_int_equal(br_kv_context_forget(&a, w->now), 0);
-    assert_int_equal(br_kv_context_forget(&a, w->now + 1), 1);
-    assert_int_equal(br_kv_context_join(&a, &b, 0, w->now), BR_KV_ACCEPTED);
-    assert_int_equal(br_kv_context_find(&a, 5), BR_KV_ACTOR_NONE);
-    assert_int_equal(br_kv_context_digest(&a), br_kv_context_digest(&b));
+    add_dots(&a, 5, 1, 3);
+    add_dots(&a, 5, 6, 7);
+    add_dots(&b, 5, 1, 3);
+    assert_int_equal(br_kv_context_archive(&a, br_kv_context_find(&a, 5)), BR_KV_ACCEPTED);
+    br_kv_context_review(&a);
+    assert_int_equal(br_kv_context_digest(&a), 0);
+    br_kv_context_unlist(&a, br_kv_context_find(&a, 5));
+    for (uint64_t counter = 1; counter <= 8; counter++)
+        assert_int_equal(br_kv_context_covers(&a, (struct br_kv_dot){5, counter}),
+                         counter <= 3 || counter / 2 == 3);
+    assert_int_equal(br_kv_context_last(&a, 5), 7);
+    assert_int_equal(br_kv_context_join(&a, &b, 0), BR_KV_ACCEPTED);
+    assert_int_equal(a.actor_count, 0);
+    add_dots(&a, 5, 4, 4);
+    assert_int_equal(br_kv_context_base(&a, 5), 4);
+    assert_true(br_kv_context_covers(&a, (struct br_kv_dot){5, 7}));
+    assert_int_not_equal(br_kv_context_digest(&a), 0);
     br_kv_context_fini(&a);
     br_kv_context_fini(&b);
-    finish(w);
-}
-
-/*
- * Others may forget an actor that has nothing left; it does not forget itself, or its next write would seem to come
- * after a gap that nobody can fill, to itself and to everybody.
- */
-static void test_nobody_forgets_himself(void **state)
-{
-    (void)state;
-    struct world *w = &world;
-    struct br_kv_past past[BR_KV_PAST_MAX];
-    struct br_kv_store *a = &w->stores[0], *b = &w->stores[1];
-    start(w, 1, 2, 1);
-    (void)put(w, 0, "a", "1", false, past);
-    (void)put(w, 0, "a", "", true, past);
-    w->now += 10 * w->limits.tombstone_ns;
-    assert_int_equal(br_kv_store_collect(a, w->now, 10), 1);
-    assert_true(br_kv_context_retire(&a->context, a->actor, w->now));
-    assert_int_equal(br_kv_context_forget(&a->context, w->now + 1), 0);
-    struct br_kv_write third = put(w, 0, "a", "3", false, past);
-    assert_true(br_kv_context_covers_all(&a->context, third.dot));
-    assert_true(merge(w, 1, &third, 0).has_gap); /* it has forgotten, or never known */
-    assert_int_equal(br_kv_store_join(b, &a->context, w->now), 0);
-    assert_int_equal(br_kv_context_gaps(&b->context), 0);
     finish(w);
 }
 
@@ -1607,7 +1572,7 @@ static void test_contexts_against_bits(void **state)
         for (uint32_t i = 0; i < count; i++) {
             uint32_t which = br_rng_below(&rng, 2), actor = br_rng_below(&rng, 4),
                      at = 1 + br_rng_below(&rng, 38);
-            add_dots(w, &c[which], 100 - actor, at, at);
+            add_dots(&c[which], 100 - actor, at, at);
             bits[which][actor][at] = true;
         }
         for (uint32_t join = 0; join < 2; join++) {
@@ -1641,7 +1606,7 @@ static void test_contexts_against_bits(void **state)
                 assert_int_equal(br_kv_context_decode(&other, br_writer_bytes(&writer), NULL), BRUIT_EFORMAT);
             }
             br_kv_context_fini(&c[2]);
-            assert_int_equal(br_kv_context_join(&c[0], &c[1], 0, 0), BR_KV_ACCEPTED);
+            assert_int_equal(br_kv_context_join(&c[0], &c[1], 0), BR_KV_ACCEPTED);
             for (uint32_t actor = 0; actor < 4; actor++)
                 for (uint32_t at = 0; at < 40; at++)
                     bits[0][actor][at] = bits[0][actor][at] || bits[1][actor][at];
@@ -1678,8 +1643,7 @@ int main(void)
         cmocka_unit_test(test_another_name_has_counters_of_its_own),
         cmocka_unit_test(test_lifetimes),
         cmocka_unit_test(test_many_keys),
-        cmocka_unit_test(test_actors_retire),
-        cmocka_unit_test(test_nobody_forgets_himself),
+        cmocka_unit_test(test_actors_are_archived),
         cmocka_unit_test(test_contexts_against_bits),
         cmocka_unit_test_teardown(test_histories_end_as_the_oracle_says, say_last),
         cmocka_unit_test_teardown(test_messages_alone_suffice, say_last),

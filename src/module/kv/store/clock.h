@@ -5,8 +5,8 @@
  * A timestamp only decides which of several concurrent siblings is the winner, so a wrong clock does no other harm.
  * Timestamps more than `ahead_max` beyond our wall time do not change our clock.
  */
-#ifndef BR_MODULE_KV_CLOCK_H
-#define BR_MODULE_KV_CLOCK_H
+#ifndef BR_MODULE_KV_STORE_CLOCK_H
+#define BR_MODULE_KV_STORE_CLOCK_H
 
 #include "base/time.h"
 

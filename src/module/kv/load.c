@@ -1,5 +1,5 @@
 /*
- * Loading key-value state after a restart: bruit_kv_load() accepts the records of records.c in any order. Writes in
+ * Loading key-value state after a restart: bruit_kv_load() takes the records (disk/records.c) in any order. Writes in
  * the context that no record shows were deleted. Writes in records are added to the context.
  */
 #include "base/check.h"
@@ -37,7 +37,7 @@ static int mark_unloaded_dirty(struct br_kv *kv, struct bruit_bytes key, const s
     int status = 0;
     for (uint32_t i = 0; i < count && status == 0; i++)
         if (slot == BR_KV_NONE || br_kv_store_find_dot(&kv->store, slot, writes[i].dot) == BR_KV_NONE)
-            status = br_kv_disk_mark_dirty(kv, key, writes[i].dot);
+            status = br_kv_disk_mark_dirty(&kv->disk, key, writes[i].dot);
     return status;
 }
 
@@ -90,12 +90,6 @@ static int load_key(struct br_kv *kv, struct bruit_bytes key, struct br_reader *
     return status;
 }
 
-static void raise_counter(struct br_kv *kv, uint64_t counter)
-{
-    if (counter > kv->store.counter)
-        br_kv_store_set_actor(&kv->store, kv->store.actor, counter);
-}
-
 static int load_context(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_store *s = &kv->store;
@@ -103,8 +97,7 @@ static int load_context(struct br_kv *kv, struct br_reader *r)
     br_kv_context_init(&c, kv->alloc, s->context.actors_max, s->limits.runs_max, s->context.secret);
     int status = br_kv_context_decode(&c, br_reader_rest(r), NULL);
     if (status == 0) {
-        raise_counter(kv, br_kv_context_last(&c, s->actor));
-        enum br_kv_refusal refusal = br_kv_context_restore(&s->context, &c, br_kv_now(kv));
+        enum br_kv_refusal refusal = br_kv_context_join(&s->context, &c, 0);
         if (refusal != BR_KV_ACCEPTED)
             status = refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
     }
@@ -124,43 +117,21 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
     enum br_kv_refusal refusal = br_kv_context_reserve(&kv->store.context, dots, count);
     if (refusal != BR_KV_ACCEPTED)
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
-    for (uint32_t i = 0; i < count; i++) {
-        (void)br_kv_context_add(&kv->store.context, dots[i], br_kv_now(kv));
-        if (dots[i].actor == kv->store.actor)
-            raise_counter(kv, dots[i].counter);
-    }
+    for (uint32_t i = 0; i < count; i++)
+        (void)br_kv_context_add(&kv->store.context, dots[i]);
     if (kv->disk.deltas <= index)
         kv->disk.deltas = index + 1; /* new records must not overwrite this one */
     return 0;
 }
 
-static int load_actor(struct br_kv *kv, struct br_reader *r)
+static int load_bucket(struct br_kv *kv, uint32_t bucket, struct br_reader *r)
 {
-    struct br_kv_actor_record record;
-    br_kv_read_actor_record(r, &record);
-    kv->actors.former_count = 0;
-    while (!r->failed && br_reader_left(r) > 0) {
-        struct br_kv_dot name;
-        br_kv_read_name(r, &name);
-        if (!r->failed && br_kv_actor_add_former(kv, name) != 0)
-            return BRUIT_ENOMEM;
-    }
-    if (r->failed)
+    struct br_kv_archive *archive = &kv->store.context.archive;
+    if (bucket >= BR_KV_BUCKETS || br_read_u8(r) != BR_KV_VERSION)
         return BRUIT_EFORMAT;
-    uint64_t seen = br_kv_context_last(&kv->store.context, record.actor);
-    br_kv_store_set_actor(&kv->store, record.actor, record.counter > seen ? record.counter : seen);
-    kv->disk.has_actor = true;
-    kv->actors.synced_ms = record.synced_ms;
-    kv->actors.synced_counter = record.counter;
-    return 0;
-}
-
-static int load_forgot(struct br_kv *kv, struct br_reader *r)
-{
-    if (br_read_u8(r) != BR_KV_VERSION || br_reader_left(r) != 0)
-        return BRUIT_EFORMAT;
-    kv->actors.has_forgotten = true;
-    return 0;
+    enum br_kv_refusal refusal = br_kv_archive_merge(archive, br_kv_bucket_path(bucket), br_reader_rest(r));
+    br_kv_archive_set_unsaved(archive, bucket, false);
+    return refusal == BR_KV_ACCEPTED ? 0 : refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFORMAT;
 }
 
 static int load_record(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value)
@@ -175,10 +146,10 @@ static int load_record(struct br_kv *kv, struct bruit_bytes key, struct bruit_by
         status = load_context(kv, &r);
     else if (key.size == 3 && key.data[0] == 'd')
         status = load_gone(kv, br_load_u16(key.data + 1), &r);
-    else if (br_bytes_equal(key, br_bytes_text("a")))
-        status = load_actor(kv, &r);
-    else if (br_bytes_equal(key, br_bytes_text("f")))
-        status = load_forgot(kv, &r);
+    else if (key.size == 3 && key.data[0] == 'w')
+        status = load_bucket(kv, br_load_u16(key.data + 1), &r);
+    else if (key.size == 1 && (key.data[0] == 'a' || key.data[0] == 'f' || key.data[0] == 'o'))
+        status = br_kv_upgrade_load(kv, key.data[0], value);
     return status;
 }
 
@@ -193,8 +164,8 @@ int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct br
     kv->is_loaded = true;
     kv->store.context.actors_max = UINT32_MAX;
     int status = load_record(kv, key, value);
+    while (br_kv_context_knows(&kv->store.context, kv->store.actor)) /* the same seed as in an earlier life */
+        br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
     kv->store.context.actors_max = kv->options.actors_max;
-    kv->disk.durable = kv->store.counter;
-    kv->actors.confirmations_due = BR_KV_CONFIRMATIONS;
     return status;
 }

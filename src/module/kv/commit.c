@@ -1,0 +1,182 @@
+/* Changes a key, for a write of ours or of a peer, and informs the disk, the expiry and the watchers. */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+struct change {
+    struct bruit_bytes key;
+    size_t size; /* of the values that it brings */
+
+    /* One of these three. */
+    const struct br_kv_put *put;
+    const struct br_kv_write *write;
+    const struct br_kv_state *state;
+
+    struct br_kv_write *made; /* for `put`: receives the write, */
+    struct br_kv_past *past;  /* and its past */
+    struct br_kv_before before;
+};
+
+bool br_kv_has_room(const struct br_kv *kv, struct bruit_bytes key, size_t size)
+{
+    return br_kv_disk_has_room(&kv->disk, key, size) && !br_ring_is_full(&kv->waits.ring);
+}
+
+static void note_incoming(struct change *change, struct br_kv_dot dot)
+{
+    change->before.incoming[change->before.incoming_count++] = dot;
+}
+
+static int change_store(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
+{
+    if (change->write != NULL) {
+        note_incoming(change, change->write->dot);
+        return br_kv_store_merge(&kv->store, change->write, br_kv_now(kv), merged);
+    }
+    if (change->state != NULL) {
+        for (uint32_t i = 0; i < change->state->write_count; i++)
+            if (!br_kv_context_covers(&kv->store.context, change->state->writes[i].dot))
+                note_incoming(change, change->state->writes[i].dot);
+        return br_kv_store_merge_key(&kv->store, change->state, br_kv_now(kv), merged);
+    }
+    note_incoming(change, (struct br_kv_dot){kv->store.actor, kv->store.counter + 1});
+    int status = br_kv_store_put(&kv->store, change->put, br_kv_now(kv), change->made, change->past, merged);
+    if (status == 0)
+        change->key = change->made->key; /* the caller's may have belonged to the replaced value */
+    return status;
+}
+
+/* Returns 0, or an error, and nothing has changed. BRUIT_EFULL without a refusal means that the disk is behind. */
+static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
+{
+    BR_ASSERT((change->put != NULL) + (change->write != NULL) + (change->state != NULL) == 1);
+    *merged = (struct br_kv_merged){.key = BR_KV_NONE};
+    if (!br_kv_has_room(kv, change->key, change->size))
+        return BRUIT_EFULL;
+    br_kv_disk_before_change(&kv->disk, change->key, &change->before);
+    int status = change_store(kv, change, merged);
+    if (status != 0 || (!merged->is_news && !merged->is_more))
+        return status;
+    br_kv_disk_after_change(&kv->disk, change->key, &change->before);
+    if (merged->added > 0)
+        br_kv_expiry_on_key(kv, change->key);
+    br_kv_notify_watchers(kv);
+    br_kv_sync_wake(kv);
+    return 0;
+}
+
+/* `before` is large, and the disk fills what it needs of it. */
+static void begin_change(struct change *change, struct bruit_bytes key, size_t size)
+{
+    change->key = key;
+    change->size = size;
+    change->put = NULL;
+    change->write = NULL;
+    change->state = NULL;
+}
+
+/* ------------------------------------------------------------------ our writes */
+
+int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+{
+    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
+    struct br_kv_past past[BR_KV_PAST_MAX];
+    struct br_kv_write write;
+    struct br_kv_merged merged;
+    struct change change;
+    br_kv_start(kv);
+    if (!br_kv_actor_prepare_write(kv))
+        return BRUIT_EFULL;
+    struct br_buf *item = br_kv_item_space(kv, put);
+    begin_change(&change, put->key, put->value.size + BR_KV_RECORD_MORE);
+    change.put = put;
+    change.made = &write;
+    change.past = past;
+    int status = item == NULL ? BRUIT_ENOMEM : commit_change(kv, &change, &merged);
+    if (status != 0) {
+        br_buf_drop(kv->alloc, item);
+        return status;
+    }
+    BR_ASSERT(write.dot.counter == kv->store.counter);
+    br_kv_item_fill(item, &write);
+    br_kv_wait(kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_WRITE,
+                                        .item = item,
+                                        .dot = write.dot,
+                                        .request = request,
+                                        .is_delete = put->is_delete,
+                                        .hash = put->is_delete ? br_kv_hash(write.key) : 0});
+    return 0;
+}
+
+/* ------------------------------------------------------------------ the writes of others */
+
+static void see_stamp(struct br_kv *kv, uint64_t hlc)
+{
+    if (br_kv_clock_see(&kv->clock, hlc, br_kv_now(kv)))
+        return;
+    kv->clock_ahead++;
+    br_host_drop(kv->host, BRUIT_DROP_KV_CLOCK);
+}
+
+/* Our context does not cover a refused write, so a later comparison requests it again. */
+static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
+{
+    int status = commit_change(kv, change, merged);
+    if (status == 0) {
+        kv->merged += merged->added > 0 || merged->removed > 0;
+        return 0;
+    }
+    if (status == BRUIT_EINVAL)
+        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+    else
+        br_kv_health_refused(kv, merged->refusal == BR_KV_ACCEPTED ? BRUIT_KV_LIMIT_DISK
+                                                                   : br_kv_limit_of(merged->refusal));
+    br_kv_actor_renew_if_impersonated(kv);
+    return status;
+}
+
+int br_kv_commit_write(struct br_kv *kv, const struct br_kv_write *write, struct br_kv_merged *merged)
+{
+    struct change change;
+    begin_change(&change, write->key, write->value.size);
+    change.write = write;
+    int status = commit_remote(kv, &change, merged);
+    if (status == 0)
+        see_stamp(kv, write->hlc);
+    return status;
+}
+
+int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct br_kv_merged *merged)
+{
+    *merged = (struct br_kv_merged){.key = BR_KV_NONE};
+    int status = br_kv_fork_on_write(kv, write);
+    if (status == 0)
+        status = br_kv_commit_write(kv, write, merged);
+    if (status == 0 && merged->is_news)
+        br_kv_fork_on_news(kv, write);
+    return status;
+}
+
+int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forward)
+{
+    BR_ASSERT(state->write_count <= BR_KV_SIBLINGS_MAX);
+    struct br_kv_merged merged;
+    struct change change;
+    int status = br_kv_fork_on_key(kv, state);
+    begin_change(&change, state->key, 0);
+    change.state = state;
+    for (uint32_t i = 0; i < state->write_count; i++)
+        change.size += state->writes[i].value.size;
+    if (status == 0)
+        status = commit_remote(kv, &change, &merged);
+    for (uint32_t i = 0, next = 0; status == 0 && i < state->write_count; i++) {
+        const struct br_kv_write *write = &state->writes[i];
+        if (next == change.before.incoming_count ||
+            !br_kv_dot_equal(change.before.incoming[next], write->dot))
+            continue;
+        next++;
+        see_stamp(kv, write->hlc);
+        if (forward) /* a fetched value came to us alone */
+            br_kv_announce_write(kv, write->dot, state->key, write->value.size);
+    }
+    return status;
+}

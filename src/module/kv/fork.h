@@ -1,0 +1,22 @@
+/* Finds actors that have given one dot to two writes, and keeps both writes. fork.c explains the rules. */
+#ifndef BR_MODULE_KV_FORK_H
+#define BR_MODULE_KV_FORK_H
+
+#include "module/kv/store/map.h"
+
+struct br_kv;
+
+/* Notes, counts and logs that an actor is forked. */
+void br_kv_fork_mark(struct br_kv *kv, uint64_t actor);
+
+/* Call these before a merge. They return 0, or the error of the store; the merge must then be left out. */
+int br_kv_fork_on_write(struct br_kv *kv, const struct br_kv_write *write);
+int br_kv_fork_on_key(struct br_kv *kv, const struct br_kv_state *state);
+/* A single write was new to us. */
+void br_kv_fork_on_news(struct br_kv *kv, const struct br_kv_write *write);
+
+/* As br_kv_store_gone(), but without dots that may name another write here than at the peer. */
+uint32_t br_kv_find_gone(struct br_kv *kv, uint32_t key, const struct br_kv_dot *dots, uint32_t count,
+                         struct br_kv_dot *gone);
+
+#endif

@@ -1,0 +1,45 @@
+/* What remains of the releases that forgot actors. upgrade.c explains the rules. */
+#ifndef BR_MODULE_KV_UPGRADE_H
+#define BR_MODULE_KV_UPGRADE_H
+
+#include "base/buf.h"
+#include "module/kv/store/context.h"
+
+struct br_kv;
+
+/* The actors that members of these releases can hold. */
+#define BR_KV_ACTORS_OF_0_1 4096
+#define BR_KV_ACTORS_OF_0_2 65536
+
+struct br_kv_upgrade {
+    bool has_forgotten; /* a member of 0.1 or 0.2 has forgotten actors, and our state descends from its */
+    /* Owned; the record "o", or NULL. For each doubted actor, ascending, the last write that others may have seen. */
+    struct br_kv_dot *doubts;
+    uint32_t doubt_count;
+    uint32_t doubt_capacity;
+    struct br_buf *old_record; /* held; the record "a" of an older release, until the start */
+};
+
+void br_kv_upgrade_fini(struct br_kv *kv);
+/* Loads the record "a", "f" or "o". Returns 0, BRUIT_EFORMAT or BRUIT_ENOMEM. */
+int br_kv_upgrade_load(struct br_kv *kv, uint8_t name, struct bruit_bytes value);
+/* All records are loaded. */
+void br_kv_upgrade_start(struct br_kv *kv);
+/* Writes our records. */
+void br_kv_upgrade_save(struct br_kv *kv);
+
+/* Does the store still wait for its check? And is this one of the actors that it is about? */
+bool br_kv_is_stale(const struct br_kv *kv);
+bool br_kv_upgrade_doubts(const struct br_kv *kv, uint64_t actor);
+/* Those of BR_KV_STALE, BR_KV_FORGOT and BR_KV_NEW that apply to us. */
+uint8_t br_kv_upgrade_flags(const struct br_kv *kv);
+/* Must we hide our state from a peer with these flags? And ignore what it pushes? */
+bool br_kv_upgrade_hides_from(const struct br_kv *kv, uint8_t flags);
+bool br_kv_upgrade_ignores_push(const struct br_kv *kv, uint8_t flags);
+
+/* Call this before keys are compared with a peer. Returns false if the comparison must end. */
+bool br_kv_upgrade_check(struct br_kv *kv, uint8_t flags, const struct br_kv_context *theirs);
+/* A comparison with a peer with these flags is complete. */
+void br_kv_upgrade_on_compared(struct br_kv *kv, uint8_t flags);
+
+#endif
