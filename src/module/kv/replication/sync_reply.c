@@ -309,7 +309,8 @@ static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool i
     for (uint32_t i = 0; i < state->write_count; i++)
         if (!state->writes[i].is_delete)
             dots[count++] = state->writes[i].dot;
-    push_key(kv, key, state->key, state, gone, br_kv_find_gone(kv, key, dots, count, gone));
+    /* That holds for a forked actor too: we have just renamed its values, or had deleted them under their new dots. */
+    push_key(kv, key, state->key, state, gone, br_kv_store_gone(&kv->store, key, dots, count, gone));
     return true;
 }
 
