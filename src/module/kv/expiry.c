@@ -11,6 +11,9 @@
  * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, or when
  * the owner disappears. An unknown owner counts as forgotten only after we have known other members for a grace
  * period.
+ *
+ * A member that starts without stored state removes the values that an earlier life of its name has owned. Others
+ * cannot: after a quick restart the name was never gone.
  */
 #include "base/check.h"
 #include "base/bytes.h"
@@ -116,6 +119,17 @@ static bool knows_cluster(const struct br_kv *kv)
     return false;
 }
 
+/* Others may write values for us at any time. Without a clock, only those that we find at our start count as old. */
+static bool is_of_earlier_life(const struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_store *s = &kv->store;
+    if (kv->is_loaded || !br_bytes_equal(br_kv_store_owner(s, sibling), br_kv_own_name(kv)) ||
+        br_kv_store_dot(s, sibling).actor == s->actor)
+        return false;
+    uint64_t started = kv->expiry.started_wall;
+    return started == 0 ? kv->catchup.is_active : br_kv_store_sibling(s, sibling)->hlc < started;
+}
+
 /* The grace period starts again if the owner was back meanwhile. */
 static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
@@ -123,9 +137,12 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
     struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
     bruit_time since = gone_since(kv, owner), now = br_kv_now(kv);
     bool is_unknown = bruit_member_find(bruit_host_engine(kv->host), owner) == 0;
-    if (since == BRUIT_NEVER)
+    bool is_ours = br_bytes_equal(owner, br_kv_own_name(kv)); /* then only an earlier life has an alarm */
+    if (since == BRUIT_NEVER && !is_ours)
         return;
-    if (is_unknown && !knows_cluster(kv))
+    if (is_ours)
+        remove_sibling(kv, sibling);
+    else if (is_unknown && !knows_cluster(kv))
         set_alarm(kv, sibling, br_time_add(now, br_time_max(kv->options.owner_grace, BRUIT_SECOND)));
     else if (br_time_since(since, now) < kv->options.owner_grace)
         set_owner_alarm(kv, sibling, since);
@@ -153,10 +170,14 @@ void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key)
     uint32_t slot = s->owned_count == 0 ? BR_KV_NONE : br_kv_store_find(s, key);
     if (slot == BR_KV_NONE)
         return;
-    for (uint32_t i = br_kv_store_first(s, slot); i != BR_KV_NONE; i = br_kv_store_next(s, i))
-        if (br_kv_store_sibling(s, i)->life == BR_KV_OWNED &&
-            gone_since(kv, br_kv_store_owner(s, i)) != BRUIT_NEVER)
+    for (uint32_t i = br_kv_store_first(s, slot); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+        if (br_kv_store_sibling(s, i)->life != BR_KV_OWNED)
+            continue;
+        if (is_of_earlier_life(kv, i))
+            set_alarm(kv, i, br_kv_now(kv));
+        else if (gone_since(kv, br_kv_store_owner(s, i)) != BRUIT_NEVER)
             set_owner_alarm(kv, i, br_kv_now(kv));
+    }
 }
 
 /* ------------------------------------------------------------------ owners that go */

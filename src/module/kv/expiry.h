@@ -10,6 +10,7 @@ struct br_kv_expiry {
     struct br_buf **orphans; /* owned; names of members that are gone and whose values have no alarm yet */
     uint32_t orphan_count;
     uint32_t orphan_capacity;
+    uint64_t started_wall;  /* the first wall time that we were told; 0: none */
     uint32_t orphan_cursor; /* the next sibling slot to check for the first of these names */
 };
 

@@ -253,6 +253,8 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     uint64_t expected = br_kv_clock_wall(&kv->clock, now);
     if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
         kv->actors.is_outdated = true;
+    if (expected == 0 && kv->store.counter == 0)
+        kv->expiry.started_wall = unix_ns;
     br_kv_clock_set(&kv->clock, unix_ns, now);
 }
 

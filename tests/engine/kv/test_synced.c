@@ -168,6 +168,27 @@ static void test_writes_reach_the_survivors_of_a_mass_failure(void **state)
     }
 }
 
+/* The member is back before anybody has noticed. What it owned ends; what it owns now, or is given, stays. */
+static void test_a_new_life_ends_what_the_old_one_owned(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(7, 3);
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    assert_int_equal(kv_put_how(w, 1, "old", "x", &how, NULL), 0);
+    world_run(w, S);
+    world_kill(w, 1);
+    kv_start(w, 1);
+    assert_int_equal(kv_put_how(w, 1, "new", "x", &how, NULL), 0);
+    how.owner = world_bytes("n1");
+    assert_int_equal(kv_put_how(w, 0, "given", "x", &how, NULL), 0);
+    world_run(w, 2 * S);
+    assert_null(kv_get(w, 2, "old"));
+    world_run(w, 120 * S);
+    assert_true(kv_has(w, 2, "new", "x"));
+    assert_true(kv_has(w, 2, "given", "x"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +198,7 @@ int main(void)
         cmocka_unit_test(test_silent_seeds_end_the_wait_with_a_warning),
         cmocka_unit_test(test_nothing_to_wait_for_among_members_without_state),
         cmocka_unit_test(test_a_member_that_has_caught_up_stays_synced),
+        cmocka_unit_test(test_a_new_life_ends_what_the_old_one_owned),
         cmocka_unit_test(test_writes_reach_the_survivors_of_a_mass_failure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
