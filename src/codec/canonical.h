@@ -64,14 +64,19 @@ static inline bool br_canon_u8(struct br_reader *r, uint8_t *value)
     return true;
 }
 
-/* The header of a map of `fields` keys, or of one more of which the first is ours. */
-static inline bool br_canon_capabilities(struct br_reader *r, uint8_t fields, uint8_t *value)
+/* The keys of bruit in a map that begins with the byte `header` and has `fields` keys of Go besides. */
+static inline bool br_canon_own_keys(struct br_reader *r, uint8_t header, uint8_t fields,
+                                     uint8_t *capabilities, uint32_t *life)
 {
-    uint8_t first = br_read_u8(r);
-    *value = 0;
-    if (first == (0x80 | fields))
-        return true;
-    return first == (0x80 | (fields + 1)) && br_canon_literal(r, "\245Bruit") && br_canon_u8(r, value);
+    int own = header - (0x80 | fields);
+    *capabilities = 0;
+    *life = 0;
+    if (own > 0 && br_canon_literal(r, "\245Bruit")) {
+        if (!br_canon_u8(r, capabilities))
+            return false;
+        own--;
+    }
+    return own == 0 || (own == 1 && br_canon_literal(r, "\244Life") && br_canon_uint(r, life));
 }
 
 /* Text or bytes of the raw family up to 65,535, or nil. */

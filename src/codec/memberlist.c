@@ -22,6 +22,7 @@ static void encode_memberlist(struct br_writer *w, enum br_message_type type,
 
 static const struct br_mp_field ping_fields[] = {
     BR_MP_FIELD(struct br_ping, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct br_ping, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ping, node, "Node", BR_MP_TEXT, 1, false),
     BR_MP_FIELD(struct br_ping, seq, "SeqNo", BR_MP_U32, 0, false),
     BR_MP_FIELD(struct br_ping, source_addr, "SourceAddr", BR_MP_BYTES, 2, true),
@@ -34,12 +35,12 @@ static bool decode_canonical_ping(struct br_ping *out, struct bruit_bytes body)
 {
     struct br_reader r;
     br_reader_init(&r, body);
-    return br_canon_capabilities(&r, 5, &out->capabilities) && br_canon_literal(&r, "\244Node") &&
-           br_canon_bytes(&r, &out->node) && br_canon_literal(&r, "\245SeqNo") &&
-           br_canon_uint(&r, &out->seq) && br_canon_literal(&r, "\252SourceAddr") &&
-           br_canon_bytes(&r, &out->source_addr) && br_canon_literal(&r, "\252SourceNode") &&
-           br_canon_bytes(&r, &out->source_node) && br_canon_literal(&r, "\252SourcePort") &&
-           br_canon_u16(&r, &out->source_port);
+    return br_canon_own_keys(&r, br_read_u8(&r), 5, &out->capabilities, &out->life) &&
+           br_canon_literal(&r, "\244Node") && br_canon_bytes(&r, &out->node) &&
+           br_canon_literal(&r, "\245SeqNo") && br_canon_uint(&r, &out->seq) &&
+           br_canon_literal(&r, "\252SourceAddr") && br_canon_bytes(&r, &out->source_addr) &&
+           br_canon_literal(&r, "\252SourceNode") && br_canon_bytes(&r, &out->source_node) &&
+           br_canon_literal(&r, "\252SourcePort") && br_canon_u16(&r, &out->source_port);
 }
 
 int br_ping_decode(struct br_ping *out, struct bruit_bytes body)
@@ -81,6 +82,7 @@ void br_indirect_ping_encode(struct br_writer *w, const struct br_indirect_ping 
 
 static const struct br_mp_field ack_fields[] = {
     BR_MP_FIELD(struct br_ack, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct br_ack, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ack, payload, "Payload", BR_MP_BYTES, 1, false),
     BR_MP_FIELD(struct br_ack, seq, "SeqNo", BR_MP_U32, 0, false),
 };
@@ -89,9 +91,9 @@ static bool decode_canonical_ack(struct br_ack *out, struct bruit_bytes body)
 {
     struct br_reader r;
     br_reader_init(&r, body);
-    return br_canon_capabilities(&r, 2, &out->capabilities) && br_canon_literal(&r, "\247Payload") &&
-           br_canon_bytes(&r, &out->payload) && br_canon_literal(&r, "\245SeqNo") &&
-           br_canon_uint(&r, &out->seq);
+    return br_canon_own_keys(&r, br_read_u8(&r), 2, &out->capabilities, &out->life) &&
+           br_canon_literal(&r, "\247Payload") && br_canon_bytes(&r, &out->payload) &&
+           br_canon_literal(&r, "\245SeqNo") && br_canon_uint(&r, &out->seq);
 }
 
 int br_ack_decode(struct br_ack *out, struct bruit_bytes body)
@@ -123,12 +125,14 @@ void br_nack_encode(struct br_writer *w, const struct br_nack *nack)
 /* ---- suspect and dead ---------------------------------------------------------------------------------- */
 
 static const struct br_mp_field suspect_fields[] = {
+    BR_MP_FIELD(struct br_suspect, cause, "Cause", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_suspect, from, "From", BR_MP_TEXT, 2, false),
     BR_MP_FIELD(struct br_suspect, incarnation, "Incarnation", BR_MP_U32, 0, false),
     BR_MP_FIELD(struct br_suspect, node, "Node", BR_MP_TEXT, 1, false),
 };
 
 static const struct br_mp_field dead_fields[] = {
+    BR_MP_FIELD(struct br_dead, cause, "Cause", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_dead, from, "From", BR_MP_TEXT, 2, false),
     BR_MP_FIELD(struct br_dead, incarnation, "Incarnation", BR_MP_U32, 0, false),
     BR_MP_FIELD(struct br_dead, node, "Node", BR_MP_TEXT, 1, false),
@@ -161,6 +165,7 @@ static const struct br_mp_field alive_fields[] = {
     BR_MP_FIELD(struct br_alive, addr, "Addr", BR_MP_BYTES, 2, false),
     BR_MP_FIELD(struct br_alive, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_alive, incarnation, "Incarnation", BR_MP_U32, 0, false),
+    BR_MP_FIELD(struct br_alive, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_alive, meta, "Meta", BR_MP_BYTES, 4, false),
     BR_MP_FIELD(struct br_alive, node, "Node", BR_MP_TEXT, 1, false),
     BR_MP_FIELD(struct br_alive, port, "Port", BR_MP_U16, 3, false),
@@ -171,11 +176,9 @@ static bool decode_canonical_alive(struct br_alive *out, struct bruit_bytes body
 {
     struct br_reader r;
     br_reader_init(&r, body);
-    out->capabilities = 0;
-    if (br_canon_literal(&r, "\206"))
-        return br_canon_identity(&r, "\244Node", out) && br_canon_vsn(&r, out);
-    return br_canon_literal(&r, "\207") && br_canon_identity(&r, "\244Node", out) && br_canon_vsn(&r, out) &&
-           br_canon_literal(&r, "\245Bruit") && br_canon_u8(&r, &out->capabilities);
+    uint8_t header = br_read_u8(&r);
+    return br_canon_identity(&r, "\244Node", out) && br_canon_vsn(&r, out) &&
+           br_canon_own_keys(&r, header, 6, &out->capabilities, &out->life);
 }
 
 int br_alive_decode(struct br_alive *out, struct bruit_bytes body)

@@ -6,14 +6,15 @@
  * vector six, and a name at least one (br_alive_is_sane helps). Bytes after the map are ignored, as in memberlist on
  * UDP. The output is identical to memberlist's.
  *
- * One key exists only in bruit: "Bruit", a byte with one bit for each bruit module that the sender (of a ping or ack)
+ * The key "Bruit" exists only in bruit: a byte with one bit for each bruit module that the sender (of a ping or ack)
  * or the subject (of an alive) carries. It is omitted if it is 0. Go decoders skip unknown keys and drop them when
- * they forward an alive message.
+ * they forward an alive message. The same holds for "Life" and "Cause" (life.h).
  */
 #ifndef BR_CODEC_MEMBERLIST_H
 #define BR_CODEC_MEMBERLIST_H
 
 #include "base/bytes.h"
+#include "codec/life.h"
 
 #include <bruit/error.h>
 #include <bruit/types.h>
@@ -36,6 +37,8 @@ enum br_message_type {
     BR_ERR = 13,
     BR_HEARTBEAT =
         48, /* ours: heartbeat gossip (heartbeat.h); memberlist counts up from 0 and does not know it */
+    BR_WATCH = 49, /* ours: examinations and verdicts (watch.h) */
+    BR_LINK = 50,  /* ours: the hello of a link (link.h) */
     BR_HAS_LABEL = 244,
 };
 
@@ -61,6 +64,7 @@ struct br_ping {
     uint16_t source_port;
     uint8_t capabilities;
     struct bruit_bytes source_node;
+    uint32_t life;
 };
 
 /* A request to probe target:port, named `node`, for somebody. port 0: the receiver's own bind port. */
@@ -79,6 +83,7 @@ struct br_ack {
     uint32_t seq;
     uint8_t capabilities;
     struct bruit_bytes payload; /* empty: nil */
+    uint32_t life;
 };
 
 struct br_nack {
@@ -89,6 +94,7 @@ struct br_suspect {
     uint32_t incarnation;
     struct bruit_bytes node;
     struct bruit_bytes from; /* the accuser */
+    uint8_t cause;
 };
 
 /* from equal to node: it left on purpose. */
@@ -96,6 +102,7 @@ struct br_dead {
     uint32_t incarnation;
     struct bruit_bytes node;
     struct bruit_bytes from;
+    uint8_t cause;
 };
 
 /*
@@ -109,6 +116,7 @@ struct br_alive {
     struct bruit_bytes addr;
     struct bruit_bytes meta; /* empty: nil */
     struct bruit_bytes vsn;
+    uint32_t life; /* no part of the identity either */
 };
 
 /* What the key "Bruit" with its value takes at most. */

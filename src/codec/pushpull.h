@@ -36,6 +36,7 @@ struct br_pushpull_header {
      * when all are 0. Borrowed from what was read: it is only good for as long as those bytes stay where they are.
      */
     struct bruit_bytes capabilities;
+    struct bruit_bytes lives; /* the same for "Life", with four bytes for each entry */
     /* bruit's own key, "Datacenter": engine/datacenter.c; left out when empty. Borrowed likewise. */
     struct bruit_bytes datacenter;
 };
@@ -124,15 +125,15 @@ void br_fragment_build(struct br_fragment *out, const struct br_alive *identity)
 size_t br_fragment_total(const struct br_fragment *fragment);
 
 /*
- * Write an alive message (with its type byte), and an entry of a push/pull. `capabilities` 0 is left out; else it takes
- * at most BR_CAPABILITIES_SIZE bytes more.
+ * Write an alive message (with its type byte), and an entry of a push/pull. `capabilities` and `life` are left out if
+ * they are 0; else they take at most BR_CAPABILITIES_SIZE and BR_LIFE_SIZE bytes more.
  */
 void br_fragment_write_alive(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
-                             uint8_t capabilities);
+                             uint8_t capabilities, uint32_t life);
 void br_fragment_write_entry(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
                              uint8_t state);
 
-/* Exactly how many bytes those write, without `capabilities`. */
+/* Exactly how many bytes those write, without these two. */
 size_t br_fragment_alive_size(const struct br_fragment *fragment, uint32_t incarnation);
 size_t br_fragment_entry_size(const struct br_fragment *fragment, uint32_t incarnation, uint8_t state);
 

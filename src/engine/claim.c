@@ -251,11 +251,13 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     BR_ASSERT_SLOW(alive->vsn.size == BR_VSN_SIZE);
     BR_ASSERT_SLOW(alive->meta.size <= BRUIT_META_MAX);
     struct br_core *core = &engine->core;
-    uint64_t checksum_before = core->view.checksum;
     uint32_t record;
     int status = prepare_alive(engine, slot, alive, &record);
     if (status != 0)
         return status;
+    if (slot != 0)
+        br_life_end_if_replaced(engine, slot, alive->life);
+    uint64_t checksum_before = core->view.checksum;
     if (slot == 0) {
         br_roster_hold(core->roster, record);
         slot = br_claim_add(engine, record);
@@ -268,12 +270,15 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     br_suspicion_cancel(&engine->suspicion, slot);
     br_view_identify(&core->view, slot, record);
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
+    core->view.cause[slot] = 0;
+    br_life_replace(engine, slot, alive->life);
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_sync_grant(&engine->sync, engine->gossip.saved_bytes);
     engine->gossip.saved_bytes = 0;
     if (changes & BRUIT_CHANGE_JOINED && !is_self(engine, slot))
         br_sync_heard_join(&engine->sync, engine->is_repairing, core->now);
+    br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
     if (has_new_capabilities)
         tell_peer(engine, slot);
@@ -284,8 +289,9 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
 static int alive_about_self(struct bruit_engine *engine, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
-    bool differs = !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
     enum br_relation relation = br_relation_of(alive->incarnation, core->incarnation);
+    bool is_predecessor = relation != BR_OLDER && br_life_meet_predecessor(engine, alive->life);
+    bool differs = is_predecessor || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
     enum br_verdict verdict = br_transition_self(
         BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[core->self], core->leaving, differs);
     return verdict == BR_REFUTE ? refute(engine, alive->incarnation, "an alive", alive->node) : 0;
@@ -354,9 +360,12 @@ int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_aliv
         return 0;
     int status = slot == 0 ? alive_about_unknown(engine, alive) : alive_about_known(engine, slot, alive);
     /* Not from an alive about another member of the same name at another address. */
-    if (BR_UNLIKELY(alive->capabilities != 0) && slot != 0 &&
-        br_fragment_same_address(br_core_fragment(&engine->core, slot), alive))
+    if (BR_UNLIKELY((alive->capabilities | alive->life) != 0) && slot != 0 &&
+        br_fragment_same_address(br_core_fragment(&engine->core, slot), alive)) {
         br_claim_capabilities(engine, slot, alive->incarnation, alive->capabilities);
+        if (br_core_life(&engine->core, slot) == 0 && !has_spoken(&engine->core, slot))
+            br_life_from_rumour(engine, slot, alive->incarnation, alive->life);
+    }
     return status;
 }
 
@@ -398,6 +407,12 @@ int br_claim_alive_self(struct bruit_engine *engine, const struct br_alive *iden
 
 /* ---- suspect ---- */
 
+static void note_stall(struct br_core *core, uint32_t slot, const struct br_suspect *suspect)
+{
+    if (br_cause_kind(suspect->cause) == BRUIT_CAUSE_STALLED)
+        core->view.cause[slot] |= BRUIT_CAUSE_STALLED;
+}
+
 static int become_suspect(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
 {
     BR_ASSERT(!is_self(engine, slot));
@@ -412,6 +427,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     BR_TRACE(&core->tracer, suspected, .node = suspect->node, .from = suspect->from,
              .incarnation = suspect->incarnation);
     believe(engine, slot, BRUIT_SUSPECT, suspect->incarnation);
+    note_stall(core, slot, suspect);
     core->counters.suspect++;
     br_suspicion_start(&engine->suspicion, slot, suspect->from, core->now);
     br_hosts_changed(engine, slot, BRUIT_CHANGE_SUSPECTED);
@@ -423,6 +439,7 @@ static int confirm_suspect(struct bruit_engine *engine, uint32_t slot, const str
     BR_ASSERT_SLOW(engine->core.view.state[slot] == BRUIT_SUSPECT);
     struct br_core *core = &engine->core;
     uint32_t from = 0;
+    note_stall(core, slot, suspect);
     int status = br_gossip_reserve(&engine->gossip);
     /* With the accuser's name interned now, queueing the rumour cannot fail after the suspicion was confirmed. */
     if (status == 0 && suspect->from.size > 0 &&
@@ -469,9 +486,27 @@ static int tell_verdict(struct bruit_engine *engine, uint32_t slot, const struct
                         enum br_telling telling)
 {
     uint32_t name = name_number(engine, slot);
+    if (telling == BR_TELL_NOTHING)
+        return 0;
     if (telling == BR_TELL_SUSPECT)
         return br_gossip_suspect(&engine->gossip, name, dead->incarnation, dead->from, engine->core.now);
     return br_gossip_dead(&engine->gossip, name, dead->incarnation, dead->from, engine->core.now);
+}
+
+/* A verdict without a cause keeps what the suspicion had found. */
+static void set_cause(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
+{
+    struct br_core *core = &engine->core;
+    if (dead->cause != 0)
+        core->view.cause[slot] = dead->cause;
+    uint8_t cause = core->view.cause[slot];
+    if (br_cause_kind(cause) == BRUIT_CAUSE_NONE)
+        return;
+    uint32_t evidence = br_cause_evidence(cause);
+    BR_TRACE(&core->tracer, cause, .node = dead->node, .cause = bruit_cause_text(br_cause_kind(cause)),
+             .from = dead->from, .closed = evidence & BRUIT_EVIDENCE_CLOSED,
+             .refused = evidence & BRUIT_EVIDENCE_REFUSED, .no_port = evidence & BRUIT_EVIDENCE_NO_PORT,
+             .witnessed = evidence & BRUIT_EVIDENCE_WITNESSED);
 }
 
 static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead,
@@ -489,36 +524,66 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
              .incarnation = dead->incarnation, .from = dead->from);
     br_suspicion_cancel(&engine->suspicion, slot);
     believe(engine, slot, state, dead->incarnation);
+    if (state == BRUIT_DEAD)
+        set_cause(engine, slot, dead);
+    else
+        core->view.cause[slot] = 0;
     core->counters.dead++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
+    br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
     return 0;
 }
 
-int br_claim_dead(struct bruit_engine *engine, const struct br_dead *dead)
+/* Serf members drop the cause when they pass a verdict on, and their copy may be the first. */
+static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
 {
-    uint32_t slot = br_view_find_text(&engine->core.view, dead->node);
-    if (slot == 0 || dead->from.size > BRUIT_NAME_MAX)
+    const struct br_view *view = &engine->core.view;
+    if (view->state[slot] != BRUIT_DEAD || view->incarnation[slot] != dead->incarnation ||
+        !br_cause_is_examined(dead->cause) || br_cause_is_examined(view->cause[slot]))
+        return;
+    set_cause(engine, slot, dead);
+    br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
+}
+
+int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
+{
+    struct br_dead dead = *claim;
+    uint32_t slot = br_view_find_text(&engine->core.view, dead.node);
+    if (slot == 0 || dead.from.size > BRUIT_NAME_MAX)
         return 0;
-    enum bruit_state state = br_bytes_equal(dead->node, dead->from) ? BRUIT_LEFT : BRUIT_DEAD;
-    switch (verdict_of(engine, slot, state, dead->incarnation)) {
-    case BR_BECOME: return become_dead(engine, slot, dead, state, BR_TELL_DEAD);
-    case BR_REFUTE: return refute(engine, dead->incarnation, "a dead", dead->from);
+    dead.cause = br_cause_on_wire(dead.cause);
+    enum bruit_state state = br_bytes_equal(dead.node, dead.from) ? BRUIT_LEFT : BRUIT_DEAD;
+    switch (verdict_of(engine, slot, state, dead.incarnation)) {
+    case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
+    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from);
     case BR_CONFIRM:
-    case BR_IGNORE: break;
+    case BR_IGNORE: learn_cause(engine, slot, &dead); break;
     }
     return 0;
 }
 
-int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, enum br_telling telling)
+int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, uint8_t cause, enum br_telling telling)
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(!is_self(engine, slot));
     BR_ASSERT(br_view_is_live(&core->view, slot));
     struct br_dead dead = {.incarnation = core->view.incarnation[slot],
                            .node = br_core_name(core, slot),
-                           .from = br_core_name(core, core->self)};
+                           .from = br_core_name(core, core->self),
+                           .cause = cause};
     return become_dead(engine, slot, &dead, BRUIT_DEAD, telling);
+}
+
+void br_claim_revive(struct bruit_engine *engine, uint32_t slot)
+{
+    struct br_core *core = &engine->core;
+    BR_ASSERT(core->view.state[slot] == BRUIT_DEAD);
+    uint64_t checksum_before = core->view.checksum;
+    believe(engine, slot, BRUIT_ALIVE, core->view.incarnation[slot]);
+    core->view.cause[slot] = 0;
+    br_successors_follow(&engine->gossip.successors, slot, checksum_before);
+    br_hosts_changed(engine, slot, BRUIT_CHANGE_JOINED);
 }
 
 /* ---- reaping ---- */

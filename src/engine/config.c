@@ -65,6 +65,7 @@ void bruit_config_lan(struct bruit_config *config)
         .streams_max = 128,
         .verify_incoming = true,
         .verify_outgoing = true,
+        .profile_suspicion = 4 * BRUIT_SECOND,
         .retry_interval = 30 * BRUIT_SECOND,
     };
 }
@@ -81,6 +82,7 @@ void bruit_config_wan(struct bruit_config *config)
     config->gossip_interval = 500 * BRUIT_MILLISECOND;
     config->gossip_to_the_dead = 60 * BRUIT_SECOND;
     config->early_sync_delay = BRUIT_SECOND;
+    config->profile_suspicion = 30 * BRUIT_SECOND;
 }
 
 void bruit_config_local(struct bruit_config *config)
@@ -95,6 +97,7 @@ void bruit_config_local(struct bruit_config *config)
     config->gossip_interval = 100 * BRUIT_MILLISECOND;
     config->gossip_to_the_dead = 15 * BRUIT_SECOND;
     config->early_sync_delay = 100 * BRUIT_MILLISECOND;
+    config->profile_suspicion = 3 * BRUIT_SECOND;
 }
 
 void bruit_config_memberlist(struct bruit_config *config)
@@ -145,6 +148,11 @@ static const char *check_timing(const struct bruit_config *c)
         return "gossip_nodes must be at most 32";
     if (c->stream_timeout == 0)
         return "stream_timeout must be above 0";
+    if ((unsigned)c->watch > BRUIT_WATCH_FAST)
+        return "watch must be BRUIT_WATCH_OFF, BRUIT_WATCH_ON or BRUIT_WATCH_FAST";
+    if (c->watch_window != 0 &&
+        (c->watch_window < 100 * BRUIT_MILLISECOND || c->watch_window > 3600 * BRUIT_SECOND))
+        return "watch_window must be 100 ms to an hour, or 0 for the default";
     return NULL;
 }
 

@@ -78,6 +78,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     bool beats = core->config.detector == BRUIT_DETECTOR_HEARTBEAT;
     engine->detector = beats ? &br_heartbeat_detector : &br_swim_detector;
     engine->stall_threshold = engine->detector->stall_threshold(&core->config);
+    br_life_begin(engine);
     br_rng_init(&engine->rng, core->config.seed, "members");
     br_engine_heartbeat_init(engine, now);
     br_awareness_init(&engine->awareness, core);

@@ -12,7 +12,7 @@
  *      host.c      the functions of <bruit/module.h>    document.c  Serf's document of modules' sections
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
- *      misuse.c    reports mistakes of the program
+ *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
  *      verify.c    whole-structure checks
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
@@ -189,6 +189,9 @@ void br_engine_drop(struct bruit_engine *engine, const struct bruit_addr *from, 
 /* A message of the other detector came: counts it, and tells the log once a minute. */
 void br_engine_other_detector(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
 
+/* The state or the life of a member has changed: tells the parts of the engine that keep something for it. */
+void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot);
+
 /* ---- swim.c ---- */
 
 extern const struct br_detector br_swim_detector;
@@ -210,10 +213,13 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *dead);
 enum br_telling {
     BR_TELL_DEAD,
     BR_TELL_SUSPECT, /* a quiet verdict: the member is dead for us alone, and may still refute */
+    BR_TELL_NOTHING,
 };
 
-/* Our own verdict that a live member is dead: 0, or BRUIT_ENOMEM. */
-int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, enum br_telling telling);
+/* Our own verdict that a live member is dead: 0, or BRUIT_ENOMEM. `cause` 0 keeps what its suspicion has found. */
+int br_claim_verdict(struct bruit_engine *engine, uint32_t slot, uint8_t cause, enum br_telling telling);
+/* A member that a verdict has just ended is alive in a new process, with the same incarnation. */
+void br_claim_revive(struct bruit_engine *engine, uint32_t slot);
 
 /* Sets our identity, at the start and with new metadata. */
 int br_claim_self(struct bruit_engine *engine, const struct br_alive *identity);
@@ -240,6 +246,22 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  * over the hold of `record`. Returns its slot, or 0 without memory.
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
+
+/* ---- life.c ---- */
+
+/* Draws our own life, if we watch. */
+void br_life_begin(struct bruit_engine *engine);
+/* Before a member becomes alive with `life`: fails it if that is another process. */
+void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_t life);
+/* Stores the life of a new incarnation. */
+void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life);
+/* Completes a life that the view lacks: from an alive, or from the member's own ping, ack or hello. */
+void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation, uint32_t life);
+void br_life_from_member(struct bruit_engine *engine, uint32_t slot, uint32_t life);
+/* Others know us with `life`. Returns true if it is that of an earlier process, so that we have to refute. */
+bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t life);
+/* Changes our traits in `mask` and tells all members. Returns 0, or an error of br_claim_self(). */
+int br_life_set_traits(struct bruit_engine *engine, uint32_t mask, uint32_t traits);
 
 /* ---- engine/heartbeat/round.c ---- */
 

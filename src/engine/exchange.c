@@ -40,10 +40,10 @@ static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_ent
     switch (entry->state) {
     case BR_ENTRY_ALIVE: return br_claim_alive_of(engine, slot, &entry->alive);
     case BR_ENTRY_LEFT:
-        return br_claim_dead(engine, &(struct br_dead){incarnation, entry->alive.node, entry->alive.node});
+        return br_claim_dead(engine, &(struct br_dead){incarnation, entry->alive.node, entry->alive.node, 0});
     case BR_ENTRY_DEAD:
     case BR_ENTRY_SUSPECT:
-        return br_claim_suspect(engine, &(struct br_suspect){incarnation, entry->alive.node, self});
+        return br_claim_suspect(engine, &(struct br_suspect){incarnation, entry->alive.node, self, 0});
     default: return 0;
     }
 }
@@ -90,6 +90,8 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
             continue;
         if (index < reader.header.capabilities.size)
             entry.alive.capabilities = reader.header.capabilities.data[index];
+        if (index < reader.header.lives.size / 4)
+            entry.alive.life = br_load_u32(reader.header.lives.data + 4 * (size_t)index);
         index++;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         int status = merge_entry(engine, known, &entry);

@@ -13,6 +13,12 @@
 
 /* ---- hooks ---- */
 
+void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot)
+{
+    (void)engine;
+    (void)slot;
+}
+
 void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 {
     if (changes == 0)
@@ -207,6 +213,15 @@ struct bruit_addr br_host_claimant(const struct bruit_host *host)
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self))
 {
     host->verify = verify;
+}
+
+void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes)
+{
+    for (size_t i = 0; i < host->engine->host_count; i++) {
+        const struct bruit_host *other = &host->engine->hosts[i];
+        if (other != host && other->module->on_member != NULL)
+            other->module->on_member(other->state, node, changes);
+    }
 }
 
 void br_host_drop(struct bruit_host *host, enum bruit_drop reason)

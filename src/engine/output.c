@@ -32,6 +32,7 @@ static struct br_ping ping_of(const struct bruit_engine *engine, uint32_t seq, s
                             .source_addr = br_fragment_addr(self),
                             .source_port = self->port,
                             .capabilities = engine->core.capabilities,
+                            .life = engine->core.life,
                             .source_node = self_name(&engine->core)};
 }
 
@@ -84,8 +85,10 @@ static struct bruit_bytes ack_payload(struct bruit_engine *engine)
 static void write_ack(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
     struct bruit_bytes payload = send->payload ? ack_payload(engine) : br_bytes(NULL, 0);
-    br_ack_encode(
-        w, &(struct br_ack){.seq = send->seq, .capabilities = engine->core.capabilities, .payload = payload});
+    br_ack_encode(w, &(struct br_ack){.seq = send->seq,
+                                      .capabilities = engine->core.capabilities,
+                                      .life = engine->core.life,
+                                      .payload = payload});
 }
 
 static void write_send(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
@@ -165,7 +168,8 @@ static void add_accusation(struct bruit_engine *engine, const struct br_send *se
     struct br_writer leaf = br_packet_leaf(builder);
     br_suspect_encode(&leaf, &(struct br_suspect){.incarnation = core->view.incarnation[send->slot],
                                                   .node = br_core_name(core, send->slot),
-                                                  .from = self_name(core)});
+                                                  .from = self_name(core),
+                                                  .cause = br_core_cause(core, send->slot)});
     (void)br_packet_leaf_end(builder, &leaf); /* no room: then the ping goes alone */
 }
 

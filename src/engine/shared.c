@@ -92,3 +92,16 @@ int br_engine_preload(struct bruit_engine *engine, const uint32_t *records, cons
     br_alloc_free(alloc, fresh, (2 * (size_t)count + 1) * sizeof *fresh);
     return status;
 }
+
+void br_engine_preload_lives(struct bruit_engine *engine, const uint32_t *records, const uint32_t *lives,
+                             uint32_t count)
+{
+    const struct br_core *core = &engine->core;
+    for (uint32_t i = 0; i < count && core->life != 0; i++) {
+        uint32_t slot = br_view_find(&core->view, br_roster_name_of(core->roster, records[i]));
+        if (slot == 0 || slot == core->self)
+            continue;
+        br_life_replace(engine, slot, lives[i]);
+        br_engine_member_changed(engine, slot);
+    }
+}

@@ -20,5 +20,8 @@ int br_engine_new(struct bruit_engine **out, const struct bruit_config *config, 
  */
 int br_engine_preload(struct bruit_engine *engine, const uint32_t *records, const uint32_t *incarnations,
                       const uint8_t *capabilities, uint32_t count);
+/* After that: lets it know their lives. */
+void br_engine_preload_lives(struct bruit_engine *engine, const uint32_t *records, const uint32_t *lives,
+                             uint32_t count);
 
 #endif

@@ -15,14 +15,22 @@ static int malformed(struct bruit_engine *engine)
     return 0;
 }
 
-/* Takes over the capabilities in a ping or ack, if the packet came from the address of the member itself. */
-static void learn_capabilities(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities)
+static bool cares_for_peers(const struct bruit_engine *engine)
+{
+    return engine->core.capabilities != 0 || engine->core.life != 0;
+}
+
+/* Takes over what a ping or ack says of its sender, if the packet came from the address of the member itself. */
+static void learn_from_sender(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities, uint32_t life)
 {
     if (slot == 0 || slot == engine->core.self)
         return;
     struct bruit_addr home = br_core_addr(&engine->core, slot);
-    if (br_addr_equal(&home, engine->packet_from))
+    if (!br_addr_equal(&home, engine->packet_from))
+        return;
+    if (engine->core.capabilities != 0)
         br_claim_own_capabilities(engine, slot, capabilities);
+    br_life_from_member(engine, slot, life);
 }
 
 static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
@@ -31,9 +39,9 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ping_decode(&ping, body) != 0)
         return malformed(engine);
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
-    if (engine->core.capabilities != 0)
-        learn_capabilities(engine, br_view_find_text(&engine->core.view, ping.source_node),
-                           ping.capabilities);
+    if (cares_for_peers(engine))
+        learn_from_sender(engine, br_view_find_text(&engine->core.view, ping.source_node), ping.capabilities,
+                          ping.life);
     return 0;
 }
 
@@ -65,8 +73,8 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         return 0;
     }
-    if (engine->core.capabilities != 0)
-        learn_capabilities(engine, slot, ack.capabilities);
+    if (cares_for_peers(engine))
+        learn_from_sender(engine, slot, ack.capabilities, ack.life);
     engine->ack_capabilities = ack.capabilities;
     if (rtt > 0)
         tell_ack(engine, slot, rtt, ack.payload);
@@ -159,7 +167,8 @@ static void tick_suspicion(struct bruit_engine *engine)
     while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
                  .confirmations = confirmations);
-        if (br_claim_verdict(engine, slot, engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
+        enum br_telling telling = engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD;
+        if (br_claim_verdict(engine, slot, 0, telling) == 0)
             continue;
         /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
         br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);

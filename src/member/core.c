@@ -33,7 +33,14 @@ int br_core_describe(const struct br_core *core, bruit_node node, struct bruit_m
                                  .since = core->view.since[node],
                                  .name = br_fragment_name(fragment),
                                  .meta = br_fragment_meta(fragment),
-                                 .is_self = node == core->self};
+                                 .is_self = node == core->self,
+                                 .evidence = br_cause_evidence(core->view.cause[node])};
+    if (out->state == BRUIT_DEAD)
+        out->cause = br_cause_kind(core->view.cause[node]);
+    if (out->state == BRUIT_DEAD && out->cause == BRUIT_CAUSE_NONE)
+        out->cause = BRUIT_CAUSE_SILENT;
+    if (br_core_watches(core))
+        out->life = br_life_number(out->is_self ? core->life : core->view.life[node]);
     memcpy(out->versions, br_fragment_vsn(fragment).data, sizeof out->versions);
     return br_addr_make(&out->addr, br_fragment_addr(fragment), fragment->port);
 }

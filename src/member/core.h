@@ -33,6 +33,7 @@ struct br_core {
     bruit_time now;       /* of the input at hand; never decreases */
     uint32_t self;        /* our own slot in the view; stays ours even after we left */
     uint32_t incarnation; /* the highest number we ever used for ourselves */
+    uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
     struct br_counters counters;
@@ -51,6 +52,13 @@ int br_core_describe(const struct br_core *core, bruit_node node, struct bruit_m
 /* One of the six version bytes of a member (enum br_vsn_index). */
 static inline uint8_t br_core_version(const struct br_core *core, uint32_t slot, unsigned index);
 
+/* The "Life" of a member as we tell it, or 0. */
+static inline uint32_t br_core_life(const struct br_core *core, uint32_t slot);
+/* The "Cause" that goes with an accusation of a member, or 0. */
+static inline uint8_t br_core_cause(const struct br_core *core, uint32_t slot);
+/* Do we take part in watching, or did we until we began to leave or restart? */
+static inline bool br_core_watches(const struct br_core *core);
+
 static inline void br_core_drop(struct br_core *core, enum bruit_drop reason);
 
 /* ---- bodies ---- */
@@ -68,6 +76,23 @@ static inline struct bruit_bytes br_core_name(const struct br_core *core, uint32
 static inline uint8_t br_core_version(const struct br_core *core, uint32_t slot, unsigned index)
 {
     return br_fragment_vsn(br_core_fragment(core, slot)).data[index];
+}
+
+static inline uint32_t br_core_life(const struct br_core *core, uint32_t slot)
+{
+    if (core->life == 0 || slot == core->self)
+        return core->life;
+    return core->view.life[slot] & BR_TRAIT_LINKS ? core->view.life[slot] : 0;
+}
+
+static inline uint8_t br_core_cause(const struct br_core *core, uint32_t slot)
+{
+    return br_core_watches(core) ? br_cause_on_wire(core->view.cause[slot]) : 0;
+}
+
+static inline bool br_core_watches(const struct br_core *core)
+{
+    return br_life_number(core->life) != 0;
 }
 
 static inline void br_core_drop(struct br_core *core, enum bruit_drop reason)

@@ -23,6 +23,8 @@ void br_view_init(struct br_view *view, struct br_alloc *alloc, struct br_roster
     act(place);          \
     act(suspicion);      \
     act(dirty_next);     \
+    act(life);           \
+    act(cause);          \
     act(state);          \
     act(news);           \
     act(capabilities);   \
@@ -163,6 +165,8 @@ static void fill_view_slot(struct br_view *view, uint32_t slot, uint32_t record,
     view->state[slot] = (uint8_t)state;
     view->suspicion[slot] = 0;
     view->news[slot] = 0;
+    view->life[slot] = 0;
+    view->cause[slot] = 0;
     view->capabilities[slot] = 0;
     view->dirty_next[slot] = NOWHERE;
     view->slot_of[br_roster_name_of(view->roster, record)] = slot;

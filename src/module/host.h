@@ -61,6 +61,9 @@ int br_host_store_buf(struct bruit_host *host, struct bruit_bytes key, struct br
 /* For a module with a capability: ends its waiting broadcasts up to the one with the handle `last`. */
 void br_host_cancel_broadcasts(struct bruit_host *host, bruit_handle last);
 
+/* Calls on_member() of the other modules, for a change that only this module knows. */
+void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);
+
 /* Counts what a peer did wrong. */
 void br_host_drop(struct bruit_host *host, enum bruit_drop reason);
 

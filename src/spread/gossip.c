@@ -296,6 +296,8 @@ static int put_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation,
     size_t size = br_fragment_alive_size(br_roster_fragment(roster, record), incarnation);
     if (g->core->capabilities != 0)
         size += BR_CAPABILITIES_SIZE; /* which write_rumour() may add */
+    if (g->core->life != 0)
+        size += BR_LIFE_SIZE;
     if (size > UINT16_MAX)
         return BRUIT_ETOOBIG;
     struct br_rumour news = {
@@ -382,6 +384,8 @@ static int put_accusation(struct br_gossip *g, enum br_rumour_kind kind, uint32_
         return BRUIT_ENOMEM;
     br_roster_name_hold(roster, name);
     size_t size = accusation_size(br_roster_name_text(roster, name).size, from.size, incarnation);
+    if (br_core_watches(g->core))
+        size += BR_CAUSE_SIZE;
     return put_held(g, &news, size, false, now);
 }
 
@@ -588,20 +592,23 @@ static void write_rumour(struct br_writer *w, const struct br_gossip *g, const s
     const struct br_roster *roster = g->core->roster;
     struct bruit_bytes from =
         rumour->from == 0 ? br_bytes(NULL, 0) : br_roster_name_text(roster, rumour->from);
+    uint32_t slot = br_view_find(&g->core->view, rumour->name);
     switch ((enum br_rumour_kind)rumour->kind) {
     case BR_RUMOUR_ALIVE:
         br_fragment_write_alive(w, br_roster_fragment(roster, rumour->record), rumour->incarnation,
-                                capabilities_of(g->core, rumour->name));
+                                capabilities_of(g->core, rumour->name), br_core_life(g->core, slot));
         break;
     case BR_RUMOUR_SUSPECT:
         br_suspect_encode(w, &(struct br_suspect){.incarnation = rumour->incarnation,
                                                   .node = br_roster_name_text(roster, rumour->name),
-                                                  .from = from});
+                                                  .from = from,
+                                                  .cause = br_core_cause(g->core, slot)});
         break;
     case BR_RUMOUR_DEAD:
         br_dead_encode(w, &(struct br_dead){.incarnation = rumour->incarnation,
                                             .node = br_roster_name_text(roster, rumour->name),
-                                            .from = from});
+                                            .from = from,
+                                            .cause = br_core_cause(g->core, slot)});
         break;
     case BR_RUMOUR_FREE: BR_ASSERT(false);
     }

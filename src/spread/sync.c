@@ -170,13 +170,18 @@ static uint32_t next_listed(const struct br_view *view, uint32_t slot)
     return slot;
 }
 
-/* Type byte and a map of five keys with their largest values, but without the capabilities: a byte for each member. */
-#define HEADER_SIZE_MAX 144
+/* Type byte and a map of six keys with their largest values, but without what it has for each member. */
+#define HEADER_SIZE_MAX 160
+
+static size_t header_size_per_member(const struct br_core *core)
+{
+    return (core->capabilities != 0 ? 1u : 0u) + (core->life != 0 ? 4u : 0u);
+}
 
 size_t br_sync_size(const struct br_core *core, size_t user_size)
 {
     const struct br_view *view = &core->view;
-    size_t size = HEADER_SIZE_MAX + user_size + (core->capabilities != 0 ? view->count : 0);
+    size_t size = HEADER_SIZE_MAX + user_size + header_size_per_member(core) * view->count;
     for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
         size +=
             br_fragment_entry_size(br_core_fragment(core, slot), view->incarnation[slot], view->state[slot]);
@@ -184,19 +189,26 @@ size_t br_sync_size(const struct br_core *core, size_t user_size)
 }
 
 /*
- * The header, with the capabilities of all members in the order of their entries. They are collected at the end of the
- * writer's buffer, which is not written to until later.
+ * The header, with the capabilities and lives of all members in the order of their entries. They are collected at the
+ * end of the writer's buffer, which is not written to until later.
  */
 static void write_pushpull_header(struct br_writer *w, const struct br_core *core,
                                   struct br_pushpull_header *header)
 {
     const struct br_view *view = &core->view;
     size_t room = (size_t)(w->end - w->at);
-    if (core->capabilities != 0 && room >= HEADER_SIZE_MAX + 2 * (size_t)view->count) {
-        uint8_t *at = w->end - view->count;
+    size_t size = header_size_per_member(core) * view->count;
+    bool fits = room >= HEADER_SIZE_MAX + 2 * size;
+    uint8_t *at = fits ? w->end - size : NULL;
+    if (fits && core->capabilities != 0) {
         header->capabilities = br_bytes(at, view->count);
         for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
             *at++ = view->capabilities[slot];
+    }
+    if (fits && core->life != 0) {
+        header->lives = br_bytes(at, 4 * (size_t)view->count);
+        for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot), at += 4)
+            br_store_u32(at, br_core_life(core, slot));
     }
     br_pushpull_header_encode(w, header);
 }

@@ -15,6 +15,7 @@ struct guests {
     struct br_alive *identities;
     uint32_t *incarnations;
     uint8_t *capabilities;
+    uint32_t *lives;
     uint32_t count;
 };
 
@@ -24,6 +25,7 @@ static void guests_free(struct guests *guests)
     free(guests->identities);
     free(guests->incarnations);
     free(guests->capabilities);
+    free(guests->lives);
 }
 
 static int guests_reserve(struct guests *guests, uint32_t count)
@@ -31,9 +33,10 @@ static int guests_reserve(struct guests *guests, uint32_t count)
     *guests = (struct guests){.nodes = malloc((count + 1) * sizeof *guests->nodes),
                               .identities = malloc((count + 1) * sizeof *guests->identities),
                               .incarnations = malloc((count + 1) * sizeof *guests->incarnations),
-                              .capabilities = malloc(count + 1)};
+                              .capabilities = malloc(count + 1),
+                              .lives = malloc((count + 1) * sizeof *guests->lives)};
     bool has_all = guests->nodes != NULL && guests->identities != NULL && guests->incarnations != NULL &&
-                   guests->capabilities != NULL;
+                   guests->capabilities != NULL && guests->lives != NULL;
     return has_all ? 0 : BRUIT_ENOMEM;
 }
 
@@ -56,6 +59,7 @@ static void invite(const struct bruit_sim *sim, uint32_t first, uint32_t count, 
         guests->identities[guests->count] = br_fragment_alive(self, core->incarnation);
         guests->incarnations[guests->count] = core->incarnation;
         guests->capabilities[guests->count] = core->capabilities;
+        guests->lives[guests->count] = core->life;
         guests->count++;
     }
 }
@@ -97,6 +101,7 @@ static int introduce(struct br_sim_node *node, const struct guests *guests, cons
 {
     int status =
         br_engine_preload(node->engine, records, guests->incarnations, guests->capabilities, guests->count);
+    br_engine_preload_lives(node->engine, records, guests->lives, guests->count);
     settle_quietly(node);
     return status;
 }

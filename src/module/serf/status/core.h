@@ -4,6 +4,7 @@
  *     module.c  what the engine finds out, timers, leaving, force-leaves; the module's table
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
+ *     reach.c   whether we are cut off
  *     verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
@@ -30,12 +31,21 @@ struct br_status_removal {
     uint32_t request; /* 0: free */
 };
 
+struct br_reach {
+    bruit_time review_at;
+    bruit_time since; /* when we became a minority */
+    bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
+    bool is_cut_off;
+    bool may_have_absent; /* some live member may be absent from a roll call */
+};
+
 struct br_status {
     struct bruit_host *host;
     const struct br_tracer *tracer;
     struct bruit_status_options options;
     struct br_lamport clock;
     struct br_roll roll;
+    struct br_reach reach;
     struct br_intents intents;
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
@@ -74,6 +84,12 @@ void br_status_prune(struct br_status *s, uint32_t entry);
 void br_status_add_member(struct br_status *s, bruit_node node);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
+
+/* ---- reach.c ---- */
+
+/* Some member's status or evidence has changed. */
+void br_reach_review_soon(struct br_status *s);
+void br_reach_review(struct br_status *s);
 
 /* ---- verify.c ---- */
 

@@ -105,6 +105,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
 {
     BR_ASSERT(s->roll.entries[entry].status == BRUIT_STATUS_ALIVE);
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
+    br_reach_review_soon(s);
     s->roll.entries[entry].leave_time = bruit_host_now(s->host);
 }
 

@@ -172,6 +172,8 @@ static struct br_roll_copy *copy_member(struct br_roll *roll, const struct bruit
     copy->meta_size = (uint16_t)member->meta.size;
     copy->name_size = (uint8_t)member->name.size;
     copy->addr = member->addr;
+    copy->cause = (uint8_t)member->cause;
+    copy->evidence = (uint8_t)member->evidence;
     memcpy(copy->versions, member->versions, sizeof copy->versions);
     return copy;
 }
@@ -238,6 +240,8 @@ static void describe_known(const struct br_roll *roll, const struct br_roll_entr
     out->meta = member.meta;
     out->addr = member.addr;
     out->is_self = member.is_self;
+    out->cause = member.cause;
+    out->evidence = member.evidence;
     memcpy(out->versions, member.versions, sizeof out->versions);
 }
 
@@ -254,6 +258,8 @@ void br_roll_describe(const struct br_roll *roll, uint32_t entry, struct bruit_s
     out->name = copied_name(e->copy);
     out->meta = br_bytes(e->copy->bytes + e->copy->name_size, e->copy->meta_size);
     out->addr = e->copy->addr;
+    out->cause = (enum bruit_cause)e->copy->cause;
+    out->evidence = e->copy->evidence;
     memcpy(out->versions, e->copy->versions, sizeof out->versions);
 }
 

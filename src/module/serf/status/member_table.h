@@ -19,6 +19,8 @@ struct br_roll_copy {
     uint16_t meta_size;
     uint8_t name_size;
     uint8_t versions[6];
+    uint8_t cause; /* enum bruit_cause */
+    uint8_t evidence;
     uint8_t bytes[]; /* name, then metadata */
 };
 

@@ -82,6 +82,7 @@ static void emit_status(struct br_status *s, uint32_t entry, uint8_t change)
     if (change == BRUIT_MEMBER_FAILED)
         e->untold &= (uint8_t)~BRUIT_MEMBER_LEAVE; /* of an earlier life; it would be told last */
     e->untold |= change;
+    br_reach_review_soon(s);
     emit_untold(s, entry);
     if (e->untold != 0)
         br_host_event_lost(s->host, br_roll_name(&s->roll, entry));
@@ -314,6 +315,9 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
         member_gone(s, entry, (changes & BRUIT_CHANGE_LEFT) != 0);
     else if (changes & BRUIT_CHANGE_UPDATED && s->roll.entries[entry].status < BRUIT_STATUS_LEFT)
         report_update(s, entry);
+    s->reach.may_have_absent |= (changes & BRUIT_CHANGE_EVIDENCE) && !br_status_is_self(s, entry);
+    if (!br_status_is_self(s, entry))
+        br_reach_review_soon(s);
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         keep_on_roll(s, entry);
     else if (changes & (BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_UPDATED))
@@ -446,6 +450,7 @@ static bruit_time status_deadline(const void *self)
 {
     const struct br_status *s = self;
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
+    next = br_time_min(next, s->reach.review_at);
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
@@ -540,6 +545,8 @@ static void status_on_time(void *self)
         reap(s);
     if (is_due(&s->reconnect_at, now))
         reconnect(s);
+    if (s->reach.review_at <= now)
+        br_reach_review(s);
     br_status_arm_timers(s);
 }
 
@@ -556,6 +563,7 @@ void bruit_status_options_default(struct bruit_status_options *options)
         .intent_timeout = 300 * BRUIT_SECOND,
         .broadcast_timeout = 5 * BRUIT_SECOND,
         .leave_propagate_delay = BRUIT_SECOND,
+        .cut_off_timeout = 900 * BRUIT_SECOND,
     };
 }
 
@@ -574,7 +582,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
     br_namelist_init(&s->left, alloc, key);
-    s->goodbye_deadline = s->reap_at = s->reconnect_at = BRUIT_NEVER;
+    s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return 0;

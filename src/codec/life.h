@@ -1,0 +1,68 @@
+/*
+ * The values of two keys that only bruit has (docs/internals/wire/watch.md).
+ *
+ * "Life", in alives, pings, acks and syncs, describes a member's process. It is omitted if it is 0.
+ *
+ *     bits 31..8  the life's number; 0 without watching
+ *     bits  7..0  traits
+ *
+ * "Cause", in suspect and dead messages, says why a member is accused.
+ *
+ *     bits  7..3  enum bruit_evidence; BRUIT_EVIDENCE_ABSENT is never sent
+ *     bits  2..0  enum bruit_cause
+ */
+#ifndef BR_CODEC_LIFE_H
+#define BR_CODEC_LIFE_H
+
+#include <bruit/member.h>
+
+enum br_trait {
+    BR_TRAIT_LINKS = 1,      /* it accepts links; every "Life" on the wire has this bit */
+    BR_TRAIT_WATCH = 2,      /* it is watched, and is a witness */
+    BR_TRAIT_RESTARTING = 4, /* it has announced a restart */
+    BR_TRAIT_PATIENCE = 56,  /* three bits: how often its watchers double their window */
+};
+
+#define BR_TRAITS 255u
+#define BR_PATIENCE_SHIFT 3
+#define BR_LIFE_NUMBER_MAX 0xffffffu
+
+/* What each key takes at most, with its value. */
+#define BR_LIFE_SIZE 10
+#define BR_CAUSE_SIZE 7
+
+static inline uint32_t br_life_number(uint32_t life)
+{
+    return life >> 8;
+}
+
+static inline uint8_t br_cause_make(enum bruit_cause cause, uint32_t evidence)
+{
+    return (uint8_t)(evidence << 3 | (uint32_t)cause);
+}
+
+static inline enum bruit_cause br_cause_kind(uint8_t cause)
+{
+    return (enum bruit_cause)(cause & 7);
+}
+
+static inline uint32_t br_cause_evidence(uint8_t cause)
+{
+    return cause >> 3;
+}
+
+/* Does this cause come from an examination? */
+static inline bool br_cause_is_examined(uint8_t cause)
+{
+    return br_cause_kind(cause) == BRUIT_CAUSE_CRASHED || br_cause_kind(cause) == BRUIT_CAUSE_UNREACHABLE;
+}
+
+/* What may be sent or believed of `cause`; 0 if that is nothing. */
+static inline uint8_t br_cause_on_wire(uint8_t cause)
+{
+    if (br_cause_is_examined(cause))
+        return cause & 127;
+    return br_cause_kind(cause) == BRUIT_CAUSE_STALLED ? BRUIT_CAUSE_STALLED : 0;
+}
+
+#endif
