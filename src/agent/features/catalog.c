@@ -92,6 +92,16 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
     }
 }
 
+static int open_catalog(struct br_agent *agent)
+{
+    bruit_time grace;
+    if (agent->options.service_grace == NULL)
+        return 0;
+    if (br_duration_parse(&grace, agent->options.service_grace, agent->why) != 0)
+        return BRUIT_EINVAL;
+    return bruit_service_set_grace(agent->engine, grace);
+}
+
 static void free_catalog(struct br_agent *agent)
 {
     br_catalog_fini(&((struct catalog *)br_feature_state(agent, &br_feature_catalog))->model);
@@ -261,6 +271,8 @@ const struct br_feature br_feature_catalog = {
     .state_size = sizeof(struct catalog),
     .module = &bruit_service_module,
     .commands = commands,
+    .open = open_catalog,
+    .error_prefix = "Invalid -service-grace: ",
     .engine_event = on_catalog_event,
     .fini = free_catalog,
 };

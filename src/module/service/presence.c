@@ -127,14 +127,17 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
     bool was_critical = absence != NULL;
-    bool is_host_up = false;
+    bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED;
+    /* The records of its successor may be here already, and would pass for old ones. */
+    if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical)
+        return;
     if (absence == NULL && has_records(services, member->name))
         absence = add_absence(services, member->name, index);
     if (absence == NULL)
         return;
     if (!was_critical ||
         absence->phase != BR_ABSENCE_RENEWING) /* else an earlier life wrote the old records */
-        absence->life = 0;
+        absence->life = member->life;
     absence->horizon = read_stamps(services, member->name).newest;
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
@@ -148,7 +151,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     if (absence == NULL)
         return;
     /* Only members that have a life know that they must rewrite equal records. */
-    bool is_new_life = absence->life != 0;
+    bool is_new_life = absence->life != 0 && member->life != 0 && member->life != absence->life;
     if (absence->phase == BR_ABSENCE_DOWN && is_new_life &&
         read_stamps(services, member->name).oldest <= absence->horizon)
         enter_phase(services, absence, BR_ABSENCE_RENEWING, RENEWAL_TIME_MAX);
@@ -159,7 +162,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
 static void follow_cut(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
-    bool is_cut_off = false;
+    bool is_cut_off = bruit_is_cut_off(bruit_host_engine(services->host));
     if (is_cut_off == (services->cut_until == BRUIT_NEVER))
         return;
     bool is_healing = br_time_since(services->returned_at, now) < BRUIT_SECOND;
@@ -180,7 +183,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_gone(services, &member);
     else if (changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
-    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);
 }
 
@@ -247,10 +250,10 @@ void br_service_prune_absences(struct br_services *services)
 /* A member that witnesses had found dead before the cut is not merely out of reach. */
 static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
 {
-    bool was_dead = member->status == BRUIT_STATUS_FAILED &&
+    bool was_dead = member->status == BRUIT_STATUS_FAILED && (member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
                     br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
     return services->cut_since != BRUIT_NEVER && !was_dead &&
-           member->status == BRUIT_STATUS_FAILED;
+           bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
 }
 
 enum bruit_presence br_service_presence(const struct br_services *services,

@@ -49,6 +49,18 @@ static void test_failure_makes_services_critical_without_a_write(void **state)
     assert_int_equal(writes_of(0) + writes_of(1) + writes_of(2), 1);
 }
 
+static void test_a_member_that_is_cut_off_does_not_say_that_there_is_nothing(void **state)
+{
+    (void)state;
+    assert_int_equal(bruit_sim_partition(w.sim, &(uint32_t){0}, 1, NULL), 0);
+    pass_seconds(120);
+    assert_int_equal(bruit_service_count(engine_of(0), "web", BRUIT_HEALTH_PASSING), BRUIT_EUNREACHABLE);
+    assert_int_equal(bruit_service_next(engine_of(0), ALL, NULL)->last_health, BRUIT_HEALTH_PASSING);
+    assert_int_equal(bruit_service_count(engine_of(0), "db", BRUIT_HEALTH_PASSING), 0);
+    pass_seconds(900);
+    assert_int_equal(bruit_service_count(engine_of(0), "web", BRUIT_HEALTH_PASSING), 0);
+}
+
 static void test_leave_takes_the_records_along(void **state)
 {
     (void)state;
@@ -374,6 +386,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_failure_makes_services_critical_without_a_write),
+        TEST(test_a_member_that_is_cut_off_does_not_say_that_there_is_nothing),
         TEST(test_leave_takes_the_records_along),
         TEST(test_forced_leave_hides_records_and_a_sweep_deletes_them),
         TEST(test_reaped_member_loses_its_records_and_restores_them),
