@@ -38,6 +38,15 @@ static int start_thread(struct bruit_thread **out, struct bruit_bytes name, cons
 		.on_event = on_event, .context = (void *)handle, .trusts_seeds = trusts_seeds};
 	return bruit_thread_start(out, &options, why, why_size);
 }
+static int configure_events(void *size_limit, struct bruit_engine *engine, bruit_time now) {
+	struct bruit_event_options options;
+	bruit_event_options_default(&options);
+	options.size_limit = (uint32_t)(uintptr_t)size_limit;
+	return bruit_event_configure(engine, &options);
+}
+static int set_event_size(struct bruit_thread *thread, uintptr_t size_limit) {
+	return bruit_thread_call(thread, configure_events, (void *)size_limit);
+}
 static int list_members(struct bruit_thread *thread, uintptr_t handle) {
 	return bruit_thread_members(thread, on_member, (void *)handle);
 }
@@ -70,15 +79,23 @@ type Config struct {
 	Datacenter    string        // members that were given different ones refuse each other; "": joins any
 	RetryInterval time.Duration // between lookups of the addresses of Join; by default 30 s. Negative: none
 	TrustSeeds    bool          // Join takes "file://PATH" and "exec://COMMAND"; no stranger may choose an address
+
+	// EventSize limits the events that we send: name, payload and up to 40 bytes of encoding.
+	// By default 512, as in Serf; at most 9,216.
+	EventSize int
 }
+
+// eventOverhead is what the encoding adds to the name and payload of an event at most.
+const eventOverhead = 40
 
 // Member is one member of a cluster. Goroutines may share it.
 type Member struct {
-	addr    string
-	events  chan Event
-	dropped atomic.Uint64
-	handle  cgo.Handle
-	cipher  *C.struct_bruit_cipher
+	addr      string
+	events    chan Event
+	eventSize int
+	dropped   atomic.Uint64
+	handle    cgo.Handle
+	cipher    *C.struct_bruit_cipher
 
 	lock   sync.Mutex
 	thread *C.struct_bruit_thread // nil after Close
@@ -97,7 +114,14 @@ func Start(config Config) (*Member, error) {
 	if config.Backlog <= 0 {
 		config.Backlog = 4096
 	}
-	m := &Member{events: make(chan Event, config.Backlog)}
+	if config.EventSize == 0 {
+		config.EventSize = C.BRUIT_USER_EVENT_SIZE_LIMIT
+	}
+	if config.EventSize <= eventOverhead || config.EventSize > C.BRUIT_USER_EVENT_SIZE_MAX {
+		return nil, &explained{ErrInvalid, fmt.Sprintf("EventSize is %d: write %d to %d", config.EventSize,
+			eventOverhead+1, C.BRUIT_USER_EVENT_SIZE_MAX)}
+	}
+	m := &Member{events: make(chan Event, config.Backlog), eventSize: config.EventSize}
 	m.handle = cgo.NewHandle(m)
 	err := withStrings(texts, func(c []*C.char) error {
 		if config.Key != nil {
@@ -115,6 +139,10 @@ func Start(config Config) (*Member, error) {
 	})
 	if err != nil {
 		m.release()
+		return nil, err
+	}
+	if err := errorOf(C.set_event_size(m.thread, C.uintptr_t(config.EventSize))); err != nil {
+		m.Close()
 		return nil, err
 	}
 	m.addr = C.GoString(C.bruit_thread_address(m.thread))
@@ -222,11 +250,18 @@ func (m *Member) Members() ([]Peer, error) {
 	return peers, err
 }
 
-// Send sends a UserEvent of at most 512 bytes to all members, including us.
+// Send sends a UserEvent to all members, including us. Name and payload may have 472 bytes together, or more with
+// Config.EventSize. A caller that is faster than gossip waits for its turn.
 func (m *Member) Send(name string, payload []byte) error {
-	return withStrings([]string{name}, func(c []*C.char) error {
+	err := withStrings([]string{name}, func(c []*C.char) error {
 		return m.call(func(t *C.struct_bruit_thread) C.int { return C.bruit_thread_send(t, c[0], borrow(payload)) })
 	})
+	if err == ErrTooBig {
+		return &explained{err, fmt.Sprintf("the event's name and payload have %d bytes, and its encoding adds up to %d, "+
+			"but the limit is %d: keep to %d bytes, or raise Config.EventSize", len(name)+len(payload), eventOverhead,
+			m.eventSize, m.eventSize-eventOverhead)}
+	}
+	return err
 }
 
 // Query asks all members, including us. It returns the responses by member when all have come, or after the timeout.

@@ -41,6 +41,35 @@ func pair(t *testing.T) (a, b *bruit.Member) {
 	return a, b
 }
 
+func TestALongEventIsExplainedOrArrives(t *testing.T) {
+	a, _ := pair(t)
+	expect(t, a.Send("e", make([]byte, 471)), nil)
+	err := a.Send("e", make([]byte, 500))
+	expect(t, errors.Is(err, bruit.ErrTooBig), true)
+	expect(t, strings.Contains(err.Error(), "keep to 472 bytes, or raise Config.EventSize"), true)
+	c := start(t, bruit.Config{Name: "c", EventSize: 9216})
+	expect(t, c.Join(a.Addr(), patience), nil)
+	expect(t, c.Send("long", make([]byte, 9000)), nil)
+	for event := range a.Events() {
+		if user, ok := event.(bruit.UserEvent); ok && user.Name == "long" {
+			expect(t, len(user.Payload), 9000)
+			break
+		}
+	}
+}
+
+func TestEveryEventOfABurstArrives(t *testing.T) {
+	a, b := pair(t)
+	for i := 0; i < 2000; i++ {
+		expect(t, a.Send("e", make([]byte, 400)), nil)
+	}
+	for count := 0; count < 2000; {
+		if _, ok := (<-b.Events()).(bruit.UserEvent); ok {
+			count++
+		}
+	}
+}
+
 func TestEventsTellTheLifeOfAMember(t *testing.T) {
 	a, b := pair(t)
 	peers, err := a.Members()

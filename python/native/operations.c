@@ -88,6 +88,12 @@ static int send_event(struct context *c)
     return error;
 }
 
+static int count_held(struct context *c)
+{
+    br_pack_uint(c->out, NULL, bruit_event_held(c->engine));
+    return 0;
+}
+
 /* Members ignore a query with an invalid filter, so the caller would only see that nobody responds. */
 static bool is_valid_filter(struct context *c, struct bruit_bytes text)
 {
@@ -264,6 +270,7 @@ static const struct operation {
     int (*execute)(struct context *context);
 } operations[] = {
     {"send", send_event},               /* name, value, number: coalesce */
+    {"held", count_held},               /* -> the number of our events that wait for gossip */
     {"get", read_key},                  /* name -> entries, the winner first */
     {"put", put_key},                   /* name, value, options: bruit_kv_write -> request */
     {"delete", delete_key},             /* name, options: bruit_kv_write -> request */

@@ -57,6 +57,17 @@ async def test_each_reader_gets_all_events_and_survives_a_timeout():
         assert (await anext(first)).name == (await anext(second)).name == "one"
 
 
+async def test_every_event_of_a_burst_arrives():
+    async with cluster("a", "b") as (a, b):
+        payloads = {os.urandom(400) for _ in range(1500)}
+        await asyncio.gather(*(a.send("burst", payload) for payload in payloads))
+        async for event in b.events():
+            if isinstance(event, bruit.UserEvent):
+                payloads.remove(event.payload)
+            if not payloads:
+                break
+
+
 async def test_a_slow_reader_learns_how_many_events_it_lost():
     async with member("a", backlog=2) as a:
         for name in "vwxyz":

@@ -87,6 +87,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_answer_init(&engine->answer, core);
     br_gossip_init(&engine->gossip, core, now);
     br_broadcast_init(&engine->broadcast, core);
+    br_carry_init(engine);
     br_sync_init(&engine->sync, core, now);
     br_join_init(&engine->join, &core->alloc);
     br_seeds_init(engine);
@@ -254,6 +255,7 @@ void bruit_engine_free(struct bruit_engine *engine)
     br_streams_fini(engine);
     br_seeds_fini(engine);
     br_join_fini(&engine->join);
+    br_carry_fini(engine);
     br_broadcast_fini(&engine->broadcast);
     br_gossip_fini(&engine->gossip);
     br_answer_fini(&engine->answer);
@@ -328,6 +330,7 @@ void bruit_stats_get(const struct bruit_engine *engine, struct bruit_stats *out)
     out->allocations = engine->core.alloc.count;
     out->health = engine->awareness.score;
     out->rumours = br_gossip_count(&engine->gossip);
+    out->packet_size = engine->path.size_confirmed;
 }
 
 void *bruit_engine_module(const struct bruit_engine *engine, const struct bruit_module *module)

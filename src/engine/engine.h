@@ -13,6 +13,7 @@
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
+ *      carry.c     datagram or stream for a module's message
  *      verify.c    whole-structure checks
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
@@ -36,6 +37,7 @@
 #include "member/core.h"
 #include "module/host.h"
 #include "spread/broadcast.h"
+#include "spread/courier.h"
 #include "spread/digest.h"
 #include "spread/gossip.h"
 #include "spread/join.h"
@@ -132,6 +134,11 @@ struct bruit_engine {
 
     struct br_gossip gossip;
     struct br_broadcast broadcast;
+    struct br_path path;
+    struct br_courier courier;
+    struct br_ring own_sends; /* struct br_user_send: for ourselves, where no datagram would do */
+    uint32_t courier_streams; /* streams.users after the courier's last turn; it has another when they are fewer */
+    bool has_courier_news;    /* or when it has new deliveries */
     struct br_sync sync;
     struct br_join join;
     struct br_seeds seeds;
@@ -174,6 +181,7 @@ struct bruit_engine {
     enum br_leave_stage leave_stage;
     bruit_time leave_timeout; /* of each stage */
     bruit_time leave_deadline;
+    int leave_error;        /* from br_host_leave_failed() */
     br_ticket leave_ticket; /* of our goodbye and of our new metadata, while they are being told */
     br_ticket meta_ticket;
     uint32_t identity_version; /* heartbeats: our version at which our identity last changed */
@@ -186,6 +194,8 @@ void br_engine_pass_time(struct bruit_engine *engine, bruit_time now);
 /* Counts and logs that a packet or stream from `from`, or a part of it, was dropped. */
 void br_engine_drop(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream,
                     enum bruit_drop reason);
+/* The network loses datagrams: for a while, syncs follow news. */
+void br_engine_lossy(struct bruit_engine *engine);
 /* A message of the other detector came: counts it, and tells the log once a minute. */
 void br_engine_other_detector(struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream);
 
@@ -195,6 +205,23 @@ void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot);
 /* ---- swim.c ---- */
 
 extern const struct br_detector br_swim_detector;
+
+/* ---- carry.c ---- */
+
+/* The longest message of a module that a datagram carries now. */
+size_t br_carry_room(const struct bruit_engine *engine);
+/* As br_broadcast_add(); BRUIT_EFULL or BRUIT_ENOENT as from the courier. */
+int br_carry_broadcast(struct bruit_engine *engine, struct bruit_bytes message, uint32_t order,
+                       uint8_t capability, bruit_handle *handle);
+/* bruit_host_send() and br_host_send_datagram(). */
+int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message);
+int br_carry_datagram(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message);
+void br_carry_init(struct bruit_engine *engine);
+void br_carry_fini(struct bruit_engine *engine);
+bruit_time br_carry_deadline(const struct bruit_engine *engine);
+void br_carry_tick(struct bruit_engine *engine);
+/* Gives the free streams to the courier. */
+void br_carry_open_streams(struct bruit_engine *engine);
 
 /* ---- claim.c ---- */
 
@@ -320,6 +347,7 @@ void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t chang
 void br_hosts_told(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
 void br_hosts_user_message(struct bruit_engine *engine, struct bruit_bytes message,
                            const struct bruit_addr *from);
+void br_hosts_tell_done(struct bruit_engine *engine, bruit_handle handle);
 void br_hosts_broadcast_done(struct bruit_engine *engine);
 /* Tells gossip which broadcasts of modules are waiting; `fresh`: there may be a new one. */
 void br_hosts_wake(struct bruit_engine *engine, bool fresh);

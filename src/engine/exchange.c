@@ -112,8 +112,10 @@ int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_head
     }
     engine->is_repairing = !header->join;
     int status = merge_entries(engine, body, &state);
-    engine->is_repairing = false;
+    if (header->join)
+        br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)
         br_document_merge(engine, state, header->join, active);
+    engine->is_repairing = false;
     return status;
 }

@@ -62,13 +62,18 @@ void br_hosts_wake(struct bruit_engine *engine, bool fresh)
                              fresh && br_broadcast_untold_peers(broadcast) != 0, engine->core.now);
 }
 
+void br_hosts_tell_done(struct bruit_engine *engine, bruit_handle handle)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].module->on_broadcast_done != NULL)
+            engine->hosts[i].module->on_broadcast_done(engine->hosts[i].state, handle, BRUIT_OK);
+}
+
 void br_hosts_broadcast_done(struct bruit_engine *engine)
 {
     bruit_handle handle;
     while ((handle = br_broadcast_next_done(&engine->broadcast)) != 0)
-        for (size_t i = 0; i < engine->host_count; i++)
-            if (engine->hosts[i].module->on_broadcast_done != NULL)
-                engine->hosts[i].module->on_broadcast_done(engine->hosts[i].state, handle, BRUIT_OK);
+        br_hosts_tell_done(engine, handle);
 }
 
 /* What is to be done at once is not late: taken as it is, a 0 would say that we were stalled since time began. */
@@ -247,14 +252,13 @@ const struct bruit_engine *bruit_host_engine(const struct bruit_host *host)
 void br_host_doubt(struct bruit_host *host)
 {
     struct bruit_engine *engine = host->engine;
-    if (engine->core.now < engine->lossy_until)
+    if (engine->core.now < engine->lossy_until || engine->is_repairing)
         br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), engine->core.now);
 }
 
 size_t bruit_host_message_room(const struct bruit_host *host)
 {
-    const struct bruit_engine *engine = host->engine;
-    return br_packet_budget(&engine->wire, engine->core.config.packet_size_max) - BR_BROADCAST_OVERHEAD;
+    return br_carry_room(host->engine);
 }
 
 /* Nobody to tell, or what no packet could hold, would wait for ever. */
@@ -274,7 +278,7 @@ bruit_handle bruit_host_broadcast(struct bruit_host *host, struct bruit_bytes me
         return 0;
     if (capability != 0)
         order = br_broadcast_order_of(capability);
-    if (br_broadcast_add(&engine->broadcast, message, order, &handle) != 0) {
+    if (br_carry_broadcast(engine, message, order, capability, &handle) != 0) {
         br_core_drop(&engine->core, BRUIT_DROP_BROADCASTS_FULL);
         return 0;
     }
@@ -296,7 +300,12 @@ void bruit_host_heard(struct bruit_host *host, bruit_handle handle)
 void br_host_cancel_broadcasts(struct bruit_host *host, bruit_handle last)
 {
     BR_ASSERT(host->module->capability != 0);
-    br_broadcast_cancel(&host->engine->broadcast, br_broadcast_order_of(host->module->capability), last);
+    br_host_cancel_in_order(host, br_broadcast_order_of(host->module->capability), last);
+}
+
+void br_host_cancel_in_order(struct bruit_host *host, uint32_t order, bruit_handle last)
+{
+    br_broadcast_cancel(&host->engine->broadcast, order, last);
     br_hosts_wake(host->engine, false);
 }
 
@@ -311,15 +320,12 @@ size_t bruit_host_queued(const struct bruit_host *host, uint32_t order)
 
 int bruit_host_send(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message)
 {
-    struct bruit_engine *engine = host->engine;
-    int status = br_ring_reserve(&engine->user_sends, 1);
-    if (status != 0)
-        return status;
-    struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
-    if (copy == NULL)
-        return BRUIT_ENOMEM;
-    *(struct br_user_send *)br_ring_push(&engine->user_sends) = (struct br_user_send){*to, copy};
-    return 0;
+    return br_carry_send(host->engine, to, message);
+}
+
+int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    return br_carry_datagram(host->engine, to, message);
 }
 
 int bruit_host_send_stream(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message)
@@ -374,6 +380,11 @@ int bruit_host_emit(struct bruit_host *host, const struct bruit_event *event)
 int br_host_conclude(struct bruit_host *host, const struct bruit_event *event)
 {
     return br_event_conclude(host->engine, event);
+}
+
+void br_host_leave_failed(struct bruit_host *host)
+{
+    host->engine->leave_error = BRUIT_ETIMEOUT;
 }
 
 void bruit_host_leave_ready(struct bruit_host *host)

@@ -168,6 +168,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     notice_stall(engine); /* a driver may have called everything but this function in time */
     engine->detector->tick(engine);
     br_gossip_tick(&engine->gossip, engine->core.now);
+    br_carry_tick(engine);
     tick_sync(engine);
     br_seeds_tick(engine);
     br_name_tick(engine);
@@ -184,6 +185,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
 bruit_time bruit_deadline(const struct bruit_engine *engine)
 {
     bruit_time next = br_time_min(engine->detector->deadline(engine), br_gossip_deadline(&engine->gossip));
+    next = br_time_min(next, br_carry_deadline(engine));
     next = br_time_min(next, br_sync_deadline(&engine->sync));
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));

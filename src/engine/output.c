@@ -55,10 +55,15 @@ static void write_relayed(struct bruit_engine *engine, const struct br_send *sen
  */
 #define LOSSY_FOR (10 * BRUIT_SECOND)
 
+void br_engine_lossy(struct bruit_engine *engine)
+{
+    engine->lossy_until = br_time_add(engine->core.now, LOSSY_FOR);
+}
+
 static void write_indirect(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
     BR_ASSERT_SLOW(br_view_is_known(&engine->core.view, send->about));
-    engine->lossy_until = br_time_add(engine->core.now, LOSSY_FOR);
+    br_engine_lossy(engine);
     const struct br_core *core = &engine->core;
     const struct br_fragment *self = br_core_fragment(core, core->self);
     const struct br_fragment *about = br_core_fragment(core, send->about);
@@ -105,10 +110,13 @@ static void write_send(struct bruit_engine *engine, const struct br_send *send, 
 
 /* ---- packets ---- */
 
+/* With its type byte. It is not part of the budget (codec/packet.h). */
+#define CHECKSUM_SIZE 5
+
 /* The bytes that a packet has for messages. */
 static size_t budget_of(const struct bruit_engine *engine)
 {
-    return br_packet_budget(&engine->wire, engine->core.config.packet_size_max);
+    return br_packet_budget(&engine->wire, engine->path.size);
 }
 
 /*
@@ -188,6 +196,8 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
     *out = (struct bruit_datagram){.size = size, .to = send->to, .token = token_of(send)};
     engine->core.stats.datagrams_out++;
     engine->core.stats.bytes_out += size;
+    if (send->kind != BR_SEND_PATH)
+        br_path_sent(&engine->path, send->slot, size);
     return size;
 }
 
@@ -218,10 +228,29 @@ static size_t encode_gossip(struct bruit_engine *engine, const struct br_send *s
     br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity,
                     wants_checksum(engine, send->slot));
     fill(engine, send, &builder, budget_of(engine));
+    /* News that is longer than the path allows uses up its transmissions all the same, and syncs bring it. */
+    if (builder.count == 0 && engine->path.size < engine->core.config.packet_size_max)
+        fill(engine, send, &builder, engine->broadcast.room_whole);
     size_t size = finish_packet(engine, &builder, send, out);
     if (size > 0)
         br_gossip_sent(&engine->gossip, size, engine->core.now);
     return size;
+}
+
+/* A ping followed by zeros, which decoders ignore. It is as long as the longest packet of that size, checksum included. */
+static size_t encode_path_ping(struct bruit_engine *engine, const struct br_send *send, uint8_t *buffer,
+                               size_t capacity, struct bruit_datagram *out)
+{
+    struct br_packet_builder builder;
+    struct br_wire wire = engine->wire;
+    wire.compression = false;
+    br_packet_begin(&builder, &wire, &engine->scratch, buffer, capacity, false);
+    struct br_writer leaf = br_packet_leaf(&builder);
+    write_ping(engine, send, &leaf);
+    size_t size = send->token == 0 ? 0 : br_packet_budget(&wire, send->token) + BR_COMPOUND_HEAD(0) + CHECKSUM_SIZE;
+    while (!leaf.failed && br_writer_size(&leaf) < size)
+        br_write_u8(&leaf, 0);
+    return br_packet_leaf_end(&builder, &leaf) != 0 ? 0 : finish_packet(engine, &builder, send, out);
 }
 
 static size_t encode_user(struct bruit_engine *engine, const struct br_user_send *user, uint8_t *buffer,
@@ -308,12 +337,16 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
         if (size > 0 && send.kind == BR_SEND_PING)
             br_probe_sent(&engine->probe, send.seq, engine->core.now);
     }
+    while (size == 0 && br_path_next(&engine->path, &send))
+        size = encode_path_ping(engine, &send, buffer, capacity, out);
     if (size == 0)
         size = next_heartbeat(engine, buffer, capacity, out);
     if (size == 0)
         size = next_user(engine, buffer, capacity, out);
     while (size == 0 && br_gossip_next(&engine->gossip, &send))
         size = encode_gossip(engine, &send, buffer, capacity, out);
+    if (size == 0 && br_broadcast_is_burst(&engine->broadcast))
+        br_gossip_hurry(&engine->gossip, engine->core.now);
     /* The round is over and some broadcasts were never sent, since there were too many: begin the next one soon. */
     if (size == 0 &&
         (br_broadcast_has_untold(&engine->broadcast) || br_broadcast_untold_peers(&engine->broadcast)))

@@ -101,7 +101,7 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
 static void end_leave(struct bruit_engine *engine, int error)
 {
     BR_ASSERT(engine->leave_stage == BR_LEAVE_MEMBER);
-    struct bruit_event event = {.type = BRUIT_EVENT_LEAVE_DONE, .error = error};
+    struct bruit_event event = {.type = BRUIT_EVENT_LEAVE_DONE, .error = error != 0 ? error : engine->leave_error};
     br_digest_stop(&engine->digest);
     engine->leave_stage = BR_LEAVE_DONE;
     engine->leave_ticket = 0;

@@ -120,6 +120,8 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_look_ended(engine, stream, error, text);
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
+    if (error == 0 && stream->purpose == BR_STREAM_PING)
+        br_path_doubt(&engine->path, stream->index);
     if (error != 0 && stream->purpose == BR_STREAM_PING)
         BR_TRACE(&engine->core.tracer, stream_ping_failed, .addr = stream->peer,
                  .why = bruit_strerror(error));
@@ -429,6 +431,7 @@ bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *o
 {
     engine->misuse.duties |= BR_DUTY_STREAMS;
     open_probe_stream(engine);
+    br_carry_open_streams(engine);
     for (uint32_t i = 0; i < engine->streams.count;) {
         uint32_t before = engine->streams.count;
         struct br_stream *stream = engine->streams.items[i];

@@ -122,6 +122,7 @@ static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, c
         br_stream_drop(engine, stream, BRUIT_DROP_NOT_FOR_US, BRUIT_EREFUSED);
         return;
     }
+    br_path_doubt(&engine->path, br_view_find_text(&engine->core.view, ping->source_node));
     uint8_t buffer[32];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);

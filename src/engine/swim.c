@@ -69,15 +69,17 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ack_decode(&ack, body) != 0)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now))
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !br_path_ack(&engine->path, ack.seq))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         return 0;
     }
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, ack.life);
     engine->ack_capabilities = ack.capabilities;
-    if (rtt > 0)
-        tell_ack(engine, slot, rtt, ack.payload);
+    if (rtt == 0)
+        return 0;
+    br_path_acked(&engine->path, slot);
+    tell_ack(engine, slot, rtt, ack.payload);
     return 0;
 }
 

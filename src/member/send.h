@@ -19,6 +19,7 @@ enum br_send_kind {
     BR_SEND_GOSSIP,    /* rumours to `slot` */
     BR_SEND_USER,      /* a module's message to `to` */
     BR_SEND_HEARTBEAT, /* a round of heartbeat gossip to `slot` */
+    BR_SEND_PATH,      /* a ping that tests the path to `slot` (spread/path.h) */
 };
 
 struct br_send {

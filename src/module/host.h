@@ -60,6 +60,14 @@ int br_host_store_buf(struct bruit_host *host, struct bruit_bytes key, struct br
 
 /* For a module with a capability: ends its waiting broadcasts up to the one with the handle `last`. */
 void br_host_cancel_broadcasts(struct bruit_host *host, bruit_handle last);
+/* The same for a module that has the queue `order` to itself. */
+void br_host_cancel_in_order(struct bruit_host *host, uint32_t order, bruit_handle last);
+
+/* As bruit_host_send(), but as a datagram even to a member that datagrams do not reach: for tests of the network. */
+int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message);
+
+/* The leave goes on although the module was not ready: it will end with BRUIT_ETIMEOUT. */
+void br_host_leave_failed(struct bruit_host *host);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);

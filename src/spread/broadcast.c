@@ -72,6 +72,13 @@ bool br_broadcast_has_untold(const struct br_broadcast *b)
     return false;
 }
 
+bool br_broadcast_is_burst(struct br_broadcast *b)
+{
+    uint32_t count = br_broadcast_count(b, 1) + br_broadcast_count(b, 2);
+    b->is_burst = !b->stuck && count >= (b->is_burst ? 1 : BR_BROADCAST_BURST);
+    return b->is_burst;
+}
+
 bool br_broadcast_waits(const struct br_broadcast *b)
 {
     return !b->stuck && !is_empty(b);
@@ -192,6 +199,12 @@ static void drop_worst(struct br_broadcast *b, uint32_t order_index)
     end_broadcast(&b->core->alloc, order, first);
 }
 
+uint64_t br_broadcast_new_handle(struct br_broadcast *b)
+{
+    b->handle = ((b->handle >> INDEX_BITS) + 1) << INDEX_BITS;
+    return b->handle;
+}
+
 int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_t order_index,
                      uint64_t *handle)
 {
@@ -210,7 +223,7 @@ int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_
         drop_worst(b, order_index);
     uint32_t index = take_item(order);
     BR_ASSERT(index < 1u << INDEX_BITS);
-    b->handle = ((b->handle >> INDEX_BITS) + 1) << INDEX_BITS | index;
+    b->handle = br_broadcast_new_handle(b) | index;
     order->items[index] = (struct br_broadcast_item){.message = copy, .handle = b->handle};
     br_queue_insert(&order->queue, index, (uint16_t)message.size);
     b->stuck = false;

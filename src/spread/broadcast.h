@@ -5,8 +5,8 @@
  * There is a queue for each of three *orders* of urgency: what is in the first one goes into a packet before what is in
  * the second. Another queue for each capability holds what only members with that capability, the *peers*, may be told.
  *
- * A message that is longer than a packet is kept and never sent, as with memberlist: it counts as waiting, but no
- * gossip round takes place for it.
+ * The engine gives a message that is longer than a packet to the courier (courier.h). One that is too long only since
+ * the first key was added is kept and never sent, as with memberlist: it counts as waiting, but causes no gossip round.
  */
 #ifndef BR_SPREAD_BROADCAST_H
 #define BR_SPREAD_BROADCAST_H
@@ -25,6 +25,8 @@
  * longer.
  */
 #define BR_BROADCAST_MAX 4096
+/* So many queries or events are a *burst*, which lasts until their queues are empty. The grid carries fewer. */
+#define BR_BROADCAST_BURST 16
 /* What each message costs besides its bytes: its length in the compound, and the type byte of a user message. */
 #define BR_BROADCAST_OVERHEAD (BR_PACKET_MESSAGE_OVERHEAD + 1)
 
@@ -50,6 +52,7 @@ struct br_broadcast {
     struct br_broadcast_order orders[BR_BROADCAST_QUEUES];
     uint64_t handle;     /* the last one that was given out */
     size_t room_whole;   /* the bytes that an empty packet has for messages */
+    bool is_burst;
     bool stuck;          /* all that is waiting is longer than a packet */
     uint8_t stuck_peers; /* the same for the queues of these capabilities */
 };
@@ -67,6 +70,9 @@ uint32_t br_broadcast_order_of(uint8_t capability);
  * when 65,535 wait or are done and were not asked for), or BRUIT_ETOOBIG (beyond 65,535 bytes). */
 int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_t order, uint64_t *handle);
 
+/* A handle for a broadcast that travels in another way. */
+uint64_t br_broadcast_new_handle(struct br_broadcast *b);
+
 /* How many messages are waiting in one queue. */
 uint32_t br_broadcast_count(const struct br_broadcast *b, uint32_t order);
 
@@ -74,6 +80,8 @@ uint32_t br_broadcast_count(const struct br_broadcast *b, uint32_t order);
 bool br_broadcast_waits(const struct br_broadcast *b);
 /* The capabilities for which there are both messages and peers. */
 uint8_t br_broadcast_peers(const struct br_broadcast *b);
+/* Is there a burst? See BR_BROADCAST_BURST. */
+bool br_broadcast_is_burst(struct br_broadcast *b);
 /* Is there a message for everybody that was never sent? And the capabilities for which there is one. */
 bool br_broadcast_has_untold(const struct br_broadcast *b);
 uint8_t br_broadcast_untold_peers(const struct br_broadcast *b);

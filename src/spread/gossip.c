@@ -247,6 +247,16 @@ void br_gossip_wake_peers(struct br_gossip *g, uint8_t peers, bool fresh, bruit_
         want_round(g, was_waiting, fresh, BR_GOSSIP_JITTER_MODULES, now);
 }
 
+void br_gossip_hurry(struct br_gossip *g, bruit_time now)
+{
+    const struct bruit_config *config = &g->core->config;
+    if (!g->eager || g->next_round == BRUIT_NEVER)
+        return;
+    bruit_time pause = BRUIT_SECOND * config->gossip_nodes * config->packet_size_max / BR_GOSSIP_BURST_RATE;
+    g->next_round = br_time_min(g->next_round, br_time_add(now, br_time_max(pause, BRUIT_MILLISECOND)));
+    g->has_news = true; /* each packet holds other messages, so the successors get every one */
+}
+
 bruit_time br_gossip_deadline(const struct br_gossip *g)
 {
     return has_rumours(g) ? g->next_round : BRUIT_NEVER;

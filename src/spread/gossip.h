@@ -37,6 +37,8 @@
  */
 #define BR_GOSSIP_EAGER_RATE 131072
 #define BR_GOSSIP_EAGER_BURST 131072
+/* Bytes a second of the rounds of a burst (broadcast.h): 290 events of 450 bytes among 50 members. */
+#define BR_GOSSIP_BURST_RATE 1048576
 /*
  * The most rumours about new members that wait; a further one replaces an old one, and early syncs repair the gap with
  * the bytes that this saves. Sending so many takes over a minute. Without a limit, each of n members that start
@@ -144,6 +146,9 @@ void br_gossip_wake(struct br_gossip *g, bool wait, bool fresh, bruit_time now);
  * In a mixed cluster they have every other round for themselves, since their successors on the ring are others.
  */
 void br_gossip_wake_peers(struct br_gossip *g, uint8_t peers, bool fresh, bruit_time now);
+
+/* A round is over and a burst is not: the next round comes as soon as BR_GOSSIP_BURST_RATE allows. */
+void br_gossip_hurry(struct br_gossip *g, bruit_time now);
 
 /* Is this round for peers only? Then nothing else goes into its packets. */
 static inline bool br_gossip_is_for_peers(const struct br_gossip *g);

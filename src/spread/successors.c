@@ -7,8 +7,7 @@
 
 #include <string.h>
 
-/* How far a member is ahead of us on the ring; the subtraction wraps. */
-static uint64_t distance_to(const struct br_core *core, uint32_t slot)
+uint64_t br_successors_distance(const struct br_core *core, uint32_t slot)
 {
     const struct br_record *records = core->roster->records;
     const struct br_view *view = &core->view;
@@ -22,7 +21,7 @@ static void offer(const struct br_core *core, uint32_t *nearest, uint32_t slot)
     BR_ASSERT_SLOW(br_view_is_live(&core->view, slot));
     for (unsigned i = 0; i < BR_SUCCESSORS_MAX; i++) {
         uint32_t held = nearest[i];
-        if (held != 0 && distance_to(core, held) <= distance_to(core, slot))
+        if (held != 0 && br_successors_distance(core, held) <= br_successors_distance(core, slot))
             continue;
         nearest[i] = slot;
         if (held == 0)

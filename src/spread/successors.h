@@ -25,6 +25,9 @@ struct br_successors {
     uint8_t capabilities;                /* 0: `peers` has to be found anew */
 };
 
+/* How far a member is ahead of us on the ring, which has 2^64 places. */
+uint64_t br_successors_distance(const struct br_core *core, uint32_t slot);
+
 /* The next live members on the ring, nearest first: BR_SUCCESSORS_MAX slots, 0 from the last one on. */
 const uint32_t *br_successors_find(struct br_successors *s);
 /* The same among the members that have some of `capabilities`. */

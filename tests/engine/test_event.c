@@ -614,21 +614,23 @@ static void test_under_loss_everybody_is_reached_within_two_seconds(void **state
 
 /* ---- the queues ---- */
 
-/* A member that reaches nobody fires more events than the queue holds: it stays at 4,096, with Serf's warning. */
+/* A peer brings more events than the queue holds before we can send one: it stays at 4,096, with Serf's warning. */
 /* conformance: serf 62 */
 static void test_the_queue_of_events_is_bounded(void **state)
 {
     (void)state;
-    struct world *w = event_world(23, 2);
-    world_cut(w, 0, 1, true);
-    for (int i = 0; i < 4100; i++) {
-        heard_count = 0;
-        assert_int_equal(fire(w, 0, "e", "", false), 0);
-        assert_int_equal(heard_count, 1);
+    struct world *w = event_world(23, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    w->hears = NULL;
+    for (unsigned i = 0; i < 4100; i++) {
+        char payload[16];
+        snprintf(payload, sizeof payload, "%u", i);
+        say_event(p, 1 + i / 64, "e", payload);
     }
     assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_BROADCASTS_FULL], 4);
     assert_int_equal(world_traced(w, 0, "Event queue depth (4097) exceeds limit (4096), dropping messages!"),
                      1);
+    peer_free(p);
     world_free(w);
 }
 
@@ -700,25 +702,23 @@ static void test_a_refused_event_makes_no_older_one_news(void **state)
     world_free(w);
 }
 
-/*
- * A program fires events without end before it sends anything: more wait than may, the worst are dropped, and what is
- * sent afterwards is in order.
- */
+/* A program fires events without end before it sends anything. What is not refused arrives, with its time in order. */
 static void test_a_program_that_fires_and_never_sends(void **state)
 {
     (void)state;
     struct world *w = event_world(61, 2);
-    w->hears = NULL;
     struct bruit_engine *engine = w->nodes[0].engine;
     for (int i = 0; i < 70000; i++)
-        (void)bruit_user_event(engine, world_bytes("event"), world_bytes(""), false, w->now);
-    assert_int_equal(bruit_event_queued(engine), BRUIT_QUEUE_MAX);
+        assert_int_equal(bruit_user_event(engine, world_bytes("event"), world_bytes(""), false, w->now),
+                         i < 64 + 1024 ? 0 : BRUIT_EBUSY);
+    assert_int_equal(bruit_event_queued(engine), 64 + 1024);
+    assert_int_equal(bruit_event_held(engine), 1024);
     world_settle(w, 0);
-    w->hears = hears;
-    world_run(w, 10 * S);
+    world_run(w, S);
+    assert_int_equal(times_heard(1, "event"), 64 + 1024);
     assert_int_equal(fire(w, 0, "last", "", false), 0);
-    world_run(w, 5 * S);
-    assert_int_equal(times_heard(1, "last"), 1);
+    world_run(w, S);
+    assert_int_equal(last_heard(1)->ltime, 64 + 1024 + 1);
     world_free(w);
 }
 

@@ -263,7 +263,7 @@ static void test_broadcasts_take_what_room_is_left(void **state)
     end(&s);
 }
 
-/* A broadcast longer than a packet's budget waits for ever and holds no rounds: at rest nothing ticks. */
+/* A broadcast longer than a packet's budget goes over streams and holds no rounds: at rest nothing ticks. */
 static void test_a_broadcast_too_long_holds_no_rounds(void **state)
 {
     static uint8_t message[2000];
@@ -273,11 +273,12 @@ static void test_a_broadcast_too_long_holds_no_rounds(void **state)
     world_run(s.w, 20 * S);
     assert_true(bruit_host_broadcast(hosted, br_bytes(message, sizeof message), 0) != 0);
     world_settle(s.w, 0);
-    world_run(s.w, S);
+    assert_int_equal(s.w->connections, bruit_member_alive_count(s.w->nodes[0].engine) - 1);
+    world_run(s.w, 11 * S);
     uint64_t ticks = s.w->nodes[0].ticks;
     world_run(s.w, 60 * S);
     assert_true(s.w->nodes[0].ticks - ticks <= 1);
-    assert_int_equal(bruit_host_queued(hosted, 0), 1);
+    assert_int_equal(bruit_host_queued(hosted, 0), 0);
     end(&s);
 }
 

@@ -373,7 +373,8 @@ static void test_each_member_once_a_round(void **state)
         for (size_t from = 0; (leaf = peer_next(s.p, BR_PING, &from)) != NULL && count < 40;) {
             struct br_ping ping;
             assert_int_equal(br_ping_decode(&ping, leaf->body), 0);
-            order[count++][0] = (char)ping.node.data[0];
+            if (leaf->body.size < 500) /* a padded one tests the path */
+                order[count++][0] = (char)ping.node.data[0];
             peer_ack(s.p, ping.seq);
             say(&s);
         }

@@ -3,6 +3,7 @@ import asyncio
 import os
 import queue
 import threading
+import time
 from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -11,7 +12,7 @@ from ._convert import Data
 from ._events import Event
 from ._inbox import within
 from ._local import LocalMember
-from ._member import Member
+from ._member import SEND_PAUSE, Member
 from ._store import Change, LocalStore, Store
 
 T = TypeVar("T")
@@ -136,6 +137,8 @@ class BlockingMember(LocalMember):
         return BlockingIterator(self._member.events(), timeout)
 
     def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
+        while self._engine.call("held")[0]:
+            time.sleep(SEND_PAUSE)
         self._engine.call("send", name, payload, number=coalesce)
 
     def query(self, name: str, payload: Data = b"", *, nodes: str | Iterable[str] | None = None,

@@ -21,6 +21,9 @@ JOIN_PAUSE_MAX = 1.0
 # A seed that answers at all does so within this time.
 JOIN_GRACE = 0.5
 
+# Gossip takes a window of events in some tens of milliseconds.
+SEND_PAUSE = 0.005
+
 
 class Member(LocalMember):
     """One member of a cluster of bruit or Serf. `async with` starts it, joins, and leaves at the end.
@@ -65,6 +68,7 @@ class Member(LocalMember):
         self._inbox = Inbox(self.name, self._engine, to_count("backlog", backlog, 1, 2**31))
         self._tickets = itertools.count()
         self._leaving = asyncio.Lock()
+        self._sending = asyncio.Lock()
         self._was_started = False
         self.kv = Store(self._inbox)
 
@@ -194,8 +198,14 @@ class Member(LocalMember):
         return EventReader(self._inbox)
 
     async def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
-        """Sends a UserEvent to all members, including us. With `coalesce`, agents may skip it for a newer one."""
-        self._engine.call("send", name, payload, number=coalesce)
+        """Sends a UserEvent to all members, including us. With `coalesce`, agents may skip it for a newer one.
+
+        Callers that are faster than gossip wait for their turn, in the order of their calls.
+        """
+        async with self._sending:
+            while self._engine.call("held")[0]:
+                await asyncio.sleep(SEND_PAUSE)
+            self._engine.call("send", name, payload, number=coalesce)
         await asyncio.sleep(0)  # a loop of sends must not starve the readers
 
     async def query(self, name: str, payload: Data = b"", *, nodes: str | Iterable[str] | None = None,

@@ -336,7 +336,7 @@ static int decode_key(struct br_options *options, char *why)
     return error == 0 ? 0 : REFUSE(options->encrypt, error, "Invalid encryption key: %s" KEY_ADVICE, why);
 }
 
-/* Fills `config` from -profile, -detector and -heartbeat. */
+/* Fills `config` from -profile, -detector, -packet-size and -heartbeat. */
 static int read_timings(const struct br_options *options, struct bruit_config *config, char *why)
 {
     if (strcmp(options->profile, "lan") == 0)
@@ -353,6 +353,10 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     else if (strcmp(options->detector, "swim") != 0)
         return REFUSE(options->detector, BRUIT_EINVAL, "Unknown detector: %.60s: write swim or heartbeat",
                       options->detector);
+    if (options->packet_size < 1152 || options->packet_size > 65507)
+        return REFUSE(&options->packet_size, BRUIT_EINVAL,
+                      "Invalid packet size: write 1152 to 65507; the agent finds a smaller one by itself");
+    config->packet_size_max = (uint32_t)options->packet_size;
     int error = 0;
     for (size_t i = 0; i < options->heartbeat.count && error == 0; i++) {
         const char *pair = options->heartbeat.items[i];

@@ -134,6 +134,9 @@ static const struct br_option table[] = {
          "The name of this member, unique in the cluster. Default: the host name."),
     PAIRS("node-meta", node_meta, "key=value", "node_meta",
           "Metadata of this node in the catalogue of services; may be repeated. key:value works too."),
+    FLAG("packet-size", BR_FLAG_INT, packet_size, "bytes", "1400", "packet_size",
+         "The largest datagram to send, from 1152: the network's MTU less 60. The agent lowers it by itself "
+         "when large datagrams vanish."),
     FLAG("profile", BR_FLAG_TEXT, profile, "lan|wan|local", "lan", "profile",
          "Set all timings for this kind of network. Default: lan."),
     FLAG("protocol", BR_FLAG_INT, protocol, "5", "5", "protocol",

@@ -43,6 +43,7 @@ struct br_options {
         *statsite_addr, *statsd_addr, *detector, *generation_file, *log_file, *kv_memory, *kv_rate;
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
     struct br_config_files files;
+    int64_t packet_size;
     int64_t protocol, retry_max, query_response_size_limit, query_size_limit, user_event_size_limit;
     bruit_time retry_interval, broadcast_timeout, reconnect_interval, reconnect_timeout, tombstone_timeout,
         handler_timeout;

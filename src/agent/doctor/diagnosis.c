@@ -85,6 +85,15 @@ void br_diagnose_join(struct br_diagnosis *diagnosis, struct br_reply stats)
                          BR_PRINT_BYTES(error));
 }
 
+void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    struct bruit_bytes size = br_reply_text(br_reply_field(stats, "network"), "packet_size");
+    struct bruit_bytes size_max = br_reply_text(br_reply_field(stats, "network"), "packet_size_max");
+    if (size.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_MTU, "%.*s bytes arrive, %.*s do not", BR_PRINT_BYTES(size),
+                         BR_PRINT_BYTES(size_max));
+}
+
 /*
  * An agent that missed a key change sees all others as failed or as strangers. The advice for those findings would
  * send the user to healthy members, so one finding about this agent replaces them.

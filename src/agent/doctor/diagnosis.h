@@ -23,6 +23,7 @@ enum br_fault {
     BR_FAULT_SILENT,
     BR_FAULT_ONE_WAY_OUT,
     BR_FAULT_ONE_WAY_IN,
+    BR_FAULT_MTU,
     BR_FAULT_NAMES,
     BR_FAULT_DISK,
     BR_FAULT_STORE_FULL,
@@ -85,8 +86,9 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 /* The number of different faults found so far. */
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis);
 
-/* These evaluate the answers to `stats`, to `why` for all members, and to `kv-stat`. */
+/* These evaluate the answers to `stats` (the first two), to `why` for all members, and to `kv-stat`. */
 void br_diagnose_join(struct br_diagnosis *diagnosis, struct br_reply stats);
+void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
 

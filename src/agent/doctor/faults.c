@@ -46,7 +46,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                           "Check the network of this host, and run `bruit doctor` on another one."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
-         "Datagrams from or to this host are dropped. Members seem to fail and return, and events get lost.",
+         "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; failures are known late.",
          LET_UDP_THROUGH},
     [BR_FAULT_ADDRESS] =
         {"address", "it returns again and again, but nobody answers at this address",
@@ -54,7 +54,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Start it with -advertise=ADDRESS, the address at which other hosts reach it."},
     [BR_FAULT_NO_UDP] =
         {"no-udp", "no answer by UDP, but TCP works",
-         "Datagrams are dropped on the way. The member seems to fail and return, and misses events and queries.",
+         "Datagrams are dropped on the way. The member may seem to fail and return; events and writes take TCP.",
          LET_UDP_THROUGH},
     [BR_FAULT_SILENT] =
         {"silent", "listed as alive, but does not answer at all",
@@ -64,6 +64,11 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                               ONE_WAY, "Check routes and firewalls for UDP from this host to that one."},
     [BR_FAULT_ONE_WAY_IN] = {"one-way-in", "UDP from it to this agent gets lost, but others receive its UDP",
                              ONE_WAY, "Check routes and firewalls for UDP from that host to this one."},
+    [BR_FAULT_MTU] =
+        {"mtu", "the network drops large datagrams",
+         "Its MTU is small and it drops fragments, as many overlays do. This agent now sends smaller datagrams; Serf "
+         "agents and older releases lose events.",
+         "Let IP fragments through, or start all agents with -packet-size set to the MTU less 60."},
     [BR_FAULT_NAMES] = {"name-conflict", "two agents have this name",
                         "The second agent is refused, or one of them has to stop.",
                         "Give each agent its own name with -node. Cloned machines often share one."},

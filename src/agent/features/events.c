@@ -7,23 +7,16 @@
 
 #include "agent/events/coalesce.h"
 #include "base/time.h"
-#include "engine/backlog.h"
 
-/*
- * Gossip sends the newest events first, and members ignore an event that is 512 behind the newest. So after this many
- * events during one backlog, senders wait for their answer until the backlog is gone.
- */
-#define BURST_MAX 128
 #define BACKLOG_POLL (2 * BRUIT_MILLISECOND)
 
-#define OVERLOADED "The event is queued, but members may miss it: gossip cannot keep up; send fewer events"
+#define OVERLOADED "The event was not sent: gossip cannot keep up; try again later, or send fewer events"
 
 struct events {
     struct br_coalescer members;
     struct br_user_coalescer users;
     uv_timer_t flush_timer, backlog_timer;
-    size_t burst;              /* events sent since gossip last had no backlog */
-    struct br_calls throttled; /* `id` is the time at which the wait fails */
+    struct br_calls throttled; /* senders of held events; `id` is the time at which they are answered anyway */
 };
 
 struct event_args {
@@ -83,17 +76,15 @@ static void route_event(struct br_agent *agent, const struct bruit_event *event)
         br_agent_ensure_timer(agent, &events->flush_timer, on_flush_timer, BR_COALESCE_QUIET);
 }
 
-/* Answers the throttled senders: all once the backlog is gone, and with an error those that have waited too long. */
+/* Answers the throttled senders once no event is held, or after their time: the engine sends a held event in any case. */
 static void on_backlog_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct events *events = br_feature_state(agent, &br_feature_events);
-    bool has_backlog = br_engine_has_backlog(agent->engine);
+    bool has_backlog = bruit_event_held(agent->engine) > 0;
     while (events->throttled.first != NULL &&
            (!has_backlog || events->throttled.first->id <= br_agent_now(agent)))
-        br_call_finish(events->throttled.first, has_backlog ? OVERLOADED : NULL, NULL);
-    if (!has_backlog)
-        events->burst = 0;
+        br_call_finish(events->throttled.first, NULL, NULL);
     if (events->throttled.count > 0)
         br_agent_start_timer(agent, timer, on_backlog_timer, BACKLOG_POLL);
 }
@@ -104,13 +95,11 @@ static const char *execute_event(struct br_request *request)
     const struct event_args *args = request->args;
     struct br_agent *agent = request->agent;
     struct events *events = request->state;
-    if (!br_engine_has_backlog(agent->engine))
-        events->burst = 0;
     BR_LOG(agent, DEBUG, "Requesting user event send: %s. Coalesced: %s. Payload: \"%s\"",
            BR_ESCAPED(args->name), args->coalesce ? "true" : "false", BR_ESCAPED(args->payload));
     int error =
         bruit_user_event(agent->engine, args->name, args->payload, args->coalesce, br_agent_now(agent));
-    if (error == 0 && ++events->burst >= BURST_MAX) {
+    if (error == 0 && bruit_event_held(agent->engine) > 0) {
         bruit_time deadline = br_time_add(br_agent_now(agent), agent->options.broadcast_timeout);
         br_call_open(request, &events->throttled, BR_CALL_BLOCKING, deadline);
         br_agent_ensure_timer(agent, &events->backlog_timer, on_backlog_timer, BACKLOG_POLL);
@@ -118,7 +107,7 @@ static const char *execute_event(struct br_request *request)
     if (error == 0)
         return NULL;
     if (bruit_user_event_check(agent->engine, args->name, args->payload, request->why, BR_WHY_MAX) == 0)
-        br_request_error(request, "%s", br_agent_strerror(error));
+        br_request_error(request, "%s", error == BRUIT_EBUSY ? OVERLOADED : br_agent_strerror(error));
     BR_LOG(agent, WARN, "failed to send user event: %s", request->why);
     return request->why;
 }

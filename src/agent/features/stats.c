@@ -117,6 +117,16 @@ static void write_drop_stats(struct br_blob *out, const struct bruit_stats *stat
             br_rpc_write_decimal(out, bruit_drop_name((enum bruit_drop)i), stats->drops[i]);
 }
 
+/* Writes the map "network", while the network drops datagrams of the configured size. */
+static void write_network_stats(struct br_blob *out, const struct br_agent *agent, const struct bruit_stats *stats)
+{
+    if (stats->packet_size >= (uint64_t)agent->options.packet_size)
+        return;
+    br_pack_map(out, "network", 2);
+    br_rpc_write_decimal(out, "packet_size", stats->packet_size);
+    br_rpc_write_decimal(out, "packet_size_max", (uint64_t)agent->options.packet_size);
+}
+
 /* `stats`: answers with all maps. */
 static const char *execute_stats(struct br_request *request)
 {
@@ -130,6 +140,7 @@ static const char *execute_stats(struct br_request *request)
     write_drop_stats(out, &stats);
     write_handler_stats(out, &agent->options.scripts);
     br_join_write_stats(agent, out);
+    write_network_stats(out, agent, &stats);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);
     write_serf_stats(out, agent, &stats);

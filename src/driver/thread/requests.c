@@ -16,7 +16,11 @@ static bruit_time module_timeout(bruit_time timeout)
 
 /* ---- events and responses ---- */
 
+/* Gossip takes some events every 5 s however busy it is, so only a crowd of senders waits this long. */
+#define SEND_TIMEOUT (60 * BRUIT_SECOND)
+
 struct message {
+    struct bruit_thread *thread;
     const char *name;
     uint64_t handle;
     struct bruit_bytes payload;
@@ -28,10 +32,32 @@ static int send_event(void *context, struct bruit_engine *engine, bruit_time now
     return bruit_user_event(engine, bruit_text(message->name), message->payload, false, now);
 }
 
+static int send_or_wait(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    return bruit_event_held(engine) > 0 ? BR_THREAD_WAITS : send_event(context, engine, now);
+}
+
+/* The engine reports each held event when it sends it. */
+static int send_when_released(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    const struct message *message = context;
+    if (event->type != BRUIT_EVENT_USER)
+        return BR_THREAD_WAITS;
+    return send_or_wait(context, engine, bruit_uv_now(message->thread->uv));
+}
+
 int bruit_thread_send(struct bruit_thread *thread, const char *name, struct bruit_bytes payload)
 {
     BR_ASSERT(name != NULL);
-    return bruit_thread_call(thread, send_event, &(struct message){.name = name, .payload = payload});
+    struct message message = {.thread = thread, .name = name, .payload = payload};
+    if (br_thread_is_current(thread))
+        return bruit_thread_call(thread, send_event, &message);
+    struct br_thread_call call = {.start = send_or_wait,
+                                  .on_event = send_when_released,
+                                  .context = &message,
+                                  .may_wait = true,
+                                  .timeout = SEND_TIMEOUT};
+    return br_thread_call_run(thread, &call);
 }
 
 static int send_response(void *context, struct bruit_engine *engine, bruit_time now)

@@ -6,14 +6,17 @@
  * that way is given to the program but not passed on, since the other members make exchanges, too. If its message
  * arrives afterwards, we pass that on: our successor on the ring relies on us for it.
  *
- * There are no timers. Events are remembered in the form in which they are written into an exchange.
+ * Our own events pass through the outbox (outbox.h), which has the only timer. Events are remembered in the form in
+ * which they are written into an exchange.
  */
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "base/time.h"
 #include "codec/serf.h"
 #include "module/host.h"
 #include "module/serf/lamport.h"
+#include "module/serf/outbox.h"
 #include "module/serf/parts.h"
 #include "module/serf/recent.h"
 #include "module/broadcast_log.h"
@@ -26,12 +29,26 @@
 /* What the encoding of an event adds at most: type byte, four keys, a time of 9 bytes, two headers of 5. */
 #define OVERHEAD_MAX 64
 
+/* When there was no memory to send a held event. Nothing special about the number. */
+#define SEND_AGAIN (100 * BRUIT_MILLISECOND)
+
+/* Broadcasts are grouped by the clock at which they were queued, a quarter of the remembered times in each group. */
+#define AGE_SPAN (BR_RECALL_TIMES / 4)
+#define AGE_GROUPS 3
+
 struct events {
     struct bruit_host *host;
     const struct br_tracer *tracer;
     struct br_lamport clock;
     struct br_recall recall;
     struct br_told told;
+    struct br_outbox outbox;
+    struct age_group {
+        uint64_t number;   /* the clock divided by AGE_SPAN */
+        bruit_handle last; /* 0: none */
+    } ages[AGE_GROUPS];
+    bruit_time release_at; /* of held events */
+    bool delays_leave;
     uint64_t min_time; /* events before it are old, whatever the ring says */
     uint32_t size_limit;
 };
@@ -101,11 +118,26 @@ static uint32_t newest_of(const struct events *e, uint64_t ltime)
     return br_recall_find(&e->recall, ltime)->count - 1;
 }
 
+/*
+ * In a long burst, the last transmissions of an event can wait behind the first ones of newer events until members
+ * would refuse it as old, and log that. So they are cancelled.
+ */
+static void cancel_old_broadcasts(struct events *e, bruit_handle newest)
+{
+    uint64_t number = e->clock.time / AGE_SPAN;
+    struct age_group *group = &e->ages[number % AGE_GROUPS];
+    if (group->number != number && group->last != 0)
+        br_host_cancel_in_order(e->host, ORDER, group->last);
+    *group = (struct age_group){number, newest};
+}
+
 static bruit_handle broadcast_event(struct events *e, uint64_t ltime, uint32_t index,
                                     struct bruit_bytes message)
 {
     bruit_handle handle = bruit_host_broadcast(e->host, message, ORDER);
     br_told_add(&e->told, ltime, index, handle);
+    if (handle != 0)
+        cancel_old_broadcasts(e, handle);
     return handle;
 }
 
@@ -220,11 +252,19 @@ int bruit_user_event_check(const struct bruit_engine *engine, struct bruit_bytes
     return 0;
 }
 
-/* If there is no memory to broadcast it, it still spreads with state exchanges. */
-static int send_event(struct events *e, const struct br_serf_event *event)
+static bool is_alone(const struct events *e)
+{
+    return bruit_member_alive_count(bruit_host_engine(e->host)) < 2;
+}
+
+/* Gives the event our time. If there is no memory to broadcast it, it still spreads with state exchanges. */
+static int send_event(struct events *e, struct br_serf_event *event)
 {
     uint8_t buffer[BRUIT_USER_EVENT_SIZE_MAX + OVERHEAD_MAX];
     struct br_writer w;
+    if (e->clock.time == UINT64_MAX)
+        return BRUIT_EFULL;
+    event->ltime = e->clock.time;
     br_writer_init(&w, buffer, sizeof buffer);
     br_serf_event_encode(&w, event);
     BR_ASSERT(!w.failed);
@@ -234,11 +274,13 @@ static int send_event(struct events *e, const struct br_serf_event *event)
     br_lamport_increment(&e->clock);
     tell(e, event, false);
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
-    if (bruit_member_alive_count(bruit_host_engine(e->host)) < 2)
+    if (is_alone(e))
         return 0;
-    return broadcast_event(e, event->ltime, newest_of(e, event->ltime), br_writer_bytes(&w)) == 0
-               ? BRUIT_ENOMEM
-               : 0;
+    bruit_handle handle = broadcast_event(e, event->ltime, newest_of(e, event->ltime), br_writer_bytes(&w));
+    if (handle == 0)
+        return BRUIT_ENOMEM;
+    br_outbox_sent(&e->outbox, handle, event->ltime, br_writer_size(&w), bruit_host_now(e->host));
+    return 0;
 }
 
 int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struct bruit_bytes payload,
@@ -251,10 +293,86 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
     int status = bruit_user_event_check(engine, name, payload, NULL, 0);
     if (status != 0)
         return status;
-    if (e->clock.time == UINT64_MAX)
-        return BRUIT_EFULL;
-    return send_event(e, &(struct br_serf_event){
-                             .ltime = e->clock.time, .name = name, .payload = payload, .coalesce = coalesce});
+    struct br_serf_event event = {.name = name, .payload = payload, .coalesce = coalesce};
+    if (br_outbox_held(&e->outbox) == 0 && br_outbox_is_open(&e->outbox, e->clock.time))
+        return send_event(e, &event);
+    return br_outbox_hold(&e->outbox, &event);
+}
+
+/* ------------------------------------------------------------------ held events */
+
+static void release_held(struct events *e)
+{
+    struct br_serf_event event;
+    while (br_outbox_is_open(&e->outbox, e->clock.time) && br_outbox_first(&e->outbox, &event)) {
+        uint64_t ltime = e->clock.time;
+        int status = send_event(e, &event);
+        if (status == BRUIT_ENOMEM && e->clock.time == ltime) {
+            e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
+            return;
+        }
+        if (e->clock.time == ltime) {
+            BR_TRACE(e->tracer, event_refused, .name = event.name, .ltime = ltime, .why = bruit_strerror(status));
+            br_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
+        }
+        br_outbox_pop(&e->outbox);
+    }
+}
+
+/* The timer does the work, because the hooks that call this must not queue broadcasts or change members. */
+static void release_soon(struct events *e)
+{
+    if (br_outbox_held(&e->outbox) > 0 ? br_outbox_is_open(&e->outbox, e->clock.time) : e->delays_leave)
+        e->release_at = bruit_host_now(e->host);
+}
+
+static void event_on_broadcast_done(void *self, bruit_handle handle, int status)
+{
+    struct events *e = self;
+    (void)status; /* given up is as far as it will go */
+    br_outbox_done(&e->outbox, handle);
+    release_soon(e);
+}
+
+static void event_on_member(void *self, bruit_node node, uint32_t changes)
+{
+    struct events *e = self;
+    uint32_t held = br_outbox_held(&e->outbox);
+    if (!(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
+        return;
+    if (held > 0 && node == bruit_member_self(bruit_host_engine(e->host))) {
+        BR_TRACE(e->tracer, events_unsent, .count = held);
+        br_host_leave_failed(e->host);
+    }
+    if (is_alone(e)) { /* no broadcast ends while nobody can receive it */
+        br_outbox_expire(&e->outbox, BRUIT_NEVER);
+        release_soon(e);
+    }
+}
+
+static bool event_on_leave(void *self)
+{
+    struct events *e = self;
+    e->delays_leave = !br_outbox_is_empty(&e->outbox);
+    return e->delays_leave;
+}
+
+static bruit_time event_deadline(const void *self)
+{
+    const struct events *e = self;
+    return br_time_min(e->release_at, br_outbox_deadline(&e->outbox));
+}
+
+static void event_on_time(void *self)
+{
+    struct events *e = self;
+    e->release_at = BRUIT_NEVER;
+    br_outbox_expire(&e->outbox, bruit_host_now(e->host));
+    release_held(e);
+    if (e->delays_leave && br_outbox_is_empty(&e->outbox)) {
+        e->delays_leave = false;
+        bruit_host_leave_ready(e->host);
+    }
 }
 
 /* ------------------------------------------------------------------ push/pull */
@@ -349,6 +467,8 @@ static int event_init(void *self, struct bruit_host *host)
     e->host = host;
     e->tracer = br_host_tracer(host);
     e->size_limit = options.size_limit;
+    e->release_at = BRUIT_NEVER;
+    br_outbox_init(&e->outbox, br_host_alloc(host));
     br_lamport_init(&e->clock);
     br_recall_init(&e->recall, br_host_alloc(host), options.memory_max);
     return 0;
@@ -357,6 +477,7 @@ static int event_init(void *self, struct bruit_host *host)
 static void event_fini(void *self)
 {
     struct events *e = self;
+    br_outbox_fini(&e->outbox);
     br_recall_fini(&e->recall);
 }
 
@@ -374,6 +495,11 @@ const struct bruit_module bruit_event_module = {
     .init = event_init,
     .fini = event_fini,
     .on_message = event_on_message,
+    .on_member = event_on_member,
+    .on_broadcast_done = event_on_broadcast_done,
+    .deadline = event_deadline,
+    .on_time = event_on_time,
+    .on_leave = event_on_leave,
     .export_section = event_export_section,
     .merge_sections = event_merge_sections,
 };
@@ -396,7 +522,13 @@ uint64_t bruit_event_time(const struct bruit_engine *engine)
 size_t bruit_event_queued(const struct bruit_engine *engine)
 {
     const struct events *e = events_of(engine);
-    return e == NULL ? 0 : bruit_host_queued(e->host, ORDER);
+    return e == NULL ? 0 : bruit_host_queued(e->host, ORDER) + br_outbox_held(&e->outbox);
+}
+
+size_t bruit_event_held(const struct bruit_engine *engine)
+{
+    const struct events *e = events_of(engine);
+    return e == NULL ? 0 : br_outbox_held(&e->outbox);
 }
 
 void bruit_event_witness(struct bruit_engine *engine, uint64_t seen)

@@ -3,41 +3,41 @@
 
 #include <sys/wait.h>
 
-static bool has_backlog;
+static size_t held;
 
-bool __wrap_br_engine_has_backlog(const struct bruit_engine *engine);
+size_t __wrap_bruit_event_held(const struct bruit_engine *engine);
 
-bool __wrap_br_engine_has_backlog(const struct bruit_engine *engine)
+size_t __wrap_bruit_event_held(const struct bruit_engine *engine)
 {
     (void)engine;
-    return has_backlog;
+    return held;
 }
 
-/* Sends events during a backlog, up to the one whose answer is held back. */
-static void send_burst(struct client *client)
+/* Sends an event that the engine holds, so that its answer is held back. */
+static void send_held(struct client *client, uint64_t seq)
 {
-    has_backlog = true;
-    for (uint64_t seq = 1; seq <= 128; seq++)
-        command(client, "event", seq, "Name", "e");
-    for (uint64_t seq = 1; seq < 128; seq++)
-        expect_header(client, seq, "");
-    assert_non_null(blocking_call());
+    held = 0;
+    command(client, "event", seq, "Name", "e");
+    expect_header(client, seq, "");
+    held = 1;
+    command(client, "event", seq + 1, "Name", "e");
+    while (blocking_call() == NULL)
+        turn();
 }
 
-/* The sender goes on when gossip has caught up, and gets an error when it has not within the broadcast timeout. */
-static void test_fast_sender_waits_and_learns_of_overload(void **state)
+/* The sender goes on when gossip has caught up, or after the broadcast timeout. The engine has its event by then. */
+static void test_fast_sender_waits(void **state)
 {
     (void)state;
     start("");
     struct client client = open_client(0);
     handshake(&client);
-    send_burst(&client);
-    has_backlog = false;
-    expect_header(&client, 128, "");
-    send_burst(&client);
+    send_held(&client, 1);
+    held = 0;
+    expect_header(&client, 2, "");
+    send_held(&client, 3);
     f.now += f.agent.options.broadcast_timeout;
-    expect_header(&client, 128,
-                  "The event is queued, but members may miss it: gossip cannot keep up; send fewer events");
+    expect_header(&client, 4, "");
     close_client(&client);
 }
 
@@ -59,7 +59,7 @@ static void test_exit_status_of_a_child_survives_the_stop(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_fast_sender_waits_and_learns_of_overload, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_fast_sender_waits, setup, teardown),
         cmocka_unit_test_setup_teardown(test_exit_status_of_a_child_survives_the_stop, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -101,6 +101,20 @@ static void test_members_share_tags_events_and_queries_and_leave(void **state)
     bruit_thread_free(a.member);
 }
 
+/* More than the engine holds for gossip, so the sender has to wait. */
+static void test_every_event_of_a_burst_arrives(void **state)
+{
+    struct program a = {0}, b = {0};
+    (void)state;
+    start_pair(&a, &b);
+    for (int i = 0; i < 2000; i++)
+        assert_int_equal(bruit_thread_send(a.member, "", bruit_text("burst")), 0);
+    for (uint64_t start = uv_hrtime(); b.user_events < 2000; uv_sleep(2))
+        assert_true(uv_hrtime() - start < PATIENCE);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
 /* Counts in `result` the keys whose write and delete the other member holds when the call returns. */
 static void write_keys(void *context)
 {
@@ -266,6 +280,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_share_tags_events_and_queries_and_leave),
+        cmocka_unit_test(test_every_event_of_a_burst_arrives),
         cmocka_unit_test(test_many_threads_wait_for_their_own_writes),
         cmocka_unit_test(test_a_join_returns_with_the_state),
         cmocka_unit_test(test_calls_end_at_their_timeout),

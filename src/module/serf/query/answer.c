@@ -168,7 +168,7 @@ static int send_relays(struct br_queries *q, const struct asked *asked, struct b
     for (uint32_t i = 0; i < count; i++) {
         struct bruit_member member;
         if (bruit_member_get(br_query_engine(q), picks[i], &member) == 0)
-            (void)bruit_host_send(q->host, &member.addr, relay); /* the direct way counts */
+            (void)br_host_send_datagram(q->host, &member.addr, relay); /* the direct way counts */
     }
     return 0;
 }
@@ -208,7 +208,10 @@ static void send_ack(struct br_queries *q, const struct asked *asked, struct bru
     br_writer_init(&w, buffer, sizeof buffer);
     write_response(q, &w, asked, BR_SERF_RESPONSE_ACK, br_bytes(NULL, 0));
     BR_ASSERT(!w.failed);
-    int status = bruit_host_send(q->host, &asked->addr, br_writer_bytes(&w));
+    /* `reachability` and `doctor` use this query to find out whether datagrams arrive. */
+    int status = br_bytes_equal(name, br_bytes_text(BR_QUERY_INTERNAL "ping"))
+                     ? br_host_send_datagram(q->host, &asked->addr, br_writer_bytes(&w))
+                     : bruit_host_send(q->host, &asked->addr, br_writer_bytes(&w));
     if (status == 0)
         status = relay(q, asked, br_writer_bytes(&w));
     if (status != 0)

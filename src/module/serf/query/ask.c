@@ -23,6 +23,13 @@
 /* The most steps for finding out which members pass the filters of a query of ours: about 0.1 s. */
 #define EXPECT_BUDGET 20000000
 
+/*
+ * Gossip sends the newest queries first, and members refuse one that is 512 behind the newest. So only so many of ours
+ * are accepted until the queue is short again, even if they end at once.
+ */
+#define BURST_MAX 384
+#define BURST_QUEUED_MIN 16
+
 /* When there was no memory for the event that ends a query. Nothing special about the number. */
 #define TELL_AGAIN (100 * BRUIT_MILLISECOND)
 
@@ -124,7 +131,7 @@ static void send_to_each(struct br_queries *q, struct bruit_bytes message)
     struct bruit_member member;
     for (bruit_node node = 0; (node = br_host_next_live(q->host, node, &member)) != 0;)
         if (!member.is_self)
-            (void)bruit_host_send(q->host, &member.addr, message);
+            (void)br_host_send_datagram(q->host, &member.addr, message);
 }
 
 static int launch(struct br_queries *q, struct br_collector *c, const struct bruit_query_params *p,
@@ -201,7 +208,9 @@ static int start(struct br_queries *q, const struct bruit_query_params *p, uint3
     if (p->name.size > UINT16_MAX || p->payload.size > UINT16_MAX || p->node_count > UINT16_MAX ||
         p->tag_count > UINT16_MAX)
         return BRUIT_ETOOBIG;
-    if (q->running.count >= q->options.running_max)
+    if (bruit_host_queued(q->host, BR_QUERY_ORDER) < BURST_QUEUED_MIN)
+        q->burst = 0;
+    if (q->running.count >= q->options.running_max || q->burst >= BURST_MAX)
         return BRUIT_EBUSY;
     if (q->clock.time == UINT64_MAX)
         return BRUIT_EFULL;
@@ -213,6 +222,7 @@ static int start(struct br_queries *q, const struct bruit_query_params *p, uint3
         return BRUIT_ENOMEM;
     int status = start_with(q, p, asker, space, size, request);
     (void)bruit_host_resize(q->host, space, 4 * size, 0);
+    q->burst += status == 0;
     return status;
 }
 

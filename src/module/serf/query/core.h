@@ -36,6 +36,7 @@ struct br_queries {
     struct br_collectors running; /* queries of ours */
     struct br_recall recall;      /* the numbers of the queries that came lately */
     struct br_told told;
+    uint32_t burst;                       /* our queries since the queue of gossip was last short */
     uint64_t min_time;                    /* queries before this time are refused */
     struct br_ring asked;                 /* struct asked: the queries that may still be answered */
     uint64_t asked_first;                 /* handle of its first item */

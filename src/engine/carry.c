@@ -1,0 +1,146 @@
+/*
+ * Chooses between datagrams and the courier for the messages of modules, and finds streams for the courier and for the
+ * greetings of spread/path.
+ */
+#include "base/check.h"
+#include "base/time.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+
+/* The courier leaves the other streams of modules to the modules. */
+#define COURIER_STREAMS_MAX (BRUIT_MODULE_STREAMS_MAX * 3 / 4)
+
+/* The prober's sequence numbers are even, so it ignores the result. */
+#define GREETING_SEQ 1
+
+size_t br_carry_room(const struct bruit_engine *engine)
+{
+    size_t budget = br_packet_budget(&engine->wire, engine->path.size);
+    BR_ASSERT_SLOW(budget > BR_BROADCAST_OVERHEAD);
+    return budget - BR_BROADCAST_OVERHEAD;
+}
+
+int br_carry_broadcast(struct bruit_engine *engine, struct bruit_bytes message, uint32_t order,
+                       uint8_t capability, bruit_handle *handle)
+{
+    bool fits = message.size <= br_carry_room(engine);
+    if (message.size > UINT16_MAX)
+        return BRUIT_ETOOBIG;
+    if (!fits || br_path_is_cut_off(&engine->path)) {
+        *handle = br_broadcast_new_handle(&engine->broadcast);
+        int status = br_courier_broadcast(&engine->courier, message, capability, NULL, *handle);
+        engine->has_courier_news = true;
+        if (status != BRUIT_ENOENT || !fits)
+            return status;
+    }
+    int status = br_broadcast_add(&engine->broadcast, message, order, handle);
+    if (status == 0 && br_path_has_silent(&engine->path)) {
+        (void)br_courier_broadcast(&engine->courier, message, capability, &engine->path, 0); /* syncs repair */
+        engine->has_courier_news = true;
+    }
+    return status;
+}
+
+static int queue_send(struct bruit_engine *engine, struct br_ring *sends, const struct bruit_addr *to,
+                      struct bruit_bytes message)
+{
+    int status = br_ring_reserve(sends, 1);
+    if (status != 0)
+        return status;
+    struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
+    if (copy == NULL)
+        return BRUIT_ENOMEM;
+    *(struct br_user_send *)br_ring_push(sends) = (struct br_user_send){*to, copy};
+    return 0;
+}
+
+int br_carry_datagram(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    if (message.size > br_carry_room(engine))
+        return br_carry_send(engine, to, message);
+    return queue_send(engine, &engine->user_sends, to, message);
+}
+
+int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    struct bruit_addr plain = br_addr_unmapped(to);
+    if (message.size <= br_carry_room(engine) && !br_path_is_silent(&engine->path, &plain))
+        return queue_send(engine, &engine->user_sends, to, message);
+    if (message.size > BRUIT_STREAM_MESSAGE_MAX)
+        return BRUIT_ETOOBIG;
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    if (br_addr_equal(&plain, &home))
+        return queue_send(engine, &engine->own_sends, &home, message);
+    engine->has_courier_news = true;
+    return br_courier_send(&engine->courier, &plain, message);
+}
+
+/* ---- life and time ---- */
+
+void br_carry_init(struct bruit_engine *engine)
+{
+    br_path_init(&engine->path, &engine->core, &engine->gossip.successors);
+    br_courier_init(&engine->courier, &engine->core);
+    br_ring_init(&engine->own_sends, &engine->core.alloc, sizeof(struct br_user_send), BR_USER_SENDS_MAX);
+}
+
+void br_carry_fini(struct bruit_engine *engine)
+{
+    for (struct br_user_send *s; (s = br_ring_front(&engine->own_sends)) != NULL; br_ring_pop(&engine->own_sends))
+        br_buf_drop(&engine->core.alloc, s->message);
+    br_ring_fini(&engine->own_sends);
+    br_courier_fini(&engine->courier);
+    br_path_fini(&engine->path);
+}
+
+bruit_time br_carry_deadline(const struct bruit_engine *engine)
+{
+    return br_ring_count(&engine->own_sends) > 0 ? engine->core.now : br_path_deadline(&engine->path);
+}
+
+/* What the modules send meanwhile waits for the next tick. */
+static void take_own_sends(struct bruit_engine *engine)
+{
+    for (uint32_t count = br_ring_count(&engine->own_sends); count > 0; count--) {
+        struct br_user_send send = *(struct br_user_send *)br_ring_front(&engine->own_sends);
+        br_ring_pop(&engine->own_sends);
+        br_hosts_user_message(engine, br_buf_bytes(send.message), &send.to);
+        br_buf_drop(&engine->core.alloc, send.message);
+    }
+}
+
+void br_carry_tick(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    take_own_sends(engine);
+    br_path_tick(&engine->path);
+    if (engine->path.has_lost) {
+        engine->path.has_lost = false;
+        br_engine_lossy(engine);
+        br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), core->now);
+    }
+    for (uint32_t slot; (slot = br_path_next_greeting(&engine->path)) != 0;) /* without memory: in the next round */
+        (void)br_stream_ping(engine, slot, GREETING_SEQ, br_time_add(core->now, core->config.stream_timeout));
+}
+
+/* A delivery whose receiver has all its streams in use must not hold up the others, so each gets its turn. */
+void br_carry_open_streams(struct bruit_engine *engine)
+{
+    struct br_courier *courier = &engine->courier;
+    if (!engine->has_courier_news && engine->streams.users >= engine->courier_streams)
+        return;
+    engine->has_courier_news = false;
+    for (uint32_t turns = br_ring_count(&courier->deliveries); turns > 0; turns--) {
+        const struct br_delivery *delivery = br_ring_front(&courier->deliveries);
+        if (br_courier_is_wanted(courier, delivery) &&
+            (engine->streams.users >= COURIER_STREAMS_MAX ||
+             br_stream_user(engine, &delivery->to, br_buf_bytes(delivery->message)) == BRUIT_EFULL)) {
+            br_courier_postpone(courier);
+            continue;
+        }
+        bruit_handle handle = br_courier_pop(courier);
+        if (handle != 0)
+            br_hosts_tell_done(engine, handle);
+    }
+    engine->courier_streams = engine->streams.users;
+}

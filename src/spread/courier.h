@@ -1,0 +1,53 @@
+/*
+ * The courier: carries over streams the messages of modules that datagrams cannot carry, because they are too long or
+ * the receiver is silent (path.h; docs/internals/decisions/0040-paths.md).
+ *
+ * A *delivery* is one message for one address. It waits here until the engine has a stream for it, and is tried once.
+ * A broadcast goes along the ring to every member up to the second one that has a courier too, and to two random
+ * members. So members of Serf and of older releases are served by the two before them, and one failure cuts off nobody.
+ */
+#ifndef BR_SPREAD_COURIER_H
+#define BR_SPREAD_COURIER_H
+
+#include "base/buf.h"
+#include "spread/path.h"
+
+/* A window of large events (module/serf/outbox.h) for each of 16,000 members that have no courier. */
+#define BR_COURIER_DELIVERIES_MAX 65536
+/* Of all waiting messages; each counts once, however many deliveries it has. */
+#define BR_COURIER_BYTES_MAX (8u << 20)
+
+struct br_delivery {
+    struct br_buf *message;
+    uint64_t handle; /* of the broadcast, or 0 */
+    struct bruit_addr to;
+    uint32_t slot; /* of a broadcast's receiver; 0: a direct message */
+};
+
+struct br_courier {
+    struct br_core *core;
+    struct br_rng rng;
+    struct br_ring deliveries; /* struct br_delivery */
+    size_t bytes;
+};
+
+void br_courier_init(struct br_courier *courier, struct br_core *core);
+void br_courier_fini(struct br_courier *courier);
+
+/* These copy the message. They return 0, BRUIT_EFULL or BRUIT_ENOMEM; after an error nothing is queued. */
+int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, struct bruit_bytes message);
+/*
+ * With a `capability`, only its peers count as members. With `only_silent`, datagrams serve the other members.
+ * BRUIT_ENOENT: there is nobody to tell.
+ */
+int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message, uint8_t capability,
+                         const struct br_path *only_silent, uint64_t handle);
+
+/* Is the receiver still worth a stream? */
+bool br_courier_is_wanted(const struct br_courier *courier, const struct br_delivery *delivery);
+/* Moves the first delivery to the end. */
+void br_courier_postpone(struct br_courier *courier);
+/* Ends the first delivery. Returns the handle of its broadcast if it was the last one of it, otherwise 0. */
+uint64_t br_courier_pop(struct br_courier *courier);
+
+#endif
