@@ -457,8 +457,14 @@ static void act_sync(struct world *w, struct br_reader *in)
     size_t at = pick_stream(w, in);
     uint8_t flags = take(in);
     br_writer_init(&writer, message, sizeof message);
-    br_pushpull_header_encode(&writer,
-                              &(struct br_pushpull_header){.nodes = flags & 7, .join = (flags & 8) != 0});
+    uint8_t sums[16] = {0};
+    size_t sums_size =
+        flags & 128 ? 1 + take(in) % sizeof sums : 0; /* of a partial sync; most sizes are invalid */
+    for (size_t i = 0; i < sums_size; i++)
+        sums[i] = take(in);
+    br_pushpull_header_encode(&writer, &(struct br_pushpull_header){.nodes = flags & 7,
+                                                                    .join = (flags & 8) != 0,
+                                                                    .sums = br_bytes(sums, sums_size)});
     for (int i = 0; i < (flags & 7); i++) {
         struct br_entry entry = {.state = take(in) % 5};
         entry.alive = take_alive(in, &addr);

@@ -17,6 +17,7 @@ struct wire_header {
     int64_t nodes;
     int64_t user_state_size;
     bool join;
+    struct bruit_bytes sums;
     struct bruit_bytes capabilities;
     struct bruit_bytes lives;
     struct bruit_bytes datacenter;
@@ -28,6 +29,7 @@ static const struct br_mp_field header_fields[] = {
     BR_MP_FIELD(struct wire_header, join, "Join", BR_MP_FLAG, 2, false),
     BR_MP_FIELD(struct wire_header, lives, "Life", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, nodes, "Nodes", BR_MP_I64, 0, false),
+    BR_MP_FIELD(struct wire_header, sums, "Sums", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, user_state_size, "UserStateLen", BR_MP_I64, 1, false),
 };
 
@@ -42,6 +44,7 @@ static int decode_header(struct br_pushpull_header *out, struct bruit_bytes byte
         return BRUIT_ETOOBIG;
     out->nodes = (uint32_t)wire.nodes;
     out->user_state_size = (uint32_t)wire.user_state_size;
+    out->sums = wire.sums;
     out->join = wire.join;
     out->capabilities = wire.capabilities;
     out->lives = wire.lives;
@@ -52,6 +55,7 @@ static int decode_header(struct br_pushpull_header *out, struct bruit_bytes byte
 void br_pushpull_header_encode(struct br_writer *w, const struct br_pushpull_header *header)
 {
     struct wire_header wire = {.nodes = header->nodes,
+                               .sums = header->sums,
                                .user_state_size = header->user_state_size,
                                .join = header->join,
                                .capabilities = header->capabilities,

@@ -39,6 +39,8 @@ struct br_pushpull_header {
     struct bruit_bytes lives; /* the same for "Life", with four bytes for each entry */
     /* bruit's own key, "Datacenter": engine/datacenter.c; left out when empty. Borrowed likewise. */
     struct bruit_bytes datacenter;
+    /* bruit's own key, "Sums": spread/partial.h; left out when empty. Borrowed likewise. */
+    struct bruit_bytes sums;
 };
 
 /* One member of the sender's table: what an alive says, and the state. */

@@ -207,7 +207,7 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record)
 
 /* All that can fail, before anything changes: the identity's record, room in the view, and the rumour. */
 static int prepare_alive(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive,
-                         uint32_t *record)
+                         enum br_join_kind kind, uint32_t *record)
 {
     struct br_core *core = &engine->core;
     *record = br_roster_intern(core->roster, alive);
@@ -215,7 +215,7 @@ static int prepare_alive(struct bruit_engine *engine, uint32_t slot, const struc
         return BRUIT_ENOMEM;
     int status = slot == 0 ? br_view_reserve(&core->view, *record) : 0;
     if (status == 0)
-        status = slot == 0 ? br_gossip_join(&engine->gossip, *record, alive->incarnation, core->now)
+        status = slot == 0 ? br_joins_gossip(engine, kind, *record, alive->incarnation)
                            : br_gossip_alive(&engine->gossip, *record, alive->incarnation, core->now);
     if (status != 0)
         br_roster_drop(core->roster, *record);
@@ -252,7 +252,8 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     BR_ASSERT_SLOW(alive->meta.size <= BRUIT_META_MAX);
     struct br_core *core = &engine->core;
     uint32_t record;
-    int status = prepare_alive(engine, slot, alive, &record);
+    enum br_join_kind kind = slot == 0 ? br_joins_classify(engine, alive) : BR_JOIN_PLAIN;
+    int status = prepare_alive(engine, slot, alive, kind, &record);
     if (status != 0)
         return status;
     if (slot != 0)
@@ -277,7 +278,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     br_sync_grant(&engine->sync, engine->gossip.saved_bytes);
     engine->gossip.saved_bytes = 0;
     if (changes & BRUIT_CHANGE_JOINED && !is_self(engine, slot))
-        br_sync_heard_join(&engine->sync, engine->is_repairing, core->now);
+        br_joins_repair(engine, kind);
     br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
     if (has_new_capabilities)

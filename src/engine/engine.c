@@ -88,6 +88,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_gossip_init(&engine->gossip, core, now);
     br_broadcast_init(&engine->broadcast, core);
     br_carry_init(engine);
+    br_partial_init(&engine->partial, core, &engine->gossip.successors);
     br_sync_init(&engine->sync, core, now);
     br_join_init(&engine->join, &core->alloc);
     br_seeds_init(engine);
@@ -115,6 +116,8 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     engine->has_document |= module->section_key_count > 0;
     engine->wants_payload |= module->ack_payload != NULL;
     engine->core.capabilities |= module->capability;
+    if (module->capability != 0 && engine->detector == &br_swim_detector)
+        engine->core.life |= BR_TRAIT_LINKS;
     return module->init == NULL ? 0 : module->init(state, host);
 }
 

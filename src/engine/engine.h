@@ -41,6 +41,7 @@
 #include "spread/digest.h"
 #include "spread/gossip.h"
 #include "spread/join.h"
+#include "spread/partial.h"
 #include "spread/sync.h"
 
 #include <bruit/engine.h>
@@ -140,6 +141,7 @@ struct bruit_engine {
     uint32_t courier_streams; /* streams.users after the courier's last turn; it has another when they are fewer */
     bool has_courier_news;    /* or when it has new deliveries */
     struct br_sync sync;
+    struct br_partial partial;
     struct br_join join;
     struct br_seeds seeds;
     struct br_datacenter datacenter;
@@ -170,6 +172,8 @@ struct bruit_engine {
     const struct bruit_addr *packet_from; /* of the datagram at hand, else NULL */
     bruit_time lossy_until;   /* a ping was not answered lately, so the network seems to lose packets */
     bool is_repairing;        /* a state is being merged that is not part of a join */
+    bool is_catching_up;      /* a state is being merged that has many more members than ours */
+    bool is_join_partial;     /* a partial sync follows the join at hand */
     bruit_time stalled_until; /* when the last stall was noticed; deadlines before it do not count again */
     /* When the log may be told again of a missing key, another detector, and a generation that is not believed. */
     bruit_time quiet_until;
@@ -205,6 +209,16 @@ void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot);
 /* ---- swim.c ---- */
 
 extern const struct br_detector br_swim_detector;
+
+/* ---- joins.c ---- */
+
+/* For the alive of a member that we did not know. */
+enum br_join_kind br_joins_classify(struct bruit_engine *engine, const struct br_alive *alive);
+/* As br_gossip_join(). */
+int br_joins_gossip(struct bruit_engine *engine, enum br_join_kind kind, uint32_t record,
+                    uint32_t incarnation);
+/* Plans the syncs that follow a join or a return, which is BR_JOIN_PLAIN. */
+void br_joins_repair(struct bruit_engine *engine, enum br_join_kind kind);
 
 /* ---- carry.c ---- */
 
@@ -323,6 +337,17 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
  */
 int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_header *header,
                       struct bruit_bytes body, struct br_versions *versions, bool active);
+
+/*
+ * Writes the message of a partial sync (spread/partial.h) with `sum_count` sums, as br_exchange_write() does. `theirs`
+ * and `addressee` are those of struct br_part.
+ */
+int br_exchange_write_part(struct bruit_engine *engine, uint32_t sum_count, struct bruit_bytes theirs,
+                           uint32_t addressee, struct br_buffer *out, struct bruit_bytes *message);
+/* The sums in the body of a push/pull that has been read to its end once; empty if it is no partial sync. */
+struct bruit_bytes br_exchange_sums(struct bruit_bytes body);
+/* The answer to the first stream of a partial sync has been merged: opens the second one if the views still differ. */
+void br_exchange_follow_up(struct bruit_engine *engine, uint32_t slot, struct bruit_bytes theirs);
 
 /* ---- store.c ---- */
 

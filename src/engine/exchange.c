@@ -15,14 +15,14 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
 {
     struct bruit_document document;
     int status = br_document_export(&document, engine, join);
-    size_t size = br_sync_size(&engine->core, document.size);
+    size_t size = br_sync_size(&engine->core, NULL, document.size);
     if (status == 0)
         status = br_buffer_reserve(out, &engine->core.alloc, size);
     if (status == 0) {
         uint8_t mark[BR_DATACENTER_MARK_MAX];
         struct br_writer w;
         br_writer_init(&w, out->data, size);
-        br_sync_write(&w, &engine->core, join, br_datacenter_mark(engine, mark),
+        br_sync_write(&w, &engine->core, NULL, join, br_datacenter_mark(engine, mark),
                       br_bytes(document.buffer.data, document.size));
         BR_ASSERT(!w.failed);
         *message = br_writer_bytes(&w);
@@ -30,6 +30,61 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
     }
     br_document_free(&document);
     return status;
+}
+
+static int write_sums(struct bruit_engine *engine, uint32_t count, struct br_buffer *out,
+                      struct bruit_bytes *sums)
+{
+    int status = br_buffer_reserve(out, &engine->core.alloc, (size_t)count * BR_SUM_SIZE);
+    if (status != 0)
+        return status;
+    br_sums_write(&engine->core.view, out->data, count);
+    *sums = br_bytes(out->data, (size_t)count * BR_SUM_SIZE);
+    return 0;
+}
+
+int br_exchange_write_part(struct bruit_engine *engine, uint32_t sum_count, struct bruit_bytes theirs,
+                           uint32_t addressee, struct br_buffer *out, struct bruit_bytes *message)
+{
+    struct br_buffer sums = {0};
+    struct br_part part = {.theirs = theirs, .addressee = addressee};
+    int status = write_sums(engine, sum_count, &sums, &part.ours);
+    size_t size = status != 0 ? 0 : br_sync_size(&engine->core, &part, 0);
+    if (status == 0)
+        status = br_buffer_reserve(out, &engine->core.alloc, size);
+    if (status == 0) {
+        uint8_t mark[BR_DATACENTER_MARK_MAX];
+        struct br_writer w;
+        br_writer_init(&w, out->data, size);
+        br_sync_write(&w, &engine->core, &part, false, br_datacenter_mark(engine, mark), br_bytes(NULL, 0));
+        BR_ASSERT(!w.failed);
+        *message = br_writer_bytes(&w);
+    }
+    br_buffer_free(&sums, &engine->core.alloc);
+    return status;
+}
+
+struct bruit_bytes br_exchange_sums(struct bruit_bytes body)
+{
+    struct br_pushpull_reader reader;
+    struct br_entry entry;
+    struct bruit_bytes state;
+    size_t consumed;
+    br_pushpull_reader_init(&reader);
+    bool is_partial = br_pushpull_read(&reader, body, &consumed, &entry, &state) == BR_PUSHPULL_HEADER &&
+                      !reader.header.join && br_sums_are_valid(reader.header.sums);
+    return is_partial ? reader.header.sums : br_bytes(NULL, 0);
+}
+
+void br_exchange_follow_up(struct bruit_engine *engine, uint32_t slot, struct bruit_bytes theirs)
+{
+    struct br_buffer buffer = {0};
+    struct bruit_bytes ours;
+    uint32_t count = (uint32_t)(theirs.size / BR_SUM_SIZE);
+    if (br_view_is_listed(&engine->core.view, slot) && write_sums(engine, count, &buffer, &ours) == 0 &&
+        !br_bytes_equal(ours, theirs))
+        (void)br_stream_partial(engine, slot, count, theirs); /* without memory, periodic syncs remain */
+    br_buffer_free(&buffer, &engine->core.alloc);
 }
 
 /* One entry of theirs (section 6.7 step 3). Numbers that mean no state we know are ignored. */
@@ -111,7 +166,9 @@ int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_head
         return BRUIT_EVERSION;
     }
     engine->is_repairing = !header->join;
+    engine->is_catching_up = header->nodes >= engine->core.view.count + BR_PARTIAL_MEMBERS_MIN;
     int status = merge_entries(engine, body, &state);
+    engine->is_catching_up = false;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "engine/engine.h"
 #include "engine/progress.h"
+#include "spread/release.h"
 
 /* A member with another key or detector sends us something unreadable all the time. The log is told once in this. */
 #define WARNING_INTERVAL (60 * BRUIT_SECOND)
@@ -161,6 +162,20 @@ static void tick_sync(struct bruit_engine *engine)
     }
 }
 
+/* A successor of an older release has joined since the sync was planned, and may have missed joins: it gets all. */
+static void tick_partial(struct bruit_engine *engine)
+{
+    uint32_t slot, sum_count;
+    while ((slot = br_partial_tick(&engine->partial, &sum_count)) != 0) {
+        struct bruit_addr to = br_core_addr(&engine->core, slot);
+        BR_TRACE(&engine->core.tracer, syncing, .name = br_core_name(&engine->core, slot), .addr = to);
+        if (br_release_is_current(&engine->core, slot))
+            (void)br_stream_partial(engine, slot, sum_count, br_bytes(NULL, 0)); /* periodic syncs remain */
+        else
+            (void)br_stream_sync(engine, &to);
+    }
+}
+
 int bruit_tick(struct bruit_engine *engine, bruit_time now)
 {
     engine->misuse.duties |= BR_DUTY_TICK;
@@ -170,6 +185,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     br_gossip_tick(&engine->gossip, engine->core.now);
     br_carry_tick(engine);
     tick_sync(engine);
+    tick_partial(engine);
     br_seeds_tick(engine);
     br_name_tick(engine);
     br_streams_tick(engine);
@@ -186,6 +202,7 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
 {
     bruit_time next = br_time_min(engine->detector->deadline(engine), br_gossip_deadline(&engine->gossip));
     next = br_time_min(next, br_carry_deadline(engine));
+    next = br_time_min(next, br_partial_deadline(&engine->partial));
     next = br_time_min(next, br_sync_deadline(&engine->sync));
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));

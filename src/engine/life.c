@@ -43,9 +43,9 @@ void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life)
     if (core->life == 0 || slot == core->self)
         return;
     if (life & BR_TRAIT_LINKS)
-        core->view.life[slot] = life;
+        br_view_set_life(&core->view, slot, life);
     else
-        core->view.life[slot] &= ~BR_TRAITS | BR_TRAIT_RESTARTING;
+        br_view_set_life(&core->view, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING));
 }
 
 static void learn_life(struct bruit_engine *engine, uint32_t slot, uint32_t life)

@@ -237,7 +237,8 @@ static size_t encode_gossip(struct bruit_engine *engine, const struct br_send *s
     return size;
 }
 
-/* A ping followed by zeros, which decoders ignore. It is as long as the longest packet of that size, checksum included. */
+/* A ping followed by zeros, which decoders ignore. It is as long as the longest packet of that size, checksum
+ * included. */
 static size_t encode_path_ping(struct bruit_engine *engine, const struct br_send *send, uint8_t *buffer,
                                size_t capacity, struct bruit_datagram *out)
 {

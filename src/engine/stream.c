@@ -85,6 +85,7 @@ static void stream_free(struct bruit_engine *engine, struct br_stream *stream)
     if (stream->purpose == BR_STREAM_USER)
         streams->users--;
     br_buf_drop(alloc, stream->user);
+    br_buf_drop(alloc, stream->sums);
     br_frame_reader_fini(&stream->reader);
     br_frame_free(&stream->out, alloc);
     br_buffer_free(&stream->in, alloc);
@@ -289,6 +290,23 @@ int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to)
 {
     struct bruit_addr plain = br_addr_unmapped(to);
     return stream_new(engine, &plain, BR_STREAM_SYNC) == NULL ? BRUIT_ENOMEM : 0;
+}
+
+int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
+                      struct bruit_bytes theirs)
+{
+    struct bruit_addr to = br_core_addr(&engine->core, slot);
+    struct br_buf *sums = theirs.size == 0 ? NULL : br_buf_new(&engine->core.alloc, theirs);
+    struct br_stream *stream =
+        theirs.size > 0 && sums == NULL ? NULL : stream_new(engine, &to, BR_STREAM_SYNC);
+    if (stream == NULL) {
+        br_buf_drop(&engine->core.alloc, sums);
+        return BRUIT_ENOMEM;
+    }
+    stream->sums = sums;
+    stream->sum_count = sum_count;
+    stream->index = slot;
+    return 0;
 }
 
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request, uint32_t index)

@@ -53,6 +53,8 @@ struct br_stream {
     size_t in_size;
     size_t parsed;       /* of a push/pull: the bytes of its body that have been read */
     struct br_buf *user; /* USER: the message, until it is written into a frame */
+    struct br_buf *sums; /* SYNC: theirs, for the second stream of a partial sync; or NULL */
+    uint32_t sum_count;  /* SYNC: 0 unless it is partial; then `index` is the partner's slot */
     struct br_frame out;
     size_t out_sent;
     uint32_t number;
@@ -82,6 +84,8 @@ void br_streams_fini(struct bruit_engine *engine);
 
 /* Streams that we open: 0, or BRUIT_ENOMEM. br_requests_joined() is called for the target of a join that returned 0. */
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);
+int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
+                      struct bruit_bytes theirs);
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request,
                    uint32_t index);
 /* br_look_ended() follows a look that returned 0. */

@@ -49,6 +49,18 @@ static int send_empty_state(struct bruit_engine *engine, struct br_stream *strea
     return send_message(engine, stream, br_writer_bytes(&w));
 }
 
+static int send_part(struct bruit_engine *engine, struct br_stream *stream, uint32_t sum_count,
+                     struct bruit_bytes theirs)
+{
+    struct br_buffer buffer = {0};
+    struct bruit_bytes message;
+    int status = br_exchange_write_part(engine, sum_count, theirs, stream->index, &buffer, &message);
+    if (status == 0)
+        status = send_message(engine, stream, message);
+    br_buffer_free(&buffer, &engine->core.alloc);
+    return status;
+}
+
 /* Type byte, map of five keys, name, address, own name: 255 twice and some 60, rounded up. */
 #define PING_SIZE_MAX 640
 
@@ -105,6 +117,8 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
 {
     BR_ASSERT(stream->purpose != BR_STREAM_THEIRS);
     BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING);
+    if (stream->sum_count != 0)
+        return send_part(engine, stream, stream->sum_count, br_buf_bytes(stream->sums));
     switch (stream->purpose) {
     case BR_STREAM_PING: return send_ping(engine, stream);
     case BR_STREAM_LOOK: return send_empty_state(engine, stream);
@@ -265,6 +279,24 @@ static bool screen_state(struct bruit_engine *engine, struct br_stream *stream,
     return true;
 }
 
+/* In a partial sync the answer follows the merge, so that it leaves out what the request has settled. */
+static void exchange_part(struct bruit_engine *engine, struct br_stream *stream,
+                          const struct br_their_state *state, struct bruit_bytes sums)
+{
+    int status = veto_join(engine, stream, state) ? BRUIT_EREFUSED : merge_state(engine, stream, state);
+    if (status == 0 && stream->pushpull.header.nodes > 0)
+        br_datacenter_adopt(engine, state);
+    if (status == 0 && stream->purpose == BR_STREAM_THEIRS) {
+        br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
+        status = send_part(engine, stream, (uint32_t)(sums.size / BR_SUM_SIZE), sums);
+        if (status == 0)
+            return;
+    }
+    if (status == 0 && stream->sums == NULL && sums.size == (size_t)stream->sum_count * BR_SUM_SIZE)
+        br_exchange_follow_up(engine, stream->index, sums);
+    br_stream_end(engine, stream, status);
+}
+
 /*
  * When they dialled, our own state goes out before theirs is merged (section 5.2), so that both sides learn what the
  * other knew. When we did, theirs is the answer, and the stream has done what it was for.
@@ -279,6 +311,11 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
     warn_if_large(engine, stream, state->body.size, BR_STREAM_SIZE_MAX);
     warn_if_large(engine, stream, stream->pushpull.header.user_state_size, BR_PUSHPULL_STATE_MAX);
     engine->core.counters.remote_state = state->body.size;
+    struct bruit_bytes sums = state->heartbeats != NULL ? br_bytes(NULL, 0) : br_exchange_sums(state->body);
+    if (sums.size > 0) {
+        exchange_part(engine, stream, state, sums);
+        return;
+    }
     if (!is_ours) {
         br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
         int status = send_state(engine, stream, state->join);

@@ -228,9 +228,11 @@ void br_view_identify(struct br_view *view, uint32_t slot, uint32_t record)
 /* Adds `change` to the number of live members with each capability of this one: 1, or -1 as UINT32_MAX. */
 static void count_peer(struct br_view *view, uint32_t slot, uint32_t change)
 {
-    if (BR_LIKELY(view->capabilities[slot] == 0) || !br_view_is_live(view, slot))
+    if (!br_view_is_live(view, slot))
         return;
-    for (unsigned bit = 0; bit < 8; bit++)
+    if (view->life[slot] & BR_TRAIT_LINKS)
+        view->life_count += change;
+    for (unsigned bit = 0; view->capabilities[slot] >> bit != 0; bit++)
         if (view->capabilities[slot] >> bit & 1)
             view->peer_count[bit] += change;
 }
@@ -240,6 +242,14 @@ void br_view_set_capabilities(struct br_view *view, uint32_t slot, uint8_t capab
     BR_ASSERT_SLOW(br_view_is_known(view, slot));
     count_peer(view, slot, UINT32_MAX);
     view->capabilities[slot] = capabilities;
+    count_peer(view, slot, 1);
+}
+
+void br_view_set_life(struct br_view *view, uint32_t slot, uint32_t life)
+{
+    BR_ASSERT_SLOW(br_view_is_known(view, slot));
+    count_peer(view, slot, UINT32_MAX);
+    view->life[slot] = life;
     count_peer(view, slot, 1);
 }
 
@@ -276,7 +286,8 @@ void br_view_swap(struct br_view *view, uint32_t place_a, uint32_t place_b)
 void br_view_remove(struct br_view *view, uint32_t slot)
 {
     BR_ASSERT(br_view_is_listed(view, slot));
-    br_view_set_capabilities(view, slot, 0);
+    count_peer(view, slot, UINT32_MAX);
+    view->capabilities[slot] = 0;
     view->checksum ^= br_view_digest(view, slot);
     view->slot_of[br_roster_name_of(view->roster, view->record[slot])] = 0;
     br_view_swap(view, view->place[slot], view->count - 1);

@@ -38,6 +38,7 @@ struct br_view {
     uint32_t *order; /* the slots in use, in the order of the probe round */
     uint32_t count;  /* members in `order`, in any state */
     uint32_t state_count[4];
+    uint32_t life_count;    /* how many other live members have BR_TRAIT_LINKS */
     uint32_t peer_count[8]; /* how many live members have each capability, ourselves included */
 
     uint32_t capacity; /* slots, slot 0 included */
@@ -81,6 +82,8 @@ void br_view_believe(struct br_view *view, uint32_t slot, enum bruit_state state
 
 /* The modules of bruit that this member is known to have. */
 void br_view_set_capabilities(struct br_view *view, uint32_t slot, uint8_t capabilities);
+
+void br_view_set_life(struct br_view *view, uint32_t slot, uint32_t life);
 
 /* Swaps two places of the order. */
 void br_view_swap(struct br_view *view, uint32_t place_a, uint32_t place_b);

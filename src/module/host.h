@@ -50,6 +50,11 @@ bool br_host_ack_has_module(const struct bruit_host *host);
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);
 
+/* Broadcasts with order 0 what goes with the join of a new member. In a storm of joins it is sent less often. */
+void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message);
+/* During on_member() with BRUIT_CHANGE_JOINED: the member was here before, so one of us may have missed events. */
+void br_host_member_returned(struct bruit_host *host);
+
 /* Adds the module's state to the checks of engine/verify.c. `verify` asserts, and returns how many items it visited. */
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self));
 

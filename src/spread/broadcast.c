@@ -205,8 +205,8 @@ uint64_t br_broadcast_new_handle(struct br_broadcast *b)
     return b->handle;
 }
 
-int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_t order_index,
-                     uint64_t *handle)
+static int add_broadcast(struct br_broadcast *b, struct bruit_bytes message, uint32_t order_index,
+                         uint16_t sent, uint64_t *handle)
 {
     struct br_alloc *alloc = &b->core->alloc;
     if (order_index >= BR_BROADCAST_QUEUES)
@@ -225,11 +225,33 @@ int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_
     BR_ASSERT(index < 1u << INDEX_BITS);
     b->handle = br_broadcast_new_handle(b) | index;
     order->items[index] = (struct br_broadcast_item){.message = copy, .handle = b->handle};
-    br_queue_insert(&order->queue, index, (uint16_t)message.size);
+    br_queue_insert_sent(&order->queue, index, (uint16_t)message.size, sent);
     b->stuck = false;
     b->stuck_peers = 0;
     *handle = b->handle;
     return 0;
+}
+
+/* How often each message is sent: the more members may be told, the more often. */
+static uint32_t limit_of(const struct br_broadcast *b, uint32_t order)
+{
+    BR_ASSERT_SLOW(order < BR_BROADCAST_QUEUES);
+    uint32_t members = b->core->view.count;
+    if (order >= BR_BROADCAST_ORDERS)
+        members = b->core->view.peer_count[order - BR_BROADCAST_ORDERS];
+    return br_num_retransmit_limit(b->core->config.retransmit_mult, members);
+}
+
+int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_t order, uint64_t *handle)
+{
+    return add_broadcast(b, message, order, 0, handle);
+}
+
+int br_broadcast_add_once(struct br_broadcast *b, struct bruit_bytes message, uint32_t order)
+{
+    uint64_t handle;
+    uint16_t sent = br_queue_all_but_a_round(limit_of(b, order), b->core->config.gossip_nodes);
+    return add_broadcast(b, message, order, sent, &handle);
 }
 
 /* ---- out ---- */
@@ -271,16 +293,6 @@ static size_t fill_from(struct br_broadcast *b, struct br_broadcast_order *order
                       (uint32_t)(BR_COMPOUND_PARTS_MAX - builder->count), limit, add_message, &filling);
     collect_done(&b->core->alloc, order);
     return used;
-}
-
-/* How often each message is sent: the more members may be told, the more often. */
-static uint32_t limit_of(const struct br_broadcast *b, uint32_t order)
-{
-    BR_ASSERT_SLOW(order < BR_BROADCAST_QUEUES);
-    uint32_t members = b->core->view.count;
-    if (order >= BR_BROADCAST_ORDERS)
-        members = b->core->view.peer_count[order - BR_BROADCAST_ORDERS];
-    return br_num_retransmit_limit(b->core->config.retransmit_mult, members);
 }
 
 void br_broadcast_heard(struct br_broadcast *b, uint64_t handle)

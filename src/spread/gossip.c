@@ -24,6 +24,7 @@ void br_gossip_init(struct br_gossip *g, struct br_core *core, bruit_time now)
     };
     g->successors.core = core;
     br_token_bucket_init(&g->eager_budget, BR_GOSSIP_EAGER_RATE, BR_GOSSIP_EAGER_BURST, now);
+    br_token_bucket_init(&g->calm_joins, BR_GOSSIP_CALM_JOINS_RATE, BR_GOSSIP_CALM_JOINS, now);
     br_rng_init(&g->rng, config->seed, "gossip");
     br_queue_init(&g->queue, &core->alloc, config->seed);
     br_table_init(&g->by_name, &core->alloc);
@@ -264,9 +265,12 @@ bruit_time br_gossip_deadline(const struct br_gossip *g)
 
 /* ---- news ---- */
 
-/* Queues `news`, which has its holds in the roster already. It replaces an older rumour about the same member. */
+/*
+ * Queues `news`, which has its holds in the roster already, and counts as `sent` so many times. It replaces an older
+ * rumour about the same member.
+ */
 static int put_rumour(struct br_gossip *g, const struct br_rumour *news, size_t size, bool refutes,
-                      bruit_time now)
+                      uint16_t sent, bruit_time now)
 {
     BR_ASSERT_SLOW(size <= UINT16_MAX);
     BR_ASSERT_SLOW((news->kind == BR_RUMOUR_ALIVE) == (news->record != 0));
@@ -286,21 +290,23 @@ static int put_rumour(struct br_gossip *g, const struct br_rumour *news, size_t 
         release_rumour(g, &g->rumours[index]);
     }
     g->rumours[index] = *news;
-    br_queue_insert(&g->queue, index, (uint16_t)size);
-    want_round(g, was_waiting, true, BR_GOSSIP_JITTER, now);
+    br_queue_insert_sent(&g->queue, index, (uint16_t)size, sent);
+    want_round(g, was_waiting, sent == 0, BR_GOSSIP_JITTER, now);
+    g->has_news = true;
     return 0;
 }
 
 static int put_held(struct br_gossip *g, const struct br_rumour *news, size_t size, bool refutes,
-                    bruit_time now)
+                    uint16_t sent, bruit_time now)
 {
-    int status = put_rumour(g, news, size, refutes, now);
+    int status = put_rumour(g, news, size, refutes, sent, now);
     if (status != 0)
         release_rumour(g, news);
     return status;
 }
 
-static int put_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation, bool refutes, bruit_time now)
+static int put_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation, bool refutes, uint16_t sent,
+                     bruit_time now)
 {
     struct br_roster *roster = g->core->roster;
     size_t size = br_fragment_alive_size(br_roster_fragment(roster, record), incarnation);
@@ -318,12 +324,12 @@ static int put_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation,
     };
     br_roster_hold(roster, record);
     br_roster_name_hold(roster, news.name);
-    return put_held(g, &news, size, refutes, now);
+    return put_held(g, &news, size, refutes, sent, now);
 }
 
 int br_gossip_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now)
 {
-    return put_alive(g, record, incarnation, false, now);
+    return put_alive(g, record, incarnation, false, 0, now);
 }
 
 static uint32_t transmit_limit(struct br_gossip *g)
@@ -348,9 +354,9 @@ static void drop_old_join(struct br_gossip *g)
     free_rumour(g, g->join_hand);
 }
 
-int br_gossip_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now)
+static int put_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, uint16_t sent, bruit_time now)
 {
-    int status = put_alive(g, record, incarnation, false, now);
+    int status = put_alive(g, record, incarnation, false, sent, now);
     if (status != 0)
         return status;
     if (g->join_count == BR_GOSSIP_JOINS_MAX)
@@ -360,9 +366,34 @@ int br_gossip_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, b
     return 0;
 }
 
+int br_gossip_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now)
+{
+    return put_join(g, record, incarnation, 0, now);
+}
+
+int br_gossip_join_once(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now)
+{
+    uint16_t sent = br_queue_all_but_a_round(transmit_limit(g), g->core->config.gossip_nodes);
+    return put_join(g, record, incarnation, sent, now);
+}
+
+bool br_gossip_is_storm(struct br_gossip *g, bruit_time now)
+{
+    br_token_bucket_fill(&g->calm_joins, now);
+    return g->calm_joins.level < 0;
+}
+
+bool br_gossip_count_join(struct br_gossip *g, bruit_time now)
+{
+    br_token_bucket_fill(&g->calm_joins, now);
+    if (g->calm_joins.level > -2 * BR_GOSSIP_CALM_JOINS_RATE)
+        br_token_bucket_take(&g->calm_joins, 1);
+    return br_gossip_is_storm(g, now);
+}
+
 int br_gossip_refute(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now)
 {
-    return put_alive(g, record, incarnation, true, now);
+    return put_alive(g, record, incarnation, true, 0, now);
 }
 
 /* The size in MessagePack of a string of up to 65,535 bytes, and of a number. */
@@ -396,7 +427,7 @@ static int put_accusation(struct br_gossip *g, enum br_rumour_kind kind, uint32_
     size_t size = accusation_size(br_roster_name_text(roster, name).size, from.size, incarnation);
     if (br_core_watches(g->core))
         size += BR_CAUSE_SIZE;
-    return put_held(g, &news, size, false, now);
+    return put_held(g, &news, size, false, 0, now);
 }
 
 int br_gossip_suspect(struct br_gossip *g, uint32_t name, uint32_t incarnation, struct bruit_bytes from,

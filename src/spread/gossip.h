@@ -45,6 +45,9 @@
  * together queues n rumours (docs/internals/decisions/0022).
  */
 #define BR_GOSSIP_JOINS_MAX 2000
+/* Joins are a *storm* once so many have come beyond the rate, and until they have kept below it for two seconds. */
+#define BR_GOSSIP_CALM_JOINS 16
+#define BR_GOSSIP_CALM_JOINS_RATE 2
 
 enum br_rumour_kind {
     BR_RUMOUR_FREE,
@@ -73,6 +76,7 @@ struct br_gossip {
     bruit_time phase;                    /* of the grid */
     bruit_time next_round;               /* BRUIT_NEVER: there is nothing to tell, or nobody */
     struct br_token_bucket eager_budget; /* bytes that eager rounds may cost */
+    struct br_token_bucket calm_joins;
     uint64_t saved_bytes;                /* what dropped joins would still have cost; the engine takes it */
     uint32_t capacity;
     uint32_t used;
@@ -117,8 +121,14 @@ int br_gossip_dead(struct br_gossip *g, uint32_t name, uint32_t incarnation, str
                    bruit_time now);
 /* An alive about a member that we did not know. It may be dropped: see BR_GOSSIP_JOINS_MAX. */
 int br_gossip_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
+/* The same in a storm: it waits for the grid, behind all other news, and goes to the targets of one round. */
+int br_gossip_join_once(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
 /* A refutation: an alive about ourselves that answers an accusation. */
 int br_gossip_refute(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
+
+/* Is there a storm of joins? The first function counts a join before it answers. */
+bool br_gossip_count_join(struct br_gossip *g, bruit_time now);
+bool br_gossip_is_storm(struct br_gossip *g, bruit_time now);
 
 /* The next of these calls needs no more memory, unless the accuser's name is new: 0, or BRUIT_ENOMEM. */
 int br_gossip_reserve(struct br_gossip *g);

@@ -138,13 +138,20 @@ static uint32_t find_from(const struct br_queue *q, uint16_t tier, size_t room)
 
 void br_queue_insert(struct br_queue *q, uint32_t item, uint16_t length)
 {
+    br_queue_insert_sent(q, item, length, 0);
+}
+
+void br_queue_insert_sent(struct br_queue *q, uint32_t item, uint16_t length, uint16_t transmits)
+{
     BR_ASSERT(item != 0 && item < q->capacity && q->nodes[item].id == 0);
     q->nodes[item] = (struct br_queue_node){
         .id = ++q->id,
         .priority = (uint32_t)(br_rng_u64(&q->rng) >> 32),
         .length = length,
+        .transmits = transmits,
+        .tier = (uint16_t)(transmits / q->group),
     };
-    q->untold++;
+    q->untold += transmits == 0;
     link_item(q, item);
 }
 

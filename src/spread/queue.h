@@ -51,6 +51,9 @@ int br_queue_reserve(struct br_queue *q, uint32_t item);
 /* Adds an item of `length` bytes that was never sent. It must not be in the queue; room must have been reserved. */
 void br_queue_insert(struct br_queue *q, uint32_t item, uint16_t length);
 
+/* The same for an item that counts as sent `transmits` times already. */
+void br_queue_insert_sent(struct br_queue *q, uint32_t item, uint16_t length, uint16_t transmits);
+
 /* False: it was not in the queue. */
 bool br_queue_remove(struct br_queue *q, uint32_t item);
 bool br_queue_has(const struct br_queue *q, uint32_t item);
@@ -83,6 +86,12 @@ uint32_t br_queue_drop_worst(struct br_queue *q);
 
 /* The first item in the order, or 0 when the queue is empty. */
 uint32_t br_queue_first(const struct br_queue *q);
+
+/* The `transmits` of an item that is to go to the targets of one round only. */
+static inline uint16_t br_queue_all_but_a_round(uint32_t limit, uint32_t fan_out)
+{
+    return limit <= fan_out || limit > UINT16_MAX ? 0 : (uint16_t)(limit - fan_out);
+}
 
 static inline uint32_t br_queue_count(const struct br_queue *q)
 {

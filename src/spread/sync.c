@@ -51,6 +51,7 @@ void br_sync_doubt(struct br_sync *sync, uint32_t slot, bruit_time now)
     if (sync->core->config.early_sync_budget == 0 || slot == 0)
         return;
     sync->doubted = slot;
+    sync->owes_document = true;
     if (sync->early_owed == 0)
         sync->early_owed = 1;
     if (sync->early_at == BRUIT_NEVER)
@@ -130,6 +131,7 @@ static uint32_t tick_early(struct br_sync *sync, bruit_time now)
         sync->early_owed--;
     else if (cost > sync->early_budget.burst)
         sync->early_owed = 0;
+    sync->owes_document &= sync->early_owed > 0;
     sync->early_at = sync->early_owed == 0 ? BRUIT_NEVER : br_time_add(now, early_delay(sync));
     return is_paid ? early_partner(sync) : 0;
 }
@@ -170,20 +172,31 @@ static uint32_t next_listed(const struct br_view *view, uint32_t slot)
     return slot;
 }
 
-/* Type byte and a map of six keys with their largest values, but without what it has for each member. */
-#define HEADER_SIZE_MAX 160
+/* Type byte and a map of seven keys with their largest values, but without the sums and what it has for each member. */
+#define HEADER_SIZE_MAX 176
 
 static size_t header_size_per_member(const struct br_core *core)
 {
     return (core->capabilities != 0 ? 1u : 0u) + (core->life != 0 ? 4u : 0u);
 }
 
-size_t br_sync_size(const struct br_core *core, size_t user_size)
+/* The same among the members of `part`; NULL: all. */
+static uint32_t next_carried(const struct br_view *view, const struct br_part *part, uint32_t slot)
+{
+    do
+        slot = next_listed(view, slot);
+    while (slot < view->used && part != NULL && !br_part_has(part, view, slot));
+    return slot;
+}
+
+size_t br_sync_size(const struct br_core *core, const struct br_part *part, size_t user_size)
 {
     const struct br_view *view = &core->view;
-    size_t size = HEADER_SIZE_MAX + user_size + header_size_per_member(core) * view->count;
-    for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
+    size_t size = HEADER_SIZE_MAX + user_size + (part != NULL ? part->ours.size : 0);
+    for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+         slot = next_carried(view, part, slot))
         size +=
+            header_size_per_member(core) +
             br_fragment_entry_size(br_core_fragment(core, slot), view->incarnation[slot], view->state[slot]);
     return size;
 }
@@ -192,37 +205,52 @@ size_t br_sync_size(const struct br_core *core, size_t user_size)
  * The header, with the capabilities and lives of all members in the order of their entries. They are collected at the
  * end of the writer's buffer, which is not written to until later.
  */
-static void write_pushpull_header(struct br_writer *w, const struct br_core *core,
+static void write_pushpull_header(struct br_writer *w, const struct br_core *core, const struct br_part *part,
                                   struct br_pushpull_header *header)
 {
     const struct br_view *view = &core->view;
     size_t room = (size_t)(w->end - w->at);
-    size_t size = header_size_per_member(core) * view->count;
-    bool fits = room >= HEADER_SIZE_MAX + 2 * size;
+    size_t size = header_size_per_member(core) * header->nodes;
+    bool fits = room >= HEADER_SIZE_MAX + header->sums.size + 2 * size;
     uint8_t *at = fits ? w->end - size : NULL;
     if (fits && core->capabilities != 0) {
-        header->capabilities = br_bytes(at, view->count);
-        for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
+        header->capabilities = br_bytes(at, header->nodes);
+        for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+             slot = next_carried(view, part, slot))
             *at++ = view->capabilities[slot];
     }
     if (fits && core->life != 0) {
-        header->lives = br_bytes(at, 4 * (size_t)view->count);
-        for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot), at += 4)
+        header->lives = br_bytes(at, 4 * (size_t)header->nodes);
+        for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+             slot = next_carried(view, part, slot), at += 4)
             br_store_u32(at, br_core_life(core, slot));
     }
     br_pushpull_header_encode(w, header);
 }
 
-void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes datacenter,
-                   struct bruit_bytes user_state)
+static uint32_t count_carried(const struct br_view *view, const struct br_part *part)
+{
+    uint32_t count = 0;
+    if (part == NULL)
+        return view->count;
+    for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+         slot = next_carried(view, part, slot))
+        count++;
+    return count;
+}
+
+void br_sync_write(struct br_writer *w, const struct br_core *core, const struct br_part *part, bool join,
+                   struct bruit_bytes datacenter, struct bruit_bytes user_state)
 {
     const struct br_view *view = &core->view;
-    struct br_pushpull_header header = {.nodes = view->count,
+    struct br_pushpull_header header = {.nodes = count_carried(view, part),
                                         .user_state_size = (uint32_t)user_state.size,
                                         .join = join,
-                                        .datacenter = datacenter};
-    write_pushpull_header(w, core, &header);
-    for (uint32_t slot = next_listed(view, 0); slot < view->used; slot = next_listed(view, slot))
+                                        .datacenter = datacenter,
+                                        .sums = part != NULL ? part->ours : br_bytes(NULL, 0)};
+    write_pushpull_header(w, core, part, &header);
+    for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+         slot = next_carried(view, part, slot))
         br_fragment_write_entry(w, br_core_fragment(core, slot), view->incarnation[slot], view->state[slot]);
     br_write_bytes(w, user_state);
 }

@@ -18,6 +18,7 @@
 #include "base/token_bucket.h"
 #include "codec/pushpull.h"
 #include "member/core.h"
+#include "spread/partial.h"
 
 /*
  * The most early exchanges after a burst of joins. If 25 of 50 members make 16 each, all with different members, then
@@ -34,6 +35,7 @@ struct br_sync {
     struct br_token_bucket early_budget; /* bytes that early exchanges may cost */
     uint64_t granted;                    /* further bytes, from br_sync_grant() */
     uint32_t early_owed;                 /* how many early exchanges are still to come */
+    bool owes_document;                  /* for more than the joins of new members */
     uint32_t walk;     /* the place in view.order of the next partner of an early exchange */
     uint32_t doubted;  /* the partner of the next early exchange, whoever would be next; or 0 */
     uint32_t doc_size; /* of the modules' document when it was last written, to estimate the cost */
@@ -48,6 +50,21 @@ void br_sync_init(struct br_sync *sync, struct br_core *core, bruit_time now);
  * instead of 32 s with one exchange each; where little is lost this hardly ever happens.
  */
 void br_sync_heard_join(struct br_sync *sync, bool late, bruit_time now);
+
+/* That member was here before, so one of us may have missed events and intents meanwhile. */
+static inline void br_sync_want_document(struct br_sync *sync)
+{
+    sync->owes_document = sync->early_owed > 0;
+}
+
+/* Partial syncs (partial.h) repair the joins from now on: drops the early exchanges that were owed only for those. */
+static inline void br_sync_hand_over(struct br_sync *sync)
+{
+    if (sync->owes_document)
+        return;
+    sync->early_owed = 0;
+    sync->early_at = BRUIT_NEVER;
+}
 
 /*
  * Gossip has dropped joins that would have cost so many bytes. Early exchanges may spend them beyond their budget,
@@ -72,11 +89,11 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now);
 /* ---- the message ---- */
 
 /* The size of a push/pull message, type byte included, with `user_size` bytes of modules' state; or a little more. */
-size_t br_sync_size(const struct br_core *core, size_t user_size);
+size_t br_sync_size(const struct br_core *core, const struct br_part *part, size_t user_size);
 
-/* Writes it: every member we know, in whatever state, in the order of their slots. */
-void br_sync_write(struct br_writer *w, const struct br_core *core, bool join, struct bruit_bytes datacenter,
-                   struct bruit_bytes user_state);
+/* Writes it: every member we know, or with a `part` those in it, in whatever state, in the order of their slots. */
+void br_sync_write(struct br_writer *w, const struct br_core *core, const struct br_part *part, bool join,
+                   struct bruit_bytes datacenter, struct bruit_bytes user_state);
 
 /* ---- may it be merged? ---- */
 

@@ -76,7 +76,8 @@ static void route_event(struct br_agent *agent, const struct bruit_event *event)
         br_agent_ensure_timer(agent, &events->flush_timer, on_flush_timer, BR_COALESCE_QUIET);
 }
 
-/* Answers the throttled senders once no event is held, or after their time: the engine sends a held event in any case. */
+/* Answers the throttled senders once no event is held, or after their time: the engine sends a held event in any
+ * case. */
 static void on_backlog_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;

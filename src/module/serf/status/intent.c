@@ -171,6 +171,14 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     return apply_leave(s, entry, prune_too);
 }
 
+/* Then a join intent revokes no leave, and little is lost if it misses somebody until the next sync. */
+static bool has_no_intent(const struct br_status *s, struct bruit_bytes name)
+{
+    uint32_t entry = br_roll_find(&s->roll, name);
+    return entry == BR_ROLL_NONE ? br_intents_find(&s->intents, name) == NULL
+                                 : s->roll.entries[entry].status_time == 0;
+}
+
 void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                           const struct bruit_addr *from)
 {
@@ -178,8 +186,10 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
     struct br_serf_join join;
     struct br_serf_leave leave;
     bool is_news = false;
+    bool is_first_join = false;
     if (message.data[0] == BR_SERF_JOIN && br_serf_join_decode(&join, body) == 0) {
         BR_TRACE(s->tracer, join_intent, .name = join.node, .ltime = join.ltime);
+        is_first_join = has_no_intent(s, join.node);
         is_news = handle_join(s, join.ltime, join.node, BY_MESSAGE);
     } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
         BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
@@ -187,7 +197,9 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
     } else {
         BR_TRACE(s->tracer, bad_intent, .from = *from);
     }
-    if (is_news)
+    if (is_news && is_first_join)
+        br_host_broadcast_join(s->host, message);
+    else if (is_news)
         (void)bruit_host_broadcast(s->host, message, 0); /* the bytes as they came; best effort */
 }
 

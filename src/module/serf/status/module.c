@@ -304,6 +304,9 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
     struct br_status *s = self;
     /* A member that refutes a suspicion is alive, even after a prune. */
     bool was_pruned = changes & BRUIT_CHANGE_CLEARED && br_roll_of_node(&s->roll, node) == BR_ROLL_NONE;
+    if (changes & BRUIT_CHANGE_JOINED &&
+        br_roll_find(&s->roll, bruit_member_name(s->roll.engine, node)) != BR_ROLL_NONE)
+        br_host_member_returned(s->host);
     if (changes & BRUIT_CHANGE_JOINED || was_pruned)
         br_status_add_member(s, node);
     if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && is_alone(s))

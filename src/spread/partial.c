@@ -1,0 +1,121 @@
+/* Partial syncs: see partial.h. */
+#include "spread/partial.h"
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/time.h"
+#include "member/pick.h"
+#include "spread/release.h"
+
+#include <string.h>
+
+/* A sum takes 4 bytes and a member some 80. After calm joins views nearly always agree, so few sums are best. */
+#define BUCKET_SMALL 4
+#define BUCKET_LARGE 64
+
+/* A member that has learnt so many from syncs is far behind, and does not wait for the joins to pause. */
+#define BEHIND_MIN 64
+
+void br_partial_init(struct br_partial *partial, struct br_core *core, struct br_successors *successors)
+{
+    *partial = (struct br_partial){
+        .core = core, .successors = successors, .due_at = BRUIT_NEVER, .latest = BRUIT_NEVER};
+    br_rng_init(&partial->rng, core->config.seed, "partial");
+}
+
+/* ---- when ---- */
+
+void br_partial_heard_join(struct br_partial *partial, enum br_join_kind kind, bool late)
+{
+    BR_ASSERT(kind != BR_JOIN_PLAIN);
+    const struct br_core *core = partial->core;
+    bruit_time delay = core->config.early_sync_delay;
+    bruit_time soon = br_time_add(core->now, delay + br_rng_time_below(&partial->rng, delay + 1));
+    partial->late_joins += late;
+    partial->owes_random |= late || kind == BR_JOIN_DROPPED;
+    partial->expects_gaps |= late || kind != BR_JOIN_CALM;
+    bool is_behind = kind == BR_JOIN_DROPPED || partial->late_joins >= BEHIND_MIN;
+    bruit_time latest = is_behind ? soon : br_time_add(soon, br_time_mul(delay, BR_PARTIAL_PATIENCE));
+    if (kind == BR_JOIN_STORM ||
+        kind == BR_JOIN_CAUGHT_UP) /* rounds of gossip bring them, so a pause means more than one round */
+        soon = br_time_add(soon, br_time_mul(core->config.gossip_interval, 2));
+    partial->latest = br_time_min(partial->latest, latest);
+    partial->due_at = br_time_max(br_time_min(soon, partial->latest), partial->rest_until);
+}
+
+static bool is_random_partner(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE && br_release_is_current(core, slot);
+}
+
+static uint32_t count_sums(const struct br_partial *partial)
+{
+    uint32_t bucket = partial->expects_gaps ? BUCKET_SMALL : BUCKET_LARGE;
+    uint32_t count = 1;
+    while (count < BR_SUMS_MAX && count * bucket < br_view_live_count(&partial->core->view))
+        count *= 2;
+    return count;
+}
+
+uint32_t br_partial_tick(struct br_partial *partial, uint32_t *sum_count)
+{
+    const struct br_core *core = partial->core;
+    uint32_t slot = 0;
+    if (core->now < partial->due_at)
+        return 0;
+    *sum_count = count_sums(partial);
+    if (partial->owes_random) {
+        partial->owes_random = false;
+        if (br_pick(&core->view, &partial->rng, 1, is_random_partner, core, &slot) == 1)
+            return slot;
+    }
+    /* The sums keep to the budget. The members that differ are news, which gossip would have carried more often. */
+    uint64_t cost = 2 * (uint64_t)*sum_count * BR_SUM_SIZE;
+    partial->rest_until = br_time_add(core->now, cost * BRUIT_SECOND / core->config.early_sync_budget);
+    partial->due_at = partial->latest = BRUIT_NEVER;
+    partial->late_joins = 0;
+    partial->expects_gaps = false;
+    return br_successors_first(partial->successors);
+}
+
+/* ---- sums ---- */
+
+bool br_sums_are_valid(struct bruit_bytes sums)
+{
+    return sums.size >= BR_SUM_SIZE && sums.size <= BR_SUMS_MAX * BR_SUM_SIZE &&
+           (sums.size & (sums.size - 1)) == 0;
+}
+
+static uint64_t identity_of(const struct br_view *view, uint32_t slot)
+{
+    return view->roster->records[view->record[slot]].identity;
+}
+
+static size_t offset_of(const struct br_view *view, uint32_t slot, size_t count)
+{
+    return (size_t)(identity_of(view, slot) & (count - 1)) * BR_SUM_SIZE;
+}
+
+void br_sums_write(const struct br_view *view, uint8_t *sums, uint32_t count)
+{
+    BR_ASSERT(br_sums_are_valid(br_bytes(sums, (size_t)count * BR_SUM_SIZE)));
+    memset(sums, 0, (size_t)count * BR_SUM_SIZE);
+    for (uint32_t slot = 1; slot < view->used; slot++) {
+        if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot))
+            continue;
+        /* The factor is odd, so each incarnation of a member adds another number. */
+        uint32_t term = ((uint32_t)(identity_of(view, slot) >> 32) | 1) * view->incarnation[slot];
+        uint8_t *sum = sums + offset_of(view, slot, count);
+        br_store_u32(sum, br_load_u32(sum) + term);
+    }
+}
+
+bool br_part_has(const struct br_part *part, const struct br_view *view, uint32_t slot)
+{
+    if (slot == part->addressee || part->theirs.size == 0)
+        return slot == part->addressee;
+    BR_ASSERT_SLOW(part->ours.size == part->theirs.size);
+    size_t offset = offset_of(view, slot, part->ours.size / BR_SUM_SIZE);
+    return memcmp(part->ours.data + offset, part->theirs.data + offset, BR_SUM_SIZE) != 0;
+}
