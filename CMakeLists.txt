@@ -143,14 +143,15 @@ endfunction()
 
 # --------------------------------------------------------------------------------------------------------- the core
 
-set(BRUIT_CORE_LAYERS base codec member detect spread module engine abi)
+set(BRUIT_CORE_LAYERS base codec member link detect spread module engine abi)
 set(BRUIT_BELOW_base)
 set(BRUIT_BELOW_codec base)
 set(BRUIT_BELOW_member codec base)
-set(BRUIT_BELOW_detect member codec base)
+set(BRUIT_BELOW_link member codec base)
+set(BRUIT_BELOW_detect link member codec base)
 set(BRUIT_BELOW_spread member codec base)
 set(BRUIT_BELOW_module member codec base)
-set(BRUIT_BELOW_engine detect spread module member codec base)
+set(BRUIT_BELOW_engine detect spread module link member codec base)
 set(BRUIT_BELOW_abi base)
 
 # A static library br-NAME of the FOLDERS of src/, with their subfolders. A program's main.c is no part of it.

@@ -5,7 +5,7 @@ set(CMAKE_C_COMPILER_TARGET wasm32-wasi)
 project(bruit-web LANGUAGES C)
 
 cmake_path(GET CMAKE_CURRENT_SOURCE_DIR PARENT_PATH root)
-set(folders base codec member detect spread module engine sim/world sim/scenario sim/web)
+set(folders base codec member link detect spread module engine sim/world sim/scenario sim/web)
 list(TRANSFORM folders REPLACE ".+" "${root}/src/\\0/*.c")
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folders} ${root}/src/sim/watch/message.c ${root}/src/text/word.c)
 # No scenario reaches these, and some need processes or signals.

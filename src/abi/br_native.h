@@ -39,6 +39,7 @@
 #define bruit_kv_options_default(...) br_native_kv_options_default(__VA_ARGS__)
 #define bruit_kv_put(...) br_native_kv_put(__VA_ARGS__)
 #define bruit_kv_stat(...) br_native_kv_stat(__VA_ARGS__)
+#define bruit_link_get(...) br_native_link_get(__VA_ARGS__)
 #define bruit_member_get(...) br_native_member_get(__VA_ARGS__)
 #define bruit_next_datagram(...) br_native_next_datagram(__VA_ARGS__)
 #define bruit_next_event(...) br_native_next_event(__VA_ARGS__)

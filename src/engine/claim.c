@@ -181,8 +181,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
         br_name_claimed(engine, &event.addr);
         return;
     }
-    engine->claimant = event.addr;
-    br_hosts_told(engine, slot, BRUIT_CHANGE_CONFLICT);
+    br_hosts_conflict(engine, slot, &event.addr);
 }
 
 /* May this name move to another address? Left members may, dead ones after a while (section 6.3 step 5). */

@@ -90,6 +90,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_carry_init(engine);
     br_partial_init(&engine->partial, core, &engine->gossip.successors);
     br_sync_init(&engine->sync, core, now);
+    br_links_init(&engine->links, core, &engine->wire, &engine->scratch, &br_engine_link_listener, engine);
     br_join_init(&engine->join, &core->alloc);
     br_seeds_init(engine);
     br_name_init(engine);
@@ -116,7 +117,7 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     engine->has_document |= module->section_key_count > 0;
     engine->wants_payload |= module->ack_payload != NULL;
     engine->core.capabilities |= module->capability;
-    if (module->capability != 0 && engine->detector == &br_swim_detector)
+    if (module->capability != 0 && engine->detector->has_lives)
         engine->core.life |= BR_TRAIT_LINKS;
     return module->init == NULL ? 0 : module->init(state, host);
 }
@@ -255,6 +256,7 @@ void bruit_engine_free(struct bruit_engine *engine)
     free_modules(engine);
     free_queues(engine);
     br_engine_heartbeat_fini(engine);
+    br_links_fini(&engine->links);
     br_streams_fini(engine);
     br_seeds_fini(engine);
     br_join_fini(&engine->join);

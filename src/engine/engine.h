@@ -14,7 +14,7 @@
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
  *      carry.c     datagram or stream for a module's message
- *      verify.c    whole-structure checks
+ *      verify.c    whole-structure checks               link.c      links, for modules and for watching
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
  */
@@ -34,6 +34,7 @@
 #include "engine/misuse.h"
 #include "engine/seeds.h"
 #include "engine/stream.h"
+#include "link/link.h"
 #include "member/core.h"
 #include "module/host.h"
 #include "spread/broadcast.h"
@@ -86,6 +87,7 @@ struct bruit_host {
     struct bruit_engine *engine;
     const struct bruit_module *module;
     void *state;
+    struct bruit_hooks hooks;
     struct br_rng rng;
     size_t (*verify)(const void *self); /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
@@ -147,6 +149,7 @@ struct bruit_engine {
     struct br_datacenter datacenter;
     struct br_name_wait name_wait;
     struct br_streams streams;
+    struct br_links links;
 
     struct bruit_host hosts[BR_MODULES_MAX];
     size_t host_count;
@@ -154,8 +157,6 @@ struct bruit_engine {
     bool wants_payload;         /* some module puts something into acks */
     uint8_t message_owner[256]; /* by the first byte of a user message: module index + 1, or 0 */
     struct br_carrier carrier;  /* of modules' questions, or all zero */
-    struct bruit_addr claimant; /* of the last conflict about a name */
-    uint8_t ack_capabilities;   /* of the last ack */
 
     struct br_ring user_sends; /* struct br_user_send */
     struct br_ring events;     /* struct br_queued_event */
@@ -288,6 +289,12 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
+/* ---- link.c ---- */
+
+extern const struct br_link_listener br_engine_link_listener;
+/* A stream that they dialled has brought a whole hello: hands it over to the links, or ends it. */
+void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes body);
+
 /* ---- life.c ---- */
 
 /* Draws our own life, if we watch. */
@@ -370,6 +377,7 @@ void br_event_release(struct bruit_engine *engine);
 void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
 /* The same for modules only, when it is no news for the program. */
 void br_hosts_told(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
+void br_hosts_conflict(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *claimant);
 void br_hosts_user_message(struct bruit_engine *engine, struct bruit_bytes message,
                            const struct bruit_addr *from);
 void br_hosts_tell_done(struct bruit_engine *engine, bruit_handle handle);

@@ -10,13 +10,14 @@
 #include "base/time.h"
 #include "engine/document.h"
 #include "engine/engine.h"
+#include "member/pick.h"
 
 /* ---- hooks ---- */
 
 void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot)
 {
-    (void)engine;
-    (void)slot;
+    if (!br_view_is_live(&engine->core.view, slot))
+        br_links_forget(&engine->links, slot);
 }
 
 void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
@@ -35,6 +36,14 @@ void br_hosts_told(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].module->on_member != NULL)
             engine->hosts[i].module->on_member(engine->hosts[i].state, slot, changes);
+}
+
+void br_hosts_conflict(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *claimant)
+{
+    br_hosts_told(engine, slot, BRUIT_CHANGE_CONFLICT);
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].hooks.on_conflict != NULL)
+            engine->hosts[i].hooks.on_conflict(engine->hosts[i].state, slot, claimant);
 }
 
 void br_hosts_user_message(struct bruit_engine *engine, struct bruit_bytes message,
@@ -165,6 +174,67 @@ int br_host_key(struct bruit_host *host, enum br_key_change change, struct bruit
 
 /* ---- services ---- */
 
+#define HOOKS_SIZE_0_3 (offsetof(struct bruit_hooks, on_non_peer) + sizeof(void (*)(void)))
+
+int bruit_host_hooks(struct bruit_host *host, const struct bruit_hooks *given)
+{
+    struct bruit_engine *engine = host->engine;
+    struct bruit_hooks hooks = {0};
+    bool is_starting = engine->core.self == 0;
+    if (!is_starting || given->struct_size < HOOKS_SIZE_0_3 || given->struct_size > sizeof hooks)
+        return BRUIT_EINVAL;
+    memcpy(&hooks, given, given->struct_size);
+    bool has_channel = hooks.on_link_message != NULL;
+    if (hooks.link_message_max > BRUIT_LINK_MESSAGE_MAX ||
+        (host->hooks.on_link_message != NULL && !has_channel) ||
+        (has_channel && strlen(host->module->name) > BR_LINK_CHANNEL_NAME_MAX))
+        return BRUIT_EINVAL;
+    host->hooks = hooks;
+    if (has_channel && engine->detector->has_lives) {
+        br_links_add_channel(&engine->links, (unsigned)(host - engine->hosts), host->module->name,
+                             hooks.link_message_max == 0 ? 65536 : (uint32_t)hooks.link_message_max);
+        engine->core.life |= BR_TRAIT_LINKS;
+    }
+    return 0;
+}
+
+void bruit_host_trace(const struct bruit_host *host, int level, const char *text)
+{
+    const struct br_tracer *tracer = &host->engine->core.tracer;
+    const char *name = host->module->name;
+    if (level <= BRUIT_TRACE_ERROR)
+        BR_TRACE(tracer, module_error, .name = name, .text = br_bytes_string(text));
+    else if (level == BRUIT_TRACE_WARN)
+        BR_TRACE(tracer, module_warning, .name = name, .text = br_bytes_string(text));
+    else if (level == BRUIT_TRACE_INFO)
+        BR_TRACE(tracer, module_info, .name = name, .text = br_bytes_string(text));
+    else
+        BR_TRACE(tracer, module_debug, .name = name, .text = br_bytes_string(text));
+}
+
+struct choice {
+    const struct bruit_host *host;
+    bool (*fits)(void *self, bruit_node node);
+};
+
+static bool fits_choice(const void *context, uint32_t slot)
+{
+    const struct choice *choice = context;
+    const struct bruit_host *host = choice->host;
+    const struct br_core *core = &host->engine->core;
+    uint8_t capability = host->module->capability;
+    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE &&
+           (core->view.capabilities[slot] & capability) == capability &&
+           (choice->fits == NULL || choice->fits(host->state, slot));
+}
+
+size_t bruit_host_pick(struct bruit_host *host, bruit_node *out, size_t count,
+                       bool (*fits)(void *self, bruit_node node))
+{
+    return br_pick(&host->engine->core.view, &host->rng, count < BR_PICK_MAX ? (uint32_t)count : BR_PICK_MAX,
+                   fits_choice, &(struct choice){host, fits}, out);
+}
+
 bruit_time bruit_host_now(const struct bruit_host *host)
 {
     return host->engine->core.now;
@@ -195,7 +265,7 @@ struct br_alloc *br_host_alloc(struct bruit_host *host)
     return &host->engine->core.alloc;
 }
 
-void br_host_input(struct bruit_host *host, bruit_time now)
+void bruit_host_input(struct bruit_host *host, bruit_time now)
 {
     br_engine_input(host->engine, now);
 }
@@ -203,16 +273,6 @@ void br_host_input(struct bruit_host *host, bruit_time now)
 const struct br_tracer *br_host_tracer(const struct bruit_host *host)
 {
     return &host->engine->core.tracer;
-}
-
-bool br_host_ack_has_module(const struct bruit_host *host)
-{
-    return (host->engine->ack_capabilities & host->module->capability) != 0;
-}
-
-struct bruit_addr br_host_claimant(const struct bruit_host *host)
-{
-    return host->engine->claimant;
 }
 
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self))
@@ -229,9 +289,10 @@ void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t cha
     }
 }
 
-void br_host_drop(struct bruit_host *host, enum bruit_drop reason)
+void bruit_host_drop(struct bruit_host *host, enum bruit_drop reason)
 {
-    br_core_drop(&host->engine->core, reason);
+    if ((unsigned)reason < BRUIT_DROP_COUNT)
+        br_core_drop(&host->engine->core, reason);
 }
 
 const struct bruit_config *bruit_host_config(const struct bruit_host *host)

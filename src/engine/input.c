@@ -25,6 +25,9 @@ static void give_back_stall(struct bruit_engine *engine, bruit_time gap)
     engine->core.stats.stalls++;
     engine->stalled_until = engine->core.now;
     engine->detector->stall(engine, gap);
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].hooks.on_stall != NULL)
+            engine->hosts[i].hooks.on_stall(engine->hosts[i].state, gap);
 }
 
 /*
@@ -189,6 +192,7 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     br_seeds_tick(engine);
     br_name_tick(engine);
     br_streams_tick(engine);
+    br_links_tick(&engine->links);
     br_hosts_tick(engine);
     br_requests_progress(engine);
     engine->misuse.is_busy = false;
@@ -206,6 +210,7 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
     next = br_time_min(next, br_sync_deadline(&engine->sync));
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));
+    next = br_time_min(next, engine->links.deadline);
     next = br_time_min(next, engine->leave_deadline);
     return br_time_min(next, br_hosts_deadline(engine));
 }

@@ -14,7 +14,7 @@ void br_life_begin(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     struct br_rng rng;
-    if (core->config.watch == BRUIT_WATCH_OFF || engine->detector != &br_swim_detector)
+    if (core->config.watch == BRUIT_WATCH_OFF || !engine->detector->has_lives)
         return;
     br_rng_init(&rng, core->config.seed ^ core->now, "life"); /* a program may use one seed for every start */
     core->life = (1 + br_rng_below(&rng, BR_LIFE_NUMBER_MAX)) << 8 | BR_TRAIT_LINKS | BR_TRAIT_WATCH;
@@ -44,7 +44,8 @@ void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life)
         return;
     if (life & BR_TRAIT_LINKS)
         br_view_set_life(&core->view, slot, life);
-    else
+    else if (br_links_find_up(&engine->links, slot, BR_LINK_WATCH) == NULL &&
+             br_links_find_up(&engine->links, slot, BR_LINK_DATA) == NULL)
         br_view_set_life(&core->view, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING));
 }
 

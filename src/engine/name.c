@@ -103,6 +103,5 @@ void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *ri
     engine->name_wait.is_looking = false;
     if (!lives || engine->core.leaving)
         return;
-    engine->claimant = *rival;
-    br_hosts_told(engine, engine->core.self, BRUIT_CHANGE_CONFLICT);
+    br_hosts_conflict(engine, engine->core.self, rival);
 }

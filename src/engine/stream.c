@@ -16,7 +16,7 @@
 
 static struct br_stream *find_stream(const struct br_streams *streams, uint32_t number)
 {
-    for (uint32_t i = 0; i < streams->count; i++)
+    for (uint32_t i = 0; i < streams->count && number != 0; i++)
         if (streams->items[i]->number == number)
             return streams->items[i];
     return NULL;
@@ -38,11 +38,13 @@ static int reserve_stream(struct bruit_engine *engine)
     return 0;
 }
 
-static uint32_t next_number(struct br_streams *streams)
+uint32_t br_streams_next_number(struct bruit_engine *engine)
 {
+    struct br_streams *streams = &engine->streams;
     do
         streams->last++;
-    while (streams->last == 0 || find_stream(streams, streams->last) != NULL);
+    while (streams->last == 0 || find_stream(streams, streams->last) != NULL ||
+           br_links_find_stream(&engine->links, streams->last) != NULL);
     return streams->last;
 }
 
@@ -57,7 +59,7 @@ static struct br_stream *stream_new(struct bruit_engine *engine, const struct br
         return NULL;
     bool theirs = purpose == BR_STREAM_THEIRS;
     stream->peer = *peer;
-    stream->number = next_number(streams);
+    stream->number = br_streams_next_number(engine);
     stream->purpose = (uint8_t)purpose;
     stream->stage = theirs ? BR_STREAM_READING : BR_STREAM_OPENING;
     stream->is_open_owed = !theirs;
@@ -159,6 +161,9 @@ void br_stream_drop(struct bruit_engine *engine, struct br_stream *stream, enum 
 int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
+    struct br_link *link = br_links_find_stream(&engine->links, number);
+    if (link != NULL)
+        br_link_opened(&engine->links, link);
     struct br_stream *stream = find_stream(&engine->streams, number);
     if (stream == NULL || stream->stage != BR_STREAM_OPENING)
         return 0;
@@ -173,6 +178,9 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
 int bruit_stream_sent(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
+    struct br_link *link = br_links_find_stream(&engine->links, number);
+    if (link != NULL)
+        br_link_sent(&engine->links, link);
     struct br_stream *stream = find_stream(&engine->streams, number);
     if (stream == NULL || !stream->is_chunk_out)
         return 0;
@@ -256,6 +264,9 @@ static int append(struct bruit_engine *engine, struct br_stream *stream, struct 
 int bruit_recv_stream(struct bruit_engine *engine, uint32_t number, struct bruit_bytes bytes, bruit_time now)
 {
     br_engine_input(engine, now);
+    struct br_link *link = br_links_find_stream(&engine->links, number);
+    if (link != NULL)
+        br_link_received(&engine->links, link, bytes);
     struct br_stream *stream = find_stream(&engine->streams, number);
     engine->core.stats.stream_bytes_in += bytes.size;
     if (stream == NULL || (stream->stage != BR_STREAM_READING && stream->stage != BR_STREAM_ASKING))
@@ -274,6 +285,9 @@ int bruit_recv_stream(struct bruit_engine *engine, uint32_t number, struct bruit
 int bruit_stream_closed(struct bruit_engine *engine, uint32_t number, int error, bruit_time now)
 {
     br_engine_input(engine, now);
+    struct br_link *link = br_links_find_stream(&engine->links, number);
+    if (link != NULL)
+        br_link_closed(&engine->links, link, error);
     struct br_stream *stream = find_stream(&engine->streams, number);
     if (stream == NULL)
         return 0;
@@ -411,7 +425,8 @@ static bool take_op(struct bruit_engine *engine, struct br_stream *stream, struc
 {
     *out = (struct bruit_stream_op){.stream = stream->number, .to = stream->peer};
     if (stream->stage == BR_STREAM_CLOSED) {
-        bool is_known = !stream->is_open_owed; /* otherwise the driver never heard of it */
+        /* The driver never heard of a stream whose OPEN is owed, and one without a number has become a link. */
+        bool is_known = !stream->is_open_owed && stream->number != 0;
         stream_free(engine, stream);
         out->type = BRUIT_STREAM_CLOSE;
         return is_known;
@@ -458,5 +473,5 @@ bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *o
         if (engine->streams.count == before)
             i++;
     }
-    return false;
+    return engine->links.may_owe && br_links_next_op(&engine->links, out);
 }

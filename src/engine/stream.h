@@ -57,7 +57,7 @@ struct br_stream {
     uint32_t sum_count;  /* SYNC: 0 unless it is partial; then `index` is the partner's slot */
     struct br_frame out;
     size_t out_sent;
-    uint32_t number;
+    uint32_t number;  /* 0: it has become a link */
     uint32_t request; /* JOIN: the request and the target's place in it */
     uint32_t index;   /* PING: the target's slot */
     uint32_t seq;     /* PING */
@@ -81,6 +81,8 @@ struct br_streams {
 struct bruit_engine;
 
 void br_streams_fini(struct bruit_engine *engine);
+/* A number that no stream and no link has. */
+uint32_t br_streams_next_number(struct bruit_engine *engine);
 
 /* Streams that we open: 0, or BRUIT_ENOMEM. br_requests_joined() is called for the target of a join that returned 0. */
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);

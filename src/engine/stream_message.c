@@ -167,6 +167,13 @@ static void read_ping(struct bruit_engine *engine, struct br_stream *stream,
         answer_ping(engine, stream, &ping);
 }
 
+static void read_hello(struct bruit_engine *engine, struct br_stream *stream,
+                       const struct br_frame_message *message)
+{
+    if (is_map_complete(stream, message))
+        br_engine_take_hello(engine, stream, message->body);
+}
+
 static void read_user(struct bruit_engine *engine, struct br_stream *stream,
                       const struct br_frame_message *message)
 {
@@ -456,7 +463,8 @@ static bool is_expected(const struct br_stream *stream, uint8_t type)
 {
     switch (stream->purpose) {
     case BR_STREAM_THEIRS:
-        return type == BR_PING || type == BR_PUSHPULL || type == BR_USER || type == BR_HEARTBEAT;
+        return type == BR_LINK || type == BR_PING || type == BR_PUSHPULL || type == BR_USER ||
+               type == BR_HEARTBEAT;
     case BR_STREAM_PING: return type == BR_ACK || type == BR_ERR;
     default: return type == BR_PUSHPULL || type == BR_ERR || type == BR_HEARTBEAT;
     }
@@ -475,6 +483,7 @@ static void read_message(struct bruit_engine *engine, struct br_stream *stream,
     }
     switch (message->type) {
     case BR_HEARTBEAT: read_heartbeat_state(engine, stream, message); break;
+    case BR_LINK: read_hello(engine, stream, message); break;
     case BR_PING: read_ping(engine, stream, message); break;
     case BR_ACK: read_ack(engine, stream, message); break;
     case BR_ERR: read_error(engine, stream, message); break;

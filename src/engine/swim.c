@@ -54,11 +54,15 @@ static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes bo
     return 0;
 }
 
-static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt, struct bruit_bytes payload)
+static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt, const struct br_ack *ack)
 {
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].module->on_ack != NULL)
-            engine->hosts[i].module->on_ack(engine->hosts[i].state, slot, rtt, payload);
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (host->module->on_ack != NULL)
+            host->module->on_ack(host->state, slot, rtt, ack->payload);
+        if (host->hooks.on_non_peer != NULL && (ack->capabilities & host->module->capability) == 0)
+            host->hooks.on_non_peer(host->state, slot);
+    }
 }
 
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
@@ -75,11 +79,10 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     }
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, ack.life);
-    engine->ack_capabilities = ack.capabilities;
     if (rtt == 0)
         return 0;
     br_path_acked(&engine->path, slot);
-    tell_ack(engine, slot, rtt, ack.payload);
+    tell_ack(engine, slot, rtt, &ack);
     return 0;
 }
 
@@ -244,6 +247,7 @@ static void forget_swim(struct bruit_engine *engine, uint32_t slot)
 const struct br_detector br_swim_detector = {
     .name = "swim",
     .needs_syncs = true,
+    .has_lives = true,
     .is_foreign = is_foreign_to_swim,
     .take = take_swim_message,
     .deadline = swim_deadline,

@@ -47,6 +47,7 @@ void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_
     }
     verify_members(&engine->core);
     verify_streams(&engine->streams);
+    br_links_verify(&engine->links);
     br_suspicion_verify(&engine->suspicion);
     br_gossip_verify(&engine->gossip);
     *ticks_left =

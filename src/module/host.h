@@ -35,17 +35,11 @@ const struct br_tracer *br_host_tracer(const struct bruit_host *host);
 const struct bruit_env *br_host_env(const struct bruit_host *host);
 struct br_alloc *br_host_alloc(struct bruit_host *host);
 
-/* During on_member() with BRUIT_CHANGE_CONFLICT: the other address that claims the member's name. */
-struct bruit_addr br_host_claimant(const struct bruit_host *host);
-
 /* Does a bruit_join() that is under way name the address of this member? */
 bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 
 /* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
-
-/* During on_ack(): whether the ack itself says that its sender carries this module. */
-bool br_host_ack_has_module(const struct bruit_host *host);
 
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);
@@ -76,9 +70,6 @@ void br_host_leave_failed(struct bruit_host *host);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);
-
-/* Counts what a peer did wrong. */
-void br_host_drop(struct bruit_host *host, enum bruit_drop reason);
 
 /*
  * Questions of modules to modules (<bruit/module.h>) are carried by the query module, which registers these functions
@@ -112,8 +103,5 @@ void br_host_event_lost(struct bruit_host *host, struct bruit_bytes name);
 
 /* For a request to a module that the engine lacks: reports it once, and returns BRUIT_ENOENT. */
 int br_module_missing(struct bruit_engine *engine, const struct bruit_module *module);
-
-/* Begins an input of the engine. Every function with which a program changes a module's state starts with it. */
-void br_host_input(struct bruit_host *host, bruit_time now);
 
 #endif

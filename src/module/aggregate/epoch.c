@@ -395,7 +395,7 @@ static struct br_estimate *asked_estimate(struct br_aggregate *a, const struct b
     if (estimate != NULL)
         return estimate;
     if (add_estimate(a, message->name, message->mass.is_text) != 0) {
-        br_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL);
+        bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL);
         return NULL;
     }
     return br_aggregate_estimate(a, message->name);

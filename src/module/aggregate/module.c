@@ -93,7 +93,7 @@ static void aggregate_on_member(void *self, bruit_node node, uint32_t changes)
         br_aggregate_leave(&a->store, node);
     } else if (br_aggregate_self(a) == 0 ||
                br_aggregate_enter(&a->store, node, bruit_member_name(engine, node)) != 0) {
-        br_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL); /* does not count until its next change */
+        bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL); /* does not count until its next change */
     }
     choose_size(a);
     br_aggregate_peers_changed(a);
@@ -220,7 +220,7 @@ int bruit_aggregate_set_mode(struct bruit_engine *engine, struct bruit_bytes nam
         at++;
     if (at == BRUIT_AGGREGATE_NAMES_MAX)
         return BRUIT_EFULL;
-    br_host_input(a->host, now);
+    bruit_host_input(a->host, now);
     a->choices[at] = (struct br_aggregate_choice){.name_size = (uint8_t)name.size, .mode = mode};
     memcpy(a->choices[at].name, name.data, name.size);
     a->choice_count += at == a->choice_count ? 1 : 0;
@@ -255,7 +255,7 @@ static int publish(struct bruit_engine *engine, struct bruit_bytes name, struct 
         return name.size == 0 ? BRUIT_EINVAL : BRUIT_ETOOBIG;
     if (br_aggregate_is_tag(name, &tag))
         return BRUIT_EINVAL;
-    br_host_input(a->host, now);
+    bruit_host_input(a->host, now);
     value->name_size = (uint8_t)name.size;
     memcpy(value->name, name.data, name.size);
     unsigned at = 0;
@@ -302,7 +302,7 @@ int bruit_aggregate_withdraw(struct bruit_engine *engine, struct bruit_bytes nam
     const struct br_aggregate_own *held = a == NULL ? NULL : br_aggregate_find_own(a, name);
     if (held == NULL)
         return BRUIT_ENOENT;
-    br_host_input(a->host, now);
+    bruit_host_input(a->host, now);
     struct br_aggregate_own *own = &a->own[held - a->own];
     uint8_t kind = own->kind;
     own->kind = BR_AGGREGATE_NOTHING;
@@ -339,13 +339,13 @@ static void aggregate_on_message(void *self, struct bruit_bytes message, struct 
     (void)message; /* nothing is passed on as it came */
     if (br_aggregate_decode(&decoded, body) != 0) {
         BR_TRACE(a->tracer, bad_message, .what = "an aggregate message", .from = *from);
-        br_host_drop(a->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(a->host, BRUIT_DROP_MALFORMED);
         return;
     }
     bruit_node sender = bruit_member_find(bruit_host_engine(a->host), decoded.sender);
     if (sender == 0 || sender == bruit_member_self(bruit_host_engine(a->host)) ||
         !bruit_host_is_peer(a->host, sender)) {
-        br_host_drop(a->host, BRUIT_DROP_AGGREGATE_STRANGER);
+        bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_STRANGER);
         return;
     }
     hand_on(a, &decoded, sender, from);

@@ -50,7 +50,7 @@ int bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now)
         return BRUIT_ENOENT;
     if (a->survey.is_running)
         return BRUIT_EBUSY;
-    br_host_input(a->host, now);
+    bruit_host_input(a->host, now);
     bruit_node self = br_aggregate_self(a);
     struct br_aggregate_viewer *viewers =
         self == 0 ? NULL : bruit_host_resize(a->host, NULL, 0, a->store.count * sizeof *viewers);

@@ -492,7 +492,7 @@ static void override(struct br_aggregate *a, bruit_node self, uint64_t epoch)
 {
     const struct br_aggregate_owner *owner = br_aggregate_owner(&a->store, self);
     if (!br_aggregate_is_likely(owner, epoch)) {
-        br_host_drop(a->host, BRUIT_DROP_AGGREGATE_EPOCH);
+        bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_EPOCH);
         if (owner->complete > 0)
             return;
         epoch = 0; /* but that there is nothing of ours has to be said */
@@ -522,7 +522,7 @@ static bool is_believed(struct br_aggregate *a, const struct br_aggregate_owner 
 {
     if (br_aggregate_is_likely(owner, epoch) || (is_own_word && epoch <= BR_AGGREGATE_EPOCH_MAX))
         return true;
-    br_host_drop(a->host, BRUIT_DROP_AGGREGATE_EPOCH);
+    bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_EPOCH);
     return false;
 }
 
@@ -664,7 +664,7 @@ static uint32_t take_group(struct br_aggregate *a, bruit_node node, const struct
 {
     int32_t changed = br_aggregate_take(&a->store, node, group, bruit_host_now(a->host));
     if (changed == BRUIT_ENOMEM) {
-        br_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL);
+        bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL);
         return 0;
     }
     a->stats.records_taken += bits_in((uint32_t)changed);

@@ -281,7 +281,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
     struct br_kv *kv = br_kv_of(engine);
     if (kv == NULL)
         return br_module_missing(engine, &bruit_kv_module);
-    br_host_input(kv->host, now);
+    bruit_host_input(kv->host, now);
     if (how == NULL)
         how = &plain;
     if (kv->is_leaving)

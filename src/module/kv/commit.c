@@ -114,7 +114,7 @@ static void see_stamp(struct br_kv *kv, uint64_t hlc)
     if (br_kv_clock_see(&kv->clock, hlc, br_kv_now(kv)))
         return;
     kv->clock_ahead++;
-    br_host_drop(kv->host, BRUIT_DROP_KV_CLOCK);
+    bruit_host_drop(kv->host, BRUIT_DROP_KV_CLOCK);
 }
 
 /* Our context does not cover a refused write, so a later comparison requests it again. */
@@ -126,7 +126,7 @@ static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_m
         return 0;
     }
     if (status == BRUIT_EINVAL)
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
     else
         br_kv_health_refused(kv, merged->refusal == BR_KV_ACCEPTED ? BRUIT_KV_LIMIT_DISK
                                                                    : br_kv_limit_of(merged->refusal));

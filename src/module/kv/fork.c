@@ -40,7 +40,7 @@ void br_kv_fork_mark(struct br_kv *kv, uint64_t id)
     kv->store.is_impersonated |= id == kv->store.actor;
     kv->forks++;
     BR_TRACE(kv->tracer, kv_impersonated, .actor = id);
-    br_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
+    bruit_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
     br_kv_sync_soon(kv, 0, BRUIT_SECOND);
 }
 

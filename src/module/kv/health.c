@@ -58,7 +58,7 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit)
 {
     BR_ASSERT(limit != BRUIT_KV_LIMIT_NONE);
     kv->health.limit = limit;
-    br_host_drop(kv->host, BRUIT_DROP_KV_FULL);
+    bruit_host_drop(kv->host, BRUIT_DROP_KV_FULL);
 }
 
 void br_kv_health_synced(struct br_kv *kv, bruit_node node)

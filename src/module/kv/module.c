@@ -249,7 +249,7 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     struct br_kv *kv = br_kv_of(engine);
     if (kv == NULL)
         return;
-    br_host_input(kv->host, now);
+    bruit_host_input(kv->host, now);
     uint64_t expected = br_kv_clock_wall(&kv->clock, now);
     if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
         kv->actors.is_outdated = true;

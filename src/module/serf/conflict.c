@@ -23,12 +23,12 @@ struct conflict {
 
 /* ------------------------------------------------------------------ asking */
 
-static void conflict_on_member(void *self, bruit_node node, uint32_t changes)
+static void on_name_claimed(void *self, bruit_node node, const struct bruit_addr *claimant)
 {
     struct conflict *c = self;
-    if (!(changes & BRUIT_CHANGE_CONFLICT) || node != bruit_member_self(bruit_host_engine(c->host)))
+    if (node != bruit_member_self(bruit_host_engine(c->host)))
         return;
-    BR_TRACE(c->tracer, name_conflict, .addr = br_host_claimant(c->host), .resolves = c->resolves);
+    BR_TRACE(c->tracer, name_conflict, .addr = *claimant, .resolves = c->resolves);
     if (!c->resolves || c->ask != 0)
         return;
     c->responses = c->matching = 0;
@@ -156,7 +156,8 @@ static int conflict_init(void *self, struct bruit_host *host)
 {
     struct conflict *c = self;
     *c = (struct conflict){.host = host, .tracer = br_host_tracer(host), .resolves = true};
-    return 0;
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_conflict = on_name_claimed});
 }
 
 int bruit_conflict_resolve(struct bruit_engine *engine, bool on)
@@ -177,7 +178,6 @@ const struct bruit_module bruit_conflict_module = {
     .questions = conflict_questions,
     .question_count = sizeof conflict_questions / sizeof conflict_questions[0],
     .init = conflict_init,
-    .on_member = conflict_on_member,
     .on_question = conflict_on_question,
     .on_answer = conflict_on_answer,
 };

@@ -165,7 +165,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
         return;
     if (br_recall_is_old(&e->recall, e->clock.time, event->ltime)) {
         BR_TRACE(e->tracer, event_old, .name = event->name, .ltime = event->ltime, .clock = e->clock.time);
-        br_host_drop(e->host, BRUIT_DROP_EVENT_OLD);
+        bruit_host_drop(e->host, BRUIT_DROP_EVENT_OLD);
         return;
     }
     uint32_t known = find_known(e, event);
@@ -180,7 +180,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
     if (status != 0) {
         BR_TRACE(e->tracer, event_refused, .name = event->name, .ltime = event->ltime,
                  .why = bruit_strerror(status));
-        br_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
+        bruit_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
         return;
     }
     tell(e, event, is_replayed);
@@ -199,7 +199,7 @@ static void event_on_message(void *self, struct bruit_bytes message, struct brui
     struct br_serf_event event;
     if (br_serf_event_decode(&event, body) != 0) {
         BR_TRACE(e->tracer, bad_message, .what = "a user event", .from = *from);
-        br_host_drop(e->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(e->host, BRUIT_DROP_MALFORMED);
         return;
     }
     BR_TRACE(e->tracer, user_event, .name = event.name, .ltime = event.ltime);
@@ -289,7 +289,7 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
     struct events *e = events_of(engine);
     if (e == NULL)
         return br_module_missing(engine, &bruit_event_module);
-    br_host_input(e->host, now);
+    bruit_host_input(e->host, now);
     int status = bruit_user_event_check(engine, name, payload, NULL, 0);
     if (status != 0)
         return status;
@@ -313,7 +313,7 @@ static void release_held(struct events *e)
         }
         if (e->clock.time == ltime) {
             BR_TRACE(e->tracer, event_refused, .name = event.name, .ltime = ltime, .why = bruit_strerror(status));
-            br_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
+            bruit_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
         }
         br_outbox_pop(&e->outbox);
     }

@@ -62,7 +62,7 @@ int bruit_keys_ask(struct bruit_engine *engine, enum bruit_keys_command command,
         return BRUIT_ETOOBIG;
     if (k->ask != 0)
         return BRUIT_EBUSY;
-    br_host_input(k->host, now);
+    bruit_host_input(k->host, now);
     br_writer_init(&w, buffer, sizeof buffer);
     br_serf_key_request_encode(
         &w, &(struct br_serf_key_request){.key = command == BRUIT_KEYS_LIST ? (struct bruit_bytes){0} : key});
@@ -210,7 +210,7 @@ int bruit_keys_saved(struct bruit_engine *engine, const char *failure, bruit_tim
     struct br_serf_key_response response = {.result = failure == NULL};
     if (k == NULL)
         return BRUIT_ENOENT;
-    br_host_input(k->host, now);
+    bruit_host_input(k->host, now);
     if (failure != NULL)
         response.message = br_bytes(failure, strlen(failure) < FAILURE_MAX ? strlen(failure) : FAILURE_MAX);
     for (size_t i = 0; i < k->unsaved_count && i < UNSAVED_MAX; i++)

@@ -93,12 +93,10 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
 }
 
 /* Serf agents drop the capabilities from gossip, so only a member's own ack proves that it lacks the module. */
-static void on_service_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+static void on_serviceless(void *self, bruit_node node)
 {
     struct br_services *services = self;
-    (void)rtt;
-    (void)payload;
-    if (services->kv->store.reserved.live_keys == 0 || br_host_ack_has_module(services->host))
+    if (services->kv->store.reserved.live_keys == 0)
         return;
     struct br_service_key key = {.size = 0};
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
@@ -148,7 +146,8 @@ static int init_services(void *self, struct bruit_host *host)
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     services->kv->store.reserved.on_change = on_service_record;
     services->kv->store.reserved.context = services;
-    return 0;
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_non_peer = on_serviceless});
 }
 
 static void fini_services(void *self)
@@ -170,7 +169,6 @@ const struct bruit_module bruit_service_module = {
     .init = init_services,
     .fini = fini_services,
     .on_member = on_service_member,
-    .on_ack = on_service_ack,
     .deadline = service_deadline,
     .on_time = on_service_time,
     .on_leave = on_service_leave,

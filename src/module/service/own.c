@@ -182,7 +182,7 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     uint32_t index;
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
-    br_host_input(services->host, now);
+    bruit_host_input(services->host, now);
     int error = services->kv->is_leaving ? BRUIT_ECLOSED : validate_own_service(service);
     if (error != 0)
         return error;
@@ -217,7 +217,7 @@ int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time
     uint32_t index;
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
-    br_host_input(services->host, now);
+    bruit_host_input(services->host, now);
     if (!find_own_service(services, br_bytes_string(id == NULL ? "" : id), &index))
         return BRUIT_ENOENT;
     br_service_key_make(&key, br_kv_own_name(services->kv), own_id(services->own[index]));
@@ -236,7 +236,7 @@ int bruit_service_hold(struct bruit_engine *engine, bruit_time duration, bruit_t
     struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
-    br_host_input(services->host, now);
+    bruit_host_input(services->host, now);
     services->hold_until = br_time_add(bruit_host_now(services->host), duration);
     return 0;
 }

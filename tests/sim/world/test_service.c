@@ -210,7 +210,7 @@ static void forge_record(const char *id, bool is_sealed)
                             .value = br_bytes(value, BR_SERVICE_HEAD_SIZE + size),
                             .hlc = 1,
                             .replaces_all = true};
-    br_host_input(kv->host, bruit_sim_clock(w.sim, 2));
+    bruit_host_input(kv->host, bruit_sim_clock(w.sim, 2));
     assert_int_equal(br_kv_put_local(kv, &put, 0), 0);
     bruit_sim_kick(w.sim, 2);
 }

@@ -285,7 +285,7 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
     struct br_kv *kv = br_kv_of(engine);
     if (kv == NULL)
         return BRUIT_ENOENT;
-    br_host_input(kv->host, now);
+    bruit_host_input(kv->host, now);
     struct br_kv_catchup *c = &kv->catchup;
     bool has_peer = br_kv_next_peer(kv, 0) != 0;
     if (is_expected) {

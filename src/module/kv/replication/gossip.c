@@ -161,7 +161,7 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
     br_kv_read_ack(r, &ack);
     bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
     if (r->failed || from == 0) {
-        br_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
+        bruit_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
         return;
     }
     br_kv_request_acked(kv, ack.ack, ack.dot, from, ack.status);
@@ -196,7 +196,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
     if (tell.ack != 0)
         from = br_kv_peer(kv, br_kv_read_from(r));
     if (r->failed || br_reader_left(r) != 0) {
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
     uint64_t identity = identity_of(kv, plain);
@@ -258,7 +258,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
     br_kv_read_announce(r, &a);
     bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
     if (r->failed || br_reader_left(r) != 0) {
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
     br_kv_health_on_dot(kv, a.dot);

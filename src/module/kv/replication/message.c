@@ -156,7 +156,7 @@ static void on_extension(struct br_kv *kv, struct br_reader *r)
     default: break;
     }
     if (r->failed)
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
 }
 
 /* Dispatches the questions and answers of comparisons. `r` stands behind the kind. */
@@ -167,7 +167,7 @@ static void on_session(struct br_kv *kv, enum br_kv_kind kind, struct br_reader 
     br_kv_read_session(r, &session);
     bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
     if (r->failed || from == 0) {
-        br_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
+        bruit_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
         return;
     }
     if (session.flags & (BR_KV_ANSWER | BR_KV_PUSH))
@@ -193,7 +193,7 @@ void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes
     case BR_KV_ACK: br_kv_on_ack(kv, &r); break;
     default:
         if (r.failed)
-            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+            bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         else
             on_session(kv, kind, &r, message);
     }

@@ -342,7 +342,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
     default: r.failed = true;
     }
     if (r.failed)
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
 }
 
 /* False while the first write of our actor waits for the disk: the context would reveal the actor. */
@@ -394,7 +394,7 @@ static void park_question(struct br_kv *kv, bruit_node from, uint64_t id, struct
     if (place < BR_KV_PARKED_MAX && message.size <= BR_KV_CHUNK)
         copy = br_buf_new(kv->alloc, message);
     if (copy == NULL || kv->server.parked_count == BR_KV_PARKED_MAX)
-        br_host_drop(kv->host, BRUIT_DROP_KV_BUSY); /* this one, or the last */
+        bruit_host_drop(kv->host, BRUIT_DROP_KV_BUSY); /* this one, or the last */
     if (copy == NULL)
         return;
     if (kv->server.parked_count == BR_KV_PARKED_MAX)

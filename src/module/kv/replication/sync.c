@@ -261,7 +261,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     int status = r->failed ? BRUIT_EFORMAT : br_kv_context_decode(&sync->theirs, br_reader_rest(r), names);
     if (status != 0) {
         if (status == BRUIT_EFORMAT && actors == sync->ours.actors)
-            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+            bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         if (status == BRUIT_EFULL && sync->digest.key_count <= s->limits.keys_max)
             br_kv_health_refused(kv, BRUIT_KV_LIMIT_WRITERS);
         finish_sync(kv, false, "peer's context cannot be read");
@@ -286,7 +286,7 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     br_kv_read_digest(r, &theirs);
     struct br_kv_trailer trailer = br_kv_read_trailer(kv, kv->sync.node, r);
     if (r->failed) {
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         finish_sync(kv, false, "an answer that cannot be read");
         return;
     }

@@ -120,7 +120,7 @@ bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r)
             read_archive_ranges(kv, r, path);
     }
     if (r->failed || answered == 0 || br_reader_left(r) > 0) {
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return false;
     }
     while (sync->asked_count > answered)

@@ -277,7 +277,7 @@ bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r)
     BR_ASSERT(kv->sync.state == BR_KV_SYNC_BRANCHES);
     while (br_reader_left(r) > 0)
         if (!read_path(kv, r)) {
-            br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+            bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
             return false;
         }
     return true;
@@ -345,7 +345,7 @@ bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
         br_alloc_free(kv->alloc, past, size);
     }
     if (!is_read)
-        br_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
     return is_read;
 }
 

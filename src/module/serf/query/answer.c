@@ -273,7 +273,7 @@ int bruit_query_respond(struct bruit_engine *engine, uint64_t handle, struct bru
     struct br_queries *q = br_query_of(engine);
     if (q == NULL)
         return BRUIT_ENOENT;
-    br_host_input(q->host, now);
+    bruit_host_input(q->host, now);
     return br_query_respond(q, handle, payload);
 }
 
@@ -370,7 +370,7 @@ static int screen(struct br_queries *q, const struct br_serf_query *query)
         return BRUIT_EEXIST;
     if (br_recall_is_old(&q->recall, q->clock.time, query->ltime)) {
         BR_TRACE(q->tracer, query_old, .name = query->name, .ltime = query->ltime, .clock = q->clock.time);
-        br_host_drop(q->host, BRUIT_DROP_EVENT_OLD);
+        bruit_host_drop(q->host, BRUIT_DROP_EVENT_OLD);
         return BRUIT_EEXIST;
     }
     uint8_t id[4];
@@ -385,7 +385,7 @@ static int screen(struct br_queries *q, const struct br_serf_query *query)
     if (status != 0) {
         BR_TRACE(q->tracer, query_refused, .name = query->name, .ltime = query->ltime,
                  .why = bruit_strerror(status));
-        br_host_drop(q->host, BRUIT_DROP_EVENT_FULL);
+        bruit_host_drop(q->host, BRUIT_DROP_EVENT_FULL);
     }
     return status;
 }
@@ -410,7 +410,7 @@ static bool is_for_us(struct br_queries *q, const struct br_serf_query *query)
     br_token_bucket_take(&q->filter_budget, budget - filters.budget);
     if (filters.trouble != NULL) {
         BR_TRACE(q->tracer, query_filter, .name = query->name, .why = filters.trouble);
-        br_host_drop(q->host, BRUIT_DROP_QUERY_FILTER);
+        bruit_host_drop(q->host, BRUIT_DROP_QUERY_FILTER);
     }
     br_filters_fini(&filters);
     return passes;
@@ -422,7 +422,7 @@ static bool may_answer_query(struct br_queries *q, const struct br_serf_query *q
     struct bruit_addr addr;
     if (br_addr_make(&addr, query->addr, query->port) != 0 || may_send_to(q, query->source_node, &addr))
         return true; /* keep_asked() refuses an address that is invalid */
-    br_host_drop(q->host, BRUIT_DROP_RELAY_REFUSED);
+    bruit_host_drop(q->host, BRUIT_DROP_RELAY_REFUSED);
     return false;
 }
 
@@ -461,7 +461,7 @@ void br_query_hear(struct br_queries *q, struct bruit_bytes message, struct brui
     struct br_serf_query query;
     if (br_serf_query_decode(&query, body) != 0) {
         BR_TRACE(q->tracer, bad_message, .what = "a query", .from = *from);
-        br_host_drop(q->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(q->host, BRUIT_DROP_MALFORMED);
         return;
     }
     BR_TRACE(q->tracer, query, .name = query.name, .ltime = query.ltime);
@@ -480,11 +480,11 @@ void br_query_hear_relay(struct br_queries *q, struct bruit_bytes body, const st
     if (br_serf_relay_decode(&header, body) != 0 || header.message.size == 0 ||
         br_addr_make(&to, header.ip, header.port) != 0 || to.port == 0) {
         BR_TRACE(q->tracer, bad_message, .what = "a relay", .from = *from);
-        br_host_drop(q->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(q->host, BRUIT_DROP_MALFORMED);
         return;
     }
     if (!may_send_to(q, header.node, &to)) {
-        br_host_drop(q->host, BRUIT_DROP_RELAY_REFUSED);
+        bruit_host_drop(q->host, BRUIT_DROP_RELAY_REFUSED);
         return;
     }
     BR_TRACE(q->tracer, relaying, .addr = to);

@@ -232,7 +232,7 @@ int bruit_query_start(struct bruit_engine *engine, const struct bruit_query_para
     struct br_queries *q = br_query_of(engine);
     if (q == NULL)
         return br_module_missing(engine, &bruit_query_module);
-    br_host_input(q->host, now);
+    bruit_host_input(q->host, now);
     return start(q, params, 0, request);
 }
 
@@ -261,7 +261,7 @@ int bruit_query_stop(struct bruit_engine *engine, uint32_t request, bruit_time n
     struct br_queries *q = br_query_of(engine);
     if (q == NULL)
         return BRUIT_ENOENT;
-    br_host_input(q->host, now);
+    bruit_host_input(q->host, now);
     struct br_collector *c = br_collectors_find(&q->running, request);
     if (c == NULL || c->asker != 0)
         return BRUIT_ENOENT;
@@ -323,7 +323,7 @@ static struct br_collector *collector_for(struct br_queries *q, const struct br_
                  .from = response->from);
     else
         BR_TRACE(q->tracer, reply_mismatch, .ours = c->id, .theirs = response->id);
-    br_host_drop(q->host, BRUIT_DROP_ANSWER_UNKNOWN);
+    bruit_host_drop(q->host, BRUIT_DROP_ANSWER_UNKNOWN);
     return NULL;
 }
 
@@ -333,7 +333,7 @@ void br_query_hear_response(struct br_queries *q, struct bruit_bytes body, const
     bruit_time now = bruit_host_now(q->host);
     if (br_serf_response_decode(&response, body) != 0) {
         BR_TRACE(q->tracer, bad_message, .what = "an answer", .from = *from);
-        br_host_drop(q->host, BRUIT_DROP_MALFORMED);
+        bruit_host_drop(q->host, BRUIT_DROP_MALFORMED);
         return;
     }
     BR_TRACE(q->tracer, query_response, .from = response.from);
@@ -346,7 +346,7 @@ void br_query_hear_response(struct br_queries *q, struct bruit_bytes body, const
         deliver(q, c, &response);
     } else if (status != BRUIT_EEXIST) {
         BR_TRACE(q->tracer, reply_lost, .from = response.from, .why = bruit_strerror(status));
-        br_host_drop(q->host, BRUIT_DROP_ANSWER_UNKNOWN);
+        bruit_host_drop(q->host, BRUIT_DROP_ANSWER_UNKNOWN);
     }
 }
 

@@ -407,7 +407,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     struct br_status *s = br_status_of(engine);
     if (s == NULL)
         return br_module_missing(engine, &bruit_status_module);
-    br_host_input(s->host, now);
+    bruit_host_input(s->host, now);
     struct br_status_removal *removal = free_removal(s);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX)
         return BRUIT_EINVAL;

@@ -9,7 +9,7 @@ int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, 
     struct br_status *s = br_status_of(engine);
     if (s == NULL)
         return br_module_missing(engine, &bruit_status_module);
-    br_host_input(s->host, now);
+    bruit_host_input(s->host, now);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX || (addr->size != 4 && addr->size != 16))
         return BRUIT_EINVAL;
     const struct br_intent *intent = br_intents_find(&s->intents, name);

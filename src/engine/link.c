@@ -1,0 +1,164 @@
+/*
+ * Connects the links (link/link.h) to streams, modules and the failure detector. A module's channel has its index.
+ */
+#include "base/check.h"
+#include "engine/engine.h"
+
+/* ---- what the links report ---- */
+
+static void on_link_up(void *context, const struct br_link *link)
+{
+    struct bruit_engine *engine = context;
+    uint32_t slot = link->slot;
+    for (unsigned i = 0; i < engine->host_count && link->stage == BR_LINK_UP; i++)
+        if (link->common >> i & 1 && engine->hosts[i].hooks.on_link_up != NULL)
+            engine->hosts[i].hooks.on_link_up(engine->hosts[i].state, slot);
+    for (unsigned i = 0; i < engine->host_count && link->purpose == BR_LINK_DATA; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (link->common >> i & 1 || !br_links_release(&engine->links, slot, BR_LINK_DATA, i))
+            continue;
+        if (host->hooks.on_link_down != NULL)
+            host->hooks.on_link_down(host->state, slot, BRUIT_ENOENT);
+    }
+}
+
+static void on_link_down(void *context, const struct br_link_report *report)
+{
+    struct bruit_engine *engine = context;
+    for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
+        if (report->channels >> i & 1 && engine->hosts[i].hooks.on_link_down != NULL)
+            engine->hosts[i].hooks.on_link_down(engine->hosts[i].state, report->slot, report->error);
+}
+
+static void on_link_message(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message)
+{
+    struct bruit_engine *engine = context;
+    engine->core.counters.user_in++;
+    engine->core.counters.user_bytes_in += message.size;
+    engine->hosts[channel].hooks.on_link_message(engine->hosts[channel].state, slot, message);
+}
+
+static void on_link_writable(void *context, uint32_t slot, unsigned channel)
+{
+    const struct bruit_host *host = &((struct bruit_engine *)context)->hosts[channel];
+    if (host->hooks.on_link_writable != NULL)
+        host->hooks.on_link_writable(host->state, slot);
+}
+
+static uint32_t give_link_number(void *context)
+{
+    return br_streams_next_number(context);
+}
+
+static void on_link_drop(void *context, const struct bruit_addr *from, enum bruit_drop reason)
+{
+    br_engine_drop(context, from, true, reason);
+}
+
+const struct br_link_listener br_engine_link_listener = {
+    .up = on_link_up,
+    .down = on_link_down,
+    .message = on_link_message,
+    .writable = on_link_writable,
+    .number = give_link_number,
+    .drop = on_link_drop,
+};
+
+/* ---- hellos ---- */
+
+/*
+ * A hello says which life of ours the dialler knows. A restart without a join, or a join through a Serf member, is
+ * noticed only here.
+ */
+static void learn_from_hello(struct bruit_engine *engine, const struct br_link_hello *hello)
+{
+    struct br_core *core = &engine->core;
+    uint32_t slot = br_view_find_text(&core->view, hello->from);
+    struct br_alive known = br_fragment_alive(br_core_fragment(core, core->self), hello->known_incarnation);
+    if (!br_bytes_equal(hello->to, known.node))
+        return;
+    if (slot != 0 && slot != core->self)
+        br_life_from_member(engine, slot, hello->life);
+    known.life = hello->known_life;
+    if (br_life_number(known.life) != 0 && br_life_number(known.life) != br_life_number(core->life))
+        (void)br_claim_alive_of(engine, core->self, &known); /* without memory, the next hello repeats it */
+}
+
+void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes body)
+{
+    struct br_link_hello hello;
+    if (engine->core.life == 0) {
+        br_stream_drop(engine, stream, BRUIT_DROP_UNKNOWN_TYPE, BRUIT_EFORMAT);
+        return;
+    }
+    if (br_link_hello_decode(&hello, body) != 0) {
+        br_stream_drop(engine, stream, BRUIT_DROP_MALFORMED, BRUIT_EFORMAT);
+        return;
+    }
+    learn_from_hello(engine, &hello);
+    int status = br_links_accept(&engine->links, stream->number, &stream->peer, &hello);
+    if (status == BRUIT_EFULL) {
+        br_stream_drop(engine, stream, BRUIT_DROP_LINK_REFUSED, status);
+        return;
+    }
+    if (status == 0)
+        stream->number = 0;
+    br_stream_end(engine, stream, status);
+}
+
+/* ---- services of <bruit/module.h> ---- */
+
+static unsigned channel_of(const struct bruit_host *host)
+{
+    return (unsigned)(host - host->engine->hosts);
+}
+
+static struct br_link *link_of(const struct bruit_host *host, bruit_node node)
+{
+    struct br_link *link = br_links_find_up(&host->engine->links, node, BR_LINK_DATA);
+    return link != NULL && link->common >> channel_of(host) & 1 ? link : NULL;
+}
+
+bool bruit_host_can_link(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_core *core = &host->engine->core;
+    return host->hooks.on_link_message != NULL && !core->leaving && br_view_is_listed(&core->view, node) &&
+           br_view_is_live(&core->view, node) && node != core->self && br_core_life(core, node) != 0;
+}
+
+int bruit_host_link_open(struct bruit_host *host, bruit_node node)
+{
+    struct br_links *links = &host->engine->links;
+    if (!bruit_host_can_link(host, node) ||
+        (br_links_find_up(links, node, BR_LINK_DATA) != NULL && link_of(host, node) == NULL))
+        return BRUIT_ENOENT;
+    return br_links_want(links, node, BR_LINK_DATA, channel_of(host));
+}
+
+void bruit_host_link_close(struct bruit_host *host, bruit_node node)
+{
+    (void)br_links_release(&host->engine->links, node, BR_LINK_DATA, channel_of(host));
+}
+
+bool bruit_host_link_is_up(const struct bruit_host *host, bruit_node node)
+{
+    return link_of(host, node) != NULL;
+}
+
+int bruit_host_link_send(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
+{
+    struct br_link *link = link_of(host, node);
+    return link == NULL ? BRUIT_ENOENT : br_link_send(&host->engine->links, link, channel_of(host), message);
+}
+
+void bruit_host_link_pause(struct bruit_host *host, bruit_node node, bool is_paused)
+{
+    struct br_link *link = link_of(host, node);
+    if (link != NULL)
+        br_link_pause(&host->engine->links, link, channel_of(host), is_paused);
+}
+
+bool bruit_link_get(const struct bruit_engine *engine, size_t index, struct bruit_link *out)
+{
+    return br_links_describe(&engine->links, index, out);
+}

@@ -1,0 +1,198 @@
+/* The hellos with which a link begins; see link.h. */
+#include "base/check.h"
+#include "link/parts.h"
+
+/* An answer with its envelope, or an error message. Whoever sends more is not answering our hello. */
+#define ANSWER_SIZE_MAX 4096
+
+/* Without keys nothing is authenticated, and the engine may have no entropy. */
+static int draw_link_nonce(struct br_links *links, uint8_t *nonce)
+{
+    const struct br_wire *wire = links->wire;
+    if (br_wire_has_keys(wire))
+        return wire->entropy(wire->entropy_context, nonce, BR_LINK_NONCE_SIZE) == 0 ? 0 : BRUIT_EIO;
+    br_store_u64(nonce, br_rng_u64(&links->rng));
+    br_store_u64(nonce + 8, br_rng_u64(&links->rng));
+    return 0;
+}
+
+static struct bruit_bytes list_channels(const struct br_links *links, uint8_t *buffer)
+{
+    struct br_writer w;
+    br_writer_init(&w, buffer, BR_LINK_CHANNELS_SIZE_MAX);
+    for (uint8_t channel = 0; channel < links->channel_count; channel++)
+        if (links->names[channel] != NULL)
+            br_link_channel_write(&w, channel, br_bytes_string(links->names[channel]));
+    BR_ASSERT(!w.failed);
+    return br_writer_bytes(&w);
+}
+
+static int write_hello(struct br_links *links, struct br_link *link, enum br_link_refusal refusal)
+{
+    const struct br_core *core = links->core;
+    uint8_t channels[BR_LINK_CHANNELS_SIZE_MAX];
+    uint8_t message[BR_LINK_HELLO_SIZE_MAX];
+    uint8_t *nonce = link->sending.nonces;
+    if (draw_link_nonce(links, nonce) != 0)
+        return BRUIT_EIO;
+    memcpy(link->receiving.nonces + BR_LINK_NONCE_SIZE, nonce, BR_LINK_NONCE_SIZE);
+    struct br_link_hello hello = {.from = br_core_name(core, core->self),
+                                  .nonce = br_bytes(nonce, BR_LINK_NONCE_SIZE),
+                                  .life = core->life,
+                                  .purpose = link->purpose,
+                                  .refusal = (uint8_t)refusal};
+    if (refusal == BR_LINK_WELCOME) {
+        hello.to = br_core_name(core, link->slot);
+        hello.known_life = core->view.life[link->slot];
+        hello.known_incarnation = core->view.incarnation[link->slot];
+        if (link->purpose == BR_LINK_DATA)
+            hello.channels = list_channels(links, channels);
+    }
+    struct br_writer w;
+    br_writer_init(&w, message, sizeof message);
+    br_link_hello_encode(&w, &hello);
+    BR_ASSERT(!w.failed);
+    struct br_wire wire = *links->wire;
+    wire.compression = false;
+    return br_frame_write(&wire, links->scratch, br_writer_bytes(&w), link->is_dialled, &link->out);
+}
+
+static int take_hello(struct br_links *links, struct br_link *link, const struct br_link_hello *hello)
+{
+    BR_ASSERT(hello->nonce.size == BR_LINK_NONCE_SIZE);
+    memcpy(link->receiving.nonces, hello->nonce.data, BR_LINK_NONCE_SIZE);
+    memcpy(link->sending.nonces + BR_LINK_NONCE_SIZE, hello->nonce.data, BR_LINK_NONCE_SIZE);
+    return link->purpose == BR_LINK_DATA ? br_link_match_channels(links, link, hello->channels) : 0;
+}
+
+/* ---- we dial ---- */
+
+int br_link_greet(struct br_links *links, struct br_link *link)
+{
+    link->answer = br_alloc_new(&links->core->alloc, sizeof *link->answer);
+    if (link->answer == NULL)
+        return BRUIT_ENOMEM;
+    br_frame_reader_init(link->answer, links->wire, links->scratch, false);
+    return write_hello(links, link, BR_LINK_WELCOME);
+}
+
+void br_link_free_answer(struct br_links *links, struct br_link *link)
+{
+    if (link->answer == NULL)
+        return;
+    br_frame_reader_fini(link->answer);
+    br_alloc_free(&links->core->alloc, link->answer, sizeof *link->answer);
+    link->answer = NULL;
+}
+
+static void take_answer(struct br_links *links, struct br_link *link, const struct br_frame_message *message)
+{
+    struct br_link_hello hello;
+    if (message->type != BR_LINK) { /* such as the error of a member with another key */
+        br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_EREMOTE);
+        return;
+    }
+    if (br_link_hello_decode(&hello, message->body) != 0) {
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+        return;
+    }
+    if (!br_bytes_equal(hello.from, br_core_name(links->core, link->slot))) {
+        br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOENT);
+        return;
+    }
+    int status = hello.refusal == BR_LINK_WELCOME ? take_hello(links, link, &hello)
+                 : hello.refusal == BR_LINK_FULL  ? BRUIT_EFULL
+                                                  : BRUIT_EREMOTE;
+    if (status != 0)
+        br_link_close(links, link, BR_LINK_END_ORDERLY, status);
+    else
+        br_link_enter(links, link, BR_LINK_CONFIRMING);
+}
+
+void br_link_read_answer(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
+{
+    struct br_frame_message message;
+    size_t size;
+    if (link->in_size + bytes.size > ANSWER_SIZE_MAX) {
+        br_link_drop(links, link, BRUIT_DROP_STREAM_TOO_BIG);
+        return;
+    }
+    int step = br_link_keep(links, link, bytes);
+    if (step == 0)
+        step = br_frame_read(link->answer, br_bytes(link->in.data, link->in_size), &message);
+    if (step == BR_FRAME_MORE ||
+        (step == BR_FRAME_MESSAGE && !message.complete &&
+         br_mp_scanner_feed(&link->answer->scanner, message.body, &size) == BR_MP_MORE))
+        return;
+    if (step == BR_FRAME_MESSAGE)
+        take_answer(links, link, &message);
+    else if (step == BR_FRAME_REFUSED)
+        br_link_drop(links, link, link->answer->drop);
+    else
+        br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ENOMEM);
+    br_link_free_answer(links, link);
+    br_buffer_free(&link->in, &links->core->alloc);
+    link->in_size = 0;
+}
+
+/* ---- they dial ---- */
+
+static bool is_unfinished(const struct br_link *link, uint32_t slot, unsigned purpose)
+{
+    return link->slot == slot && link->purpose == purpose && link->stage < BR_LINK_UP;
+}
+
+/* When both dial at once, the link of the smaller name wins. */
+static enum br_link_refusal judge_hello(const struct br_links *links, uint32_t slot,
+                                        const struct br_link_hello *hello)
+{
+    const struct br_core *core = links->core;
+    struct bruit_bytes self = br_core_name(core, core->self);
+    if (!br_bytes_equal(hello->to, self))
+        return BR_LINK_NOT_ME;
+    if (slot == 0 || slot == core->self || !br_view_is_live(&core->view, slot))
+        return BR_LINK_UNKNOWN;
+    bool is_watch = hello->purpose == BR_LINK_WATCH;
+    if (hello->purpose > BR_LINK_DATA || core->leaving ||
+        (is_watch ? !(core->life & BR_TRAIT_WATCH) : links->channel_count == 0))
+        return BR_LINK_UNWANTED;
+    uint32_t accepted = 0;
+    for (uint32_t i = 0; i < links->count; i++) {
+        const struct br_link *link = links->items[i];
+        if (is_unfinished(link, slot, hello->purpose) && link->is_dialled &&
+            br_bytes_compare(self, hello->from) < 0)
+            return BR_LINK_CROSSED;
+        accepted +=
+            !link->is_dialled && link->purpose == hello->purpose && link->slot != 0 && link->slot != slot;
+    }
+    return accepted < (is_watch ? BR_LINKS_WATCHERS_MAX : BRUIT_LINKS_MAX) ? BR_LINK_WELCOME : BR_LINK_FULL;
+}
+
+int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
+                    const struct br_link_hello *hello)
+{
+    BR_ASSERT(number != 0);
+    uint32_t slot = br_view_find_text(&links->core->view, hello->from);
+    enum br_link_refusal refusal = judge_hello(links, slot, hello);
+    bool is_welcome = refusal == BR_LINK_WELCOME;
+    struct br_link *link =
+        is_welcome ? br_link_new(links, slot, hello->purpose) : br_link_new(links, 0, BR_LINK_DATA);
+    if (link == NULL)
+        return links->count == BR_LINKS_MAX ? BRUIT_EFULL : BRUIT_ENOMEM;
+    link->number = number;
+    link->peer = *peer;
+    br_link_enter(links, link, BR_LINK_CONFIRMING);
+    if (refusal == BR_LINK_NOT_ME || refusal == BR_LINK_FULL)
+        links->listener->drop(links->context, peer, BRUIT_DROP_LINK_REFUSED);
+    int status = is_welcome ? take_hello(links, link, hello) : 0;
+    if (status == 0)
+        status = write_hello(links, link, refusal);
+    if (status != 0 || !is_welcome) {
+        br_link_close(links, link, BR_LINK_END_ORDERLY, status);
+        return 0;
+    }
+    for (uint32_t i = 0; i < links->count; i++)
+        if (links->items[i] != link && is_unfinished(links->items[i], slot, link->purpose))
+            br_link_close(links, links->items[i], BR_LINK_END_ORDERLY, BRUIT_ERESET);
+    return 0;
+}

@@ -1,0 +1,197 @@
+/*
+ * Links: connections between two members that stay open (docs/internals/decisions/0023-links.md).
+ *
+ * A *watch link* is idle; its end is a hint for the failure detector. A *data link* carries the messages of modules,
+ * each in a channel of its own. Two members have at most one link of each purpose. Whoever *wants* one dials it, and
+ * dials again after a pause if it ends. A link that neither side wants is closed.
+ *
+ *     we dial     OWED -> OPENING -> GREETING -> CONFIRMING -> UP -> CLOSING -> CLOSED
+ *     they dial                                  CONFIRMING -> UP -> CLOSING -> CLOSED
+ *
+ * A link is up with the other side's first record, which a replayed hello cannot produce. A side that closes on
+ * purpose first says "bye". So an end without it comes from the kernel, or from something on the way.
+ *
+ * Timers: each stage before UP; the rest of a link that nobody wants; the bye; the pause of each want.
+ *
+ *     table.c     wants, the stages, and what the driver is told      greeting.c  the hellos
+ *     traffic.c   records, channels and credit                       wire.c      the bytes
+ */
+#ifndef BR_LINK_LINK_H
+#define BR_LINK_LINK_H
+
+#include "base/ring.h"
+#include "codec/frame.h"
+#include "link/wire.h"
+#include "member/core.h"
+
+#include <bruit/module.h>
+
+/* Watch links that we accept. A ring needs two; the others cover views that differ while a cluster forms. */
+#define BR_LINKS_WATCHERS_MAX 16
+/* Connections in any stage. */
+#define BR_LINKS_MAX (2 * BRUIT_LINKS_MAX + 2 * BR_LINKS_WATCHERS_MAX)
+
+enum br_link_stage {
+    BR_LINK_OWED, /* the driver has not been told to dial */
+    BR_LINK_OPENING,
+    BR_LINK_GREETING,   /* our hello goes out, and theirs comes */
+    BR_LINK_CONFIRMING, /* the first record comes */
+    BR_LINK_UP,
+    BR_LINK_CLOSING, /* the last bytes go out; the listener has been told */
+    BR_LINK_CLOSED,  /* the driver has to be told */
+};
+
+/* How a link has ended. */
+enum br_link_end {
+    BR_LINK_END_ORDERLY, /* one side meant it: a bye, a refusal, or a newer link */
+    BR_LINK_END_RESTART, /* the other side is about to restart */
+    BR_LINK_END_FIN,     /* it was up, and was closed without a bye */
+    BR_LINK_END_ERROR,   /* reset, refused by the kernel, timed out, or broken by what came */
+};
+
+struct br_channel {
+    struct br_ring queue; /* struct br_buf *: messages to send */
+    size_t queued;        /* what they count towards BRUIT_LINK_QUEUE_MAX */
+    uint32_t offset;      /* how much of the first has been sent */
+    uint32_t credit;      /* bytes that we may send */
+    uint32_t consumed;    /* bytes that have come since our last credit */
+    struct br_buffer in;  /* the pieces of the message that is coming */
+    size_t in_size;
+    bool is_blocked; /* a send was refused, so the listener waits for room */
+    bool is_paused;
+};
+
+struct br_link {
+    struct bruit_addr peer;
+    bruit_time deadline;
+    bruit_time since; /* when it came up */
+    uint64_t bytes_in;
+    uint64_t bytes_out;
+    struct br_link_cipher sending;
+    struct br_link_cipher receiving;
+    struct br_buffer in; /* a hello or a record that is incomplete */
+    size_t in_size;
+    struct br_frame_reader *answer; /* GREETING: reads their hello */
+    struct br_frame out;            /* our hello, or one record */
+    struct br_channel *channels;    /* by our numbers, up to links.channel_count; NULL without common ones */
+    uint32_t number;                /* of the stream */
+    uint32_t slot;                  /* of the member; 0 from CLOSING on */
+    uint16_t common;                /* by bit: our channels that they have too */
+    uint8_t ours[BR_LINK_CHANNELS_MAX]; /* by their number of a channel: ours + 1, or 0 */
+    uint8_t turn;                       /* the channel that sends next */
+    uint8_t purpose;                    /* enum br_link_purpose */
+    uint8_t stage;                      /* enum br_link_stage */
+    bool is_dialled;                    /* by us */
+    bool is_chunk_out;                  /* the driver has `out`, and has not said that it is sent */
+    bool we_want;
+    bool they_want;
+    bool owes_want;
+    bool owes_bye;
+    bool says_restart;
+    bool has_failed; /* a record could not be written */
+};
+
+struct br_link_want {
+    bruit_time dial_at; /* BRUIT_NEVER while a link exists */
+    uint32_t slot;
+    uint32_t failures; /* attempts and short-lived links since the last lasting one */
+    int error;         /* of the last of them */
+    uint16_t users;    /* by bit: the channels that want it; 1 for a watch link */
+    uint8_t purpose;
+};
+
+/* What is known of a link that has ended or did not open. */
+struct br_link_report {
+    uint32_t slot;
+    enum br_link_purpose purpose;
+    enum br_link_end end;
+    int error;
+    uint16_t channels; /* by bit: those that were told that it is up, or that want it */
+};
+
+/* These functions are called during inputs. They may call all functions below. */
+struct br_link_listener {
+    void (*up)(void *context, const struct br_link *link);
+    void (*down)(void *context, const struct br_link_report *report);
+    void (*message)(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message);
+    void (*writable)(void *context, uint32_t slot, unsigned channel);
+    /* Returns a stream number that is not in use. */
+    uint32_t (*number)(void *context);
+    /* Counts and logs what a peer did wrong. */
+    void (*drop)(void *context, const struct bruit_addr *from, enum bruit_drop reason);
+};
+
+struct br_links {
+    struct br_core *core;
+    const struct br_wire *wire;
+    struct br_scratch *scratch;
+    const struct br_link_listener *listener;
+    void *context;
+    struct br_rng rng;
+    bruit_time deadline; /* no timer is earlier */
+    struct br_link **items;
+    uint32_t count;
+    uint32_t capacity;
+    struct br_link_want *wants;
+    uint32_t want_count;
+    uint32_t want_capacity;
+    const char *names[BR_LINK_CHANNELS_MAX]; /* NULL: no channel has this number */
+    uint32_t message_max[BR_LINK_CHANNELS_MAX];
+    uint8_t channel_count; /* the highest number + 1 */
+    bool may_owe;          /* the driver may have to be told something */
+};
+
+/* ---- table.c ---- */
+
+void br_links_init(struct br_links *links, struct br_core *core, const struct br_wire *wire,
+                   struct br_scratch *scratch, const struct br_link_listener *listener, void *context);
+void br_links_fini(struct br_links *links);
+
+/* Adds a channel before the first link. `name` must outlive `links`. */
+void br_links_add_channel(struct br_links *links, unsigned channel, const char *name, uint32_t message_max);
+
+/* `user` wants a link with a live member. Returns 0, BRUIT_EFULL or BRUIT_ENOMEM. */
+int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user);
+/* Returns whether `user` wanted it. */
+bool br_links_release(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user);
+
+/* The link with this member that is up, or NULL. */
+struct br_link *br_links_find_up(const struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
+/* The link on this stream, or NULL. */
+struct br_link *br_links_find_stream(const struct br_links *links, uint32_t number);
+
+/* The member is dead or has left: ends its links and wants. */
+void br_links_forget(struct br_links *links, uint32_t slot);
+/* Ends all links and wants of one purpose. */
+void br_links_end_all(struct br_links *links, enum br_link_purpose purpose, bool says_restart);
+
+/* What the driver reports; see <bruit/engine.h>. */
+void br_link_opened(struct br_links *links, struct br_link *link);
+void br_link_sent(struct br_links *links, struct br_link *link);
+void br_link_received(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
+void br_link_closed(struct br_links *links, struct br_link *link, int error);
+bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out);
+
+void br_links_tick(struct br_links *links);
+
+/* See bruit_link_get(). */
+bool br_links_describe(const struct br_links *links, size_t index, struct bruit_link *out);
+/* Asserts that links and wants agree. */
+void br_links_verify(const struct br_links *links);
+
+/* ---- greeting.c ---- */
+
+/*
+ * A stream has brought a hello. Returns 0: the stream now belongs to the links, which answer. After BRUIT_EFULL or
+ * BRUIT_ENOMEM the caller closes it.
+ */
+int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
+                    const struct br_link_hello *hello);
+
+/* ---- traffic.c ---- */
+
+/* See bruit_host_link_send() and bruit_host_link_pause(). The link is up and has the channel. */
+int br_link_send(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message);
+void br_link_pause(struct br_links *links, struct br_link *link, unsigned channel, bool is_paused);
+
+#endif

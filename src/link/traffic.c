@@ -1,0 +1,367 @@
+/*
+ * The records of a link, and the channels in them; see link.h.
+ *
+ * Channels take turns in pieces, so a large message delays another module by one piece. Each direction of a channel
+ * has a credit, which the receiver renews as it consumes. That bounds what waits in kernels, and lets a module slow
+ * its sender down without holding up other channels.
+ */
+#include "base/buf.h"
+#include "base/check.h"
+#include "link/parts.h"
+
+#define PIECE_SIZE_MAX 16384
+/* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
+#define CREDIT_FIRST 1048576
+#define CREDIT_STEP (CREDIT_FIRST / 4)
+/* What a queued message costs besides its bytes, so that empty ones are bounded too. */
+#define MESSAGE_COST 32
+/* A want, a bye, and a credit for each channel. */
+#define CONTROL_SIZE_MAX (2 * (BR_LINK_HEAD_SIZE + 1) + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
+
+static bool has_channel(const struct br_link *link, unsigned channel)
+{
+    return link->common >> channel & 1;
+}
+
+int br_link_match_channels(struct br_links *links, struct br_link *link, struct bruit_bytes theirs)
+{
+    struct br_reader r;
+    struct bruit_bytes name;
+    uint8_t number;
+    uint16_t common = 0;
+    br_reader_init(&r, theirs);
+    while (br_link_channel_read(&r, &number, &name))
+        for (uint8_t ours = 0; ours < links->channel_count; ours++)
+            if (links->names[ours] != NULL && br_bytes_equal(name, br_bytes_string(links->names[ours]))) {
+                link->ours[number] = (uint8_t)(ours + 1);
+                common |= (uint16_t)(1u << ours);
+            }
+    if (common == 0)
+        return 0;
+    link->channels = br_alloc_array(&links->core->alloc, links->channel_count, sizeof *link->channels);
+    if (link->channels == NULL)
+        return BRUIT_ENOMEM;
+    link->common = common;
+    for (unsigned i = 0; i < links->channel_count; i++) {
+        br_ring_init(&link->channels[i].queue, &links->core->alloc, sizeof(struct br_buf *),
+                     BRUIT_LINK_QUEUE_MAX / MESSAGE_COST + 1);
+        link->channels[i].credit = CREDIT_FIRST;
+    }
+    return 0;
+}
+
+static struct br_buf *first_message(const struct br_channel *channel)
+{
+    struct br_buf *const *first = (struct br_buf *const *)br_ring_front(&channel->queue);
+    return first == NULL ? NULL : *first;
+}
+
+void br_link_free_channels(struct br_links *links, struct br_link *link)
+{
+    struct br_alloc *alloc = &links->core->alloc;
+    if (link->channels == NULL)
+        return;
+    for (unsigned i = 0; i < links->channel_count; i++) {
+        struct br_channel *channel = &link->channels[i];
+        for (struct br_buf *message; (message = first_message(channel)) != NULL; br_ring_pop(&channel->queue))
+            br_buf_drop(alloc, message);
+        br_ring_fini(&channel->queue);
+        br_buffer_free(&channel->in, alloc);
+    }
+    br_alloc_free(alloc, link->channels, links->channel_count * sizeof *link->channels);
+}
+
+/* ---- sending ---- */
+
+int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message)
+{
+    BR_ASSERT(link->stage == BR_LINK_UP);
+    BR_ASSERT(has_channel(link, number));
+    struct br_channel *channel = &link->channels[number];
+    if (message.size > links->message_max[number])
+        return BRUIT_ETOOBIG;
+    if (channel->queued >= BRUIT_LINK_QUEUE_MAX) {
+        channel->is_blocked = true;
+        return BRUIT_EFULL;
+    }
+    struct br_buf *copy =
+        br_ring_reserve(&channel->queue, 1) == 0 ? br_buf_new(&links->core->alloc, message) : NULL;
+    if (copy == NULL)
+        return BRUIT_ENOMEM;
+    *(struct br_buf **)br_ring_push(&channel->queue) = copy;
+    channel->queued += message.size + MESSAGE_COST;
+    links->may_owe = true;
+    br_link_review(links, link);
+    return 0;
+}
+
+void br_link_pause(struct br_links *links, struct br_link *link, unsigned number, bool is_paused)
+{
+    BR_ASSERT(has_channel(link, number));
+    link->channels[number].is_paused = is_paused;
+    links->may_owe = true;
+}
+
+bool br_link_has_queued(const struct br_links *links, const struct br_link *link)
+{
+    for (unsigned i = 0; i < links->channel_count; i++)
+        if (has_channel(link, i) && link->channels[i].queued > 0)
+            return true;
+    return false;
+}
+
+void br_link_tell_writable(struct br_links *links, struct br_link *link)
+{
+    for (unsigned i = 0; i < links->channel_count && link->stage == BR_LINK_UP; i++) {
+        if (!has_channel(link, i) || !link->channels[i].is_blocked ||
+            link->channels[i].queued > BRUIT_LINK_QUEUE_MAX / 2)
+            continue;
+        link->channels[i].is_blocked = false;
+        links->listener->writable(links->context, link->slot, i);
+    }
+}
+
+static void write_flag(struct br_writer *w, enum br_link_frame_type type, bool flag)
+{
+    uint8_t byte = flag;
+    br_link_frame_write(w, &(struct br_link_frame){.type = (uint8_t)type, .payload = br_bytes(&byte, 1)});
+}
+
+static bool owes_credit(const struct br_link *link, unsigned number)
+{
+    return has_channel(link, number) && link->channels[number].consumed >= CREDIT_STEP &&
+           !link->channels[number].is_paused;
+}
+
+static void write_control(const struct br_links *links, struct br_link *link, struct br_writer *w)
+{
+    if (link->owes_want)
+        write_flag(w, BR_LINK_WANT, link->we_want);
+    link->owes_want = false;
+    for (uint8_t i = 0; i < links->channel_count; i++) {
+        uint8_t amount[4];
+        if (!owes_credit(link, i))
+            continue;
+        br_store_u32(amount, link->channels[i].consumed);
+        br_link_frame_write(w, &(struct br_link_frame){BR_LINK_CREDIT, i, br_bytes(amount, sizeof amount)});
+        link->channels[i].consumed = 0;
+    }
+}
+
+/* A frame costs its head and its payload in credit. */
+static bool can_send_piece(const struct br_link *link, unsigned number)
+{
+    return has_channel(link, number) && link->channels[number].queued > 0 &&
+           link->channels[number].credit > BR_LINK_HEAD_SIZE;
+}
+
+static size_t least_of(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+static void write_piece(struct br_links *links, struct br_channel *channel, uint8_t number,
+                        struct br_writer *w)
+{
+    struct br_buf *message = first_message(channel);
+    size_t rest = message->size - channel->offset;
+    size_t room = least_of(br_writer_room(w), channel->credit) - BR_LINK_HEAD_SIZE;
+    size_t size = least_of(rest, least_of(room, PIECE_SIZE_MAX));
+    br_link_frame_write(w, &(struct br_link_frame){size == rest ? BR_LINK_LAST : BR_LINK_PIECE, number,
+                                                   br_bytes(message->data + channel->offset, size)});
+    channel->credit -= (uint32_t)(BR_LINK_HEAD_SIZE + size);
+    channel->queued -= size;
+    channel->offset += (uint32_t)size;
+    if (size < rest)
+        return;
+    channel->queued -= MESSAGE_COST;
+    channel->offset = 0;
+    br_buf_drop(&links->core->alloc, message);
+    br_ring_pop(&channel->queue);
+}
+
+static void write_pieces(struct br_links *links, struct br_link *link, struct br_writer *w)
+{
+    for (unsigned idle = 0; idle < links->channel_count && br_writer_room(w) > BR_LINK_HEAD_SIZE;) {
+        uint8_t number = link->turn;
+        link->turn = (uint8_t)((number + 1) % links->channel_count);
+        idle = can_send_piece(link, number) ? 0 : idle + 1;
+        if (idle == 0)
+            write_piece(links, &link->channels[number], number, w);
+    }
+}
+
+/* Room for the frames of the next record; 0 if there are none. */
+static size_t owed_size(const struct br_links *links, const struct br_link *link)
+{
+    if (link->stage == BR_LINK_CLOSING)
+        return link->owes_bye ? CONTROL_SIZE_MAX : 0;
+    if (link->stage != BR_LINK_UP && !(link->stage == BR_LINK_CONFIRMING && link->is_dialled))
+        return 0;
+    bool owes = link->owes_want;
+    size_t size = CONTROL_SIZE_MAX;
+    for (unsigned i = 0; i < links->channel_count; i++) {
+        owes |= owes_credit(link, i) || can_send_piece(link, i);
+        if (can_send_piece(link, i))
+            size += link->channels[i].queued;
+    }
+    return owes ? least_of(size, BR_LINK_FRAMES_MAX) : 0;
+}
+
+int br_link_write_record(struct br_links *links, struct br_link *link)
+{
+    BR_ASSERT(link->out.bytes.size == 0);
+    size_t lead = br_link_record_lead(links->wire);
+    size_t size = owed_size(links, link);
+    if (size == 0)
+        return 0;
+    if (br_buffer_reserve(&link->out.memory, &links->core->alloc, lead + size + BR_SEAL_TAG) != 0)
+        return BRUIT_ENOMEM;
+    struct br_writer w;
+    br_writer_init(&w, link->out.memory.data + lead, size);
+    if (link->stage == BR_LINK_CLOSING) {
+        write_flag(&w, BR_LINK_BYE, link->says_restart);
+        link->owes_bye = false;
+    } else {
+        write_control(links, link, &w);
+        write_pieces(links, link, &w);
+    }
+    BR_ASSERT(!w.failed);
+    size = br_link_record_finish(links->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
+    link->out.bytes = br_bytes(link->out.memory.data, size);
+    return size == 0 ? BRUIT_EIO : 0;
+}
+
+/* ---- receiving ---- */
+
+/* The buffer doubles, so that the pieces of a large message are copied about twice. */
+static int keep_piece(struct br_links *links, struct br_channel *channel, unsigned number,
+                      struct bruit_bytes piece)
+{
+    size_t needed = channel->in_size + piece.size;
+    if (needed > channel->in.capacity &&
+        br_buffer_reserve(&channel->in, &links->core->alloc,
+                          least_of(2 * needed, links->message_max[number])) != 0)
+        return BRUIT_ENOMEM;
+    if (piece.size > 0)
+        memcpy(channel->in.data + channel->in_size, piece.data, piece.size);
+    channel->in_size = needed;
+    return 0;
+}
+
+static void take_piece(struct br_links *links, struct br_link *link, unsigned number,
+                       const struct br_link_frame *frame)
+{
+    struct br_channel *channel = &link->channels[number];
+    struct bruit_bytes message = frame->payload;
+    channel->consumed += (uint32_t)(BR_LINK_HEAD_SIZE + message.size);
+    links->may_owe |= channel->consumed >= CREDIT_STEP;
+    if (channel->consumed > CREDIT_FIRST || channel->in_size + message.size > links->message_max[number]) {
+        br_link_drop(links, link, BRUIT_DROP_LINK_OVERRUN);
+        return;
+    }
+    if (frame->type == BR_LINK_PIECE || channel->in_size > 0) {
+        if (keep_piece(links, channel, number, message) != 0) {
+            br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
+            return;
+        }
+        message = br_bytes(channel->in.data, channel->in_size);
+    }
+    if (frame->type == BR_LINK_PIECE)
+        return;
+    links->listener->message(links->context, link->slot, number, message);
+    br_buffer_free(&channel->in, &links->core->alloc);
+    channel->in_size = 0;
+}
+
+static void take_credit(struct br_links *links, struct br_link *link, unsigned number,
+                        struct bruit_bytes payload)
+{
+    struct br_channel *channel = &link->channels[number];
+    if (payload.size < 4 || br_load_u32(payload.data) > CREDIT_FIRST - channel->credit) {
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+        return;
+    }
+    channel->credit += br_load_u32(payload.data);
+    links->may_owe = true;
+}
+
+static void take_bye(struct br_links *links, struct br_link *link, bool restarts)
+{
+    br_link_close(links, link, restarts ? BR_LINK_END_RESTART : BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
+    link->owes_bye = false;
+}
+
+static void take_link_frame(struct br_links *links, struct br_link *link, const struct br_link_frame *frame)
+{
+    bool flag = frame->payload.size > 0 && frame->payload.data[0] == 1;
+    if (frame->type == BR_LINK_BYE) {
+        take_bye(links, link, flag);
+    } else if (frame->type == BR_LINK_WANT) {
+        link->they_want = flag;
+        if (link->stage == BR_LINK_CONFIRMING)
+            br_link_confirm(links, link);
+    } else if (frame->type > BR_LINK_BYE) {
+        return;
+    } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX ||
+               link->ours[frame->channel] == 0) {
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+    } else if (frame->type == BR_LINK_CREDIT) {
+        take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
+    } else {
+        take_piece(links, link, link->ours[frame->channel] - 1u, frame);
+    }
+}
+
+static void take_record(struct br_links *links, struct br_link *link, struct bruit_bytes record)
+{
+    struct bruit_bytes frames;
+    struct br_link_frame frame;
+    struct br_reader r;
+    enum bruit_drop reason = BRUIT_DROP_NONE;
+    int status = br_link_record_open(links->wire, links->scratch, &link->receiving, record, &frames, &reason);
+    if (status == BRUIT_ENOMEM) {
+        br_link_close(links, link, BR_LINK_END_ERROR, status);
+        return;
+    }
+    br_reader_init(&r, frames);
+    while (status == 0 && link->stage <= BR_LINK_UP && br_link_frame_read(&r, &frame))
+        take_link_frame(links, link, &frame);
+    if (status != 0 || r.failed)
+        br_link_drop(links, link, status != 0 ? reason : BRUIT_DROP_MALFORMED);
+}
+
+/* Takes bytes for the record at the front: a whole one in place, a part into `in`. */
+static void read_record(struct br_links *links, struct br_link *link, struct br_reader *r)
+{
+    struct bruit_bytes have = link->in_size > 0 ? br_bytes(link->in.data, link->in_size) : br_reader_rest(r);
+    bool has_head = have.size >= BR_LINK_HEAD_SIZE;
+    size_t size = has_head ? br_link_record_size(have.data) : BR_LINK_HEAD_SIZE;
+    if (size == 0) {
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+        return;
+    }
+    if (link->in_size == 0 && has_head && have.size >= size) {
+        take_record(links, link, br_read_bytes(r, size));
+        return;
+    }
+    if (br_buffer_reserve(&link->in, &links->core->alloc, size) != 0 ||
+        br_link_keep(links, link, br_read_bytes(r, least_of(size - link->in_size, br_reader_left(r)))) != 0) {
+        br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
+        return;
+    }
+    if (!has_head || link->in_size < size)
+        return;
+    take_record(links, link, br_bytes(link->in.data, size));
+    br_buffer_free(&link->in, &links->core->alloc);
+    link->in_size = 0;
+}
+
+void br_link_read_records(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
+{
+    struct br_reader r;
+    br_reader_init(&r, bytes);
+    while (br_reader_left(&r) > 0 && link->stage <= BR_LINK_UP)
+        read_record(links, link, &r);
+    br_link_review(links, link);
+}
