@@ -339,6 +339,8 @@ bruit_handle bruit_host_broadcast(struct bruit_host *host, struct bruit_bytes me
         return 0;
     if (capability != 0)
         order = br_broadcast_order_of(capability);
+    else if (order >= BR_BROADCAST_ORDERS) /* the queues behind are those of capabilities */
+        order = BR_BROADCAST_ORDERS - 1;
     if (br_carry_broadcast(engine, message, order, capability, &handle) != 0) {
         br_core_drop(&engine->core, BRUIT_DROP_BROADCASTS_FULL);
         return 0;
