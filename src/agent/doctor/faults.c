@@ -46,7 +46,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                           "Check the network of this host, and run `bruit doctor` on another one."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
-         "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; failures are known late.",
+         "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; "
+         "failures are known late.",
          LET_UDP_THROUGH},
     [BR_FAULT_ADDRESS] =
         {"address", "it returns again and again, but nobody answers at this address",

@@ -39,7 +39,7 @@ void br_kv_fork_mark(struct br_kv *kv, uint64_t id)
         actor->is_forked = true;
     kv->store.is_impersonated |= id == kv->store.actor;
     kv->forks++;
-    BR_TRACE(kv->tracer, kv_impersonated, .actor = id);
+    BR_TRACE(kv->tracer, kv_forked, .actor = id);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
     br_kv_sync_soon(kv, 0, BRUIT_SECOND);
 }
