@@ -390,9 +390,9 @@ static void act_claim(struct world *w, struct br_reader *in)
         if (incarnation == 255)
             incarnation = UINT32_MAX;
         if (kind % 3 == 1)
-            br_suspect_encode(&writer, &(struct br_suspect){incarnation, node, from});
+            br_suspect_encode(&writer, &(struct br_suspect){incarnation, node, from, 0});
         else
-            br_dead_encode(&writer, &(struct br_dead){incarnation, node, from});
+            br_dead_encode(&writer, &(struct br_dead){incarnation, node, from, 0});
     }
     send_packet(w, &writer);
 }

@@ -101,14 +101,14 @@ void peer_nack(struct peer *p, uint32_t seq)
 void peer_suspect(struct peer *p, const char *node, uint32_t incarnation, const char *from)
 {
     struct br_writer w = begin(p);
-    br_suspect_encode(&w, &(struct br_suspect){incarnation, world_bytes(node), world_bytes(from)});
+    br_suspect_encode(&w, &(struct br_suspect){incarnation, world_bytes(node), world_bytes(from), 0});
     end(p, &w);
 }
 
 void peer_dead(struct peer *p, const char *node, uint32_t incarnation, const char *from)
 {
     struct br_writer w = begin(p);
-    br_dead_encode(&w, &(struct br_dead){incarnation, world_bytes(node), world_bytes(from)});
+    br_dead_encode(&w, &(struct br_dead){incarnation, world_bytes(node), world_bytes(from), 0});
     end(p, &w);
 }
 
