@@ -157,11 +157,12 @@ static void test_writes_reach_the_survivors_of_a_mass_failure(void **state)
         for (uint32_t i = 0; i < 30; i++)
             if (i % 3 != 0)
                 world_kill(w, i);
+        bruit_time killed_at = w->now;
         for (uint32_t i = 0; i < 30; i += 3) {
             char key[] = {'k', (char)('a' + i / 3), 0};
             kv_put(w, i, key, "new");
-            /* The first writes are made before anybody knows of a failure. */
-            assert_true(world_wait(w, kv_all_equal, (i < 6 ? 20 : 5) * S));
+            /* SWIM needs 20 s for so many failures. Until then, some comparisons go to the dead. */
+            assert_true(world_wait(w, kv_all_equal, (w->now < killed_at + 20 * S ? 20 : 5) * S));
             world_run(w, S);
         }
         world_free(w);

@@ -250,10 +250,23 @@ static void send_pull(struct br_kv *kv, struct br_kv_feed *feed)
     enter_state(kv, feed, PULLING, (TIMEOUT_MIN + 2 * feed->answer_time) << feed->attempts++);
 }
 
+/* A source that stops in the middle of a burst must not hold us up. Every peer logs the burst, so any may follow. */
+static void leave_silent_source(struct br_kv *kv, struct br_kv_feed *feed)
+{
+    bruit_node peers[2];
+    size_t count = bruit_host_pick(kv->host, peers, 2, NULL);
+    if (has_spare(feed))
+        set_source(kv, feed, feed->spare);
+    else if (count == 2 || (count == 1 && peers[0] != feed->source))
+        set_source(kv, feed, peers[peers[0] == feed->source]);
+}
+
 /* Pulls now if possible. */
 static void continue_feed(struct br_kv *kv, struct br_kv_feed *feed)
 {
     feed->state = WAITING;
+    if (feed->attempts > 0 && feed->has_answer)
+        leave_silent_source(kv, feed);
     bool is_gone = !bruit_host_is_peer(kv->host, feed->source);
     if ((is_gone || feed->attempts >= 3) && has_spare(feed)) {
         set_source(kv, feed, feed->spare);
