@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 from dataclasses import dataclass
+from itertools import pairwise
 
 import agents
 import common
@@ -82,7 +83,7 @@ def measure(program: str, count: int, windows: int) -> dict[str, float]:
     for _ in range(windows):
         time.sleep(WINDOW)
         samples.append(sample(processes))
-    rates = [(after.sent - before.sent) / (after.at - before.at) for before, after in zip(samples, samples[1:])]
+    rates = [(after.sent - before.sent) / (after.at - before.at) for before, after in pairwise(samples)]
     quiet = next(index for index, rate in enumerate(rates) if rate <= RESTING * min(rates))
     common.progress("B/s each in the windows: " + " ".join(f"{rate / count:.0f}" for rate in rates))
     return {"agents": count,

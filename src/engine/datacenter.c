@@ -12,7 +12,7 @@
 /* Syncs spread the freshest adoption in log(n) intervals of 30 s and more. */
 #define ADOPTION_SECONDS 900
 
-struct mark {
+struct datacenter_mark {
     struct bruit_bytes name; /* empty: none */
     uint16_t seconds;        /* 0: it was given */
 };
@@ -28,21 +28,21 @@ void br_datacenter_init(struct bruit_engine *engine, struct bruit_bytes name)
 }
 
 /* A member that is alone has nothing to bridge, so its adoption does not count. */
-static struct mark our_mark(const struct bruit_engine *engine)
+static struct datacenter_mark our_mark(const struct bruit_engine *engine)
 {
     const struct br_datacenter *datacenter = &engine->datacenter;
     struct bruit_bytes name = br_bytes(datacenter->name, datacenter->size);
     if (datacenter->until == BRUIT_NEVER)
-        return (struct mark){name, 0};
+        return (struct datacenter_mark){name, 0};
     uint16_t seconds = (uint16_t)(br_time_since(engine->core.now, datacenter->until) / BRUIT_SECOND);
     bool holds = seconds > 0 && br_view_live_count(&engine->core.view) > 1;
-    return holds ? (struct mark){name, seconds} : (struct mark){.seconds = 0};
+    return holds ? (struct datacenter_mark){name, seconds} : (struct datacenter_mark){.seconds = 0};
 }
 
 struct bruit_bytes br_datacenter_mark(const struct bruit_engine *engine,
                                       uint8_t buffer[BR_DATACENTER_MARK_MAX])
 {
-    struct mark mark = our_mark(engine);
+    struct datacenter_mark mark = our_mark(engine);
     if (mark.name.size == 0)
         return br_bytes(NULL, 0);
     br_store_u16(buffer, mark.seconds);
@@ -62,7 +62,7 @@ static struct bruit_bytes mark_of_pushpull(struct bruit_bytes body)
     return step == BR_PUSHPULL_HEADER ? reader.header.datacenter : br_bytes(NULL, 0);
 }
 
-static struct mark their_mark(const struct br_their_state *state)
+static struct datacenter_mark their_mark(const struct br_their_state *state)
 {
     const struct br_heartbeat_header *heartbeats = state->heartbeats;
     struct bruit_bytes bytes =
@@ -70,11 +70,11 @@ static struct mark their_mark(const struct br_their_state *state)
                            : br_heartbeat_mark_find(br_bytes(state->body.data + heartbeats->blocks_size,
                                                              heartbeats->document_size));
     if (bytes.size <= 2 || bytes.size > BR_DATACENTER_MARK_MAX)
-        return (struct mark){.seconds = 0};
+        return (struct datacenter_mark){.seconds = 0};
     struct br_reader r;
     br_reader_init(&r, bytes);
     uint16_t seconds = br_read_u16(&r);
-    return (struct mark){br_reader_rest(&r), seconds};
+    return (struct datacenter_mark){br_reader_rest(&r), seconds};
 }
 
 static uint8_t lower(uint8_t c)
@@ -83,7 +83,7 @@ static uint8_t lower(uint8_t c)
 }
 
 /* Datacenters are labels of DNS names, so case does not count. */
-static bool is_same(struct bruit_bytes a, struct bruit_bytes b)
+static bool is_same_datacenter(struct bruit_bytes a, struct bruit_bytes b)
 {
     size_t i = 0;
     while (i < a.size && i < b.size && lower(a.data[i]) == lower(b.data[i]))
@@ -94,11 +94,11 @@ static bool is_same(struct bruit_bytes a, struct bruit_bytes b)
 bool br_datacenter_admits(const struct bruit_engine *engine, const struct br_their_state *state,
                           char why[BR_DATACENTER_WHY_MAX])
 {
-    struct mark ours = our_mark(engine);
+    struct datacenter_mark ours = our_mark(engine);
     if (ours.name.size == 0)
         return true;
-    struct mark theirs = their_mark(state);
-    if (theirs.name.size == 0 || is_same(ours.name, theirs.name))
+    struct datacenter_mark theirs = their_mark(state);
+    if (theirs.name.size == 0 || is_same_datacenter(ours.name, theirs.name))
         return true;
     struct br_text t;
     br_text_init(&t, why, BR_DATACENTER_WHY_MAX);
@@ -116,13 +116,13 @@ void br_datacenter_adopt(struct bruit_engine *engine, const struct br_their_stat
     struct br_datacenter *datacenter = &engine->datacenter;
     if (datacenter->until == BRUIT_NEVER)
         return;
-    struct mark theirs = their_mark(state);
+    struct datacenter_mark theirs = their_mark(state);
     if (theirs.name.size == 0)
         return;
     bruit_time seconds =
         theirs.seconds == 0 || theirs.seconds > ADOPTION_SECONDS ? ADOPTION_SECONDS : theirs.seconds;
     bruit_time until = br_time_add(engine->core.now, seconds * BRUIT_SECOND);
-    if (is_same(br_bytes(datacenter->name, datacenter->size), theirs.name))
+    if (is_same_datacenter(br_bytes(datacenter->name, datacenter->size), theirs.name))
         until = br_time_max(until, datacenter->until);
     br_datacenter_init(engine, theirs.name);
     datacenter->until = until;

@@ -4,7 +4,7 @@
 #include "engine/engine.h"
 
 /* Ten looks a second. The first join usually makes members of all the other addresses, which then need none. */
-#define STEP (100 * BRUIT_MILLISECOND)
+#define SEED_STEP (100 * BRUIT_MILLISECOND)
 /* A look at a silent address lasts stream_timeout, and holds a descriptor. */
 #define LOOKS_MAX 32
 
@@ -31,7 +31,7 @@ static int compare_addrs(const struct bruit_addr *a, const struct bruit_addr *b)
 }
 
 /* The index of the first seed that is not before `addr`. */
-static uint32_t place_of(const struct br_seed *items, uint32_t count, const struct bruit_addr *addr)
+static uint32_t place_of_seed(const struct br_seed *items, uint32_t count, const struct bruit_addr *addr)
 {
     uint32_t low = 0, high = count;
     while (low < high) {
@@ -46,7 +46,7 @@ static uint32_t place_of(const struct br_seed *items, uint32_t count, const stru
 
 static struct br_seed *find_seed(const struct br_seeds *seeds, const struct bruit_addr *addr)
 {
-    uint32_t place = place_of(seeds->items, seeds->count, addr);
+    uint32_t place = place_of_seed(seeds->items, seeds->count, addr);
     return place < seeds->count && br_addr_equal(&seeds->items[place].addr, addr) ? &seeds->items[place]
                                                                                   : NULL;
 }
@@ -56,7 +56,7 @@ static uint32_t insert_seed(const struct br_seeds *seeds, struct br_seed *items,
                             const struct bruit_seed *given)
 {
     struct bruit_addr addr = br_addr_unmapped(&given->addr);
-    uint32_t place = place_of(items, count, &addr);
+    uint32_t place = place_of_seed(items, count, &addr);
     if (place == count || !br_addr_equal(&items[place].addr, &addr)) {
         const struct br_seed *known = find_seed(seeds, &addr);
         memmove(&items[place + 1], &items[place], (count++ - place) * sizeof *items);
@@ -117,7 +117,7 @@ static bool is_alias(const struct br_core *core, const struct br_seed *seed)
 static void arm_step(struct br_seeds *seeds, bruit_time now)
 {
     if (seeds->step_at == BRUIT_NEVER)
-        seeds->step_at = br_time_max(now, br_time_add(seeds->stepped_at, STEP));
+        seeds->step_at = br_time_max(now, br_time_add(seeds->stepped_at, SEED_STEP));
 }
 
 static void arm_round(struct bruit_engine *engine)
@@ -131,7 +131,7 @@ static void arm_round(struct bruit_engine *engine)
     seeds->round_at = br_time_add(engine->core.now, pause - br_rng_time_below(&seeds->rng, pause / 2));
 }
 
-static void begin_round(struct bruit_engine *engine)
+static void begin_seed_round(struct bruit_engine *engine)
 {
     struct br_seeds *seeds = &engine->seeds;
     bool has_literal = false;
@@ -170,7 +170,7 @@ static void step(struct bruit_engine *engine)
 {
     struct br_seeds *seeds = &engine->seeds;
     seeds->stepped_at = engine->core.now;
-    seeds->step_at = br_time_add(engine->core.now, STEP);
+    seeds->step_at = br_time_add(engine->core.now, SEED_STEP);
     if (seeds->looks >= LOOKS_MAX || seeds->request != 0)
         return;
     for (uint32_t i = 0; i < seeds->count; i++) {
@@ -191,7 +191,7 @@ void br_seeds_tick(struct bruit_engine *engine)
     if (engine->leave_stage != BR_LEAVE_NOT)
         seeds->round_at = seeds->step_at = BRUIT_NEVER;
     if (seeds->round_at <= engine->core.now)
-        begin_round(engine);
+        begin_seed_round(engine);
     if (seeds->step_at <= engine->core.now)
         step(engine);
 }

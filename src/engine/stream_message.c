@@ -49,8 +49,8 @@ static int send_empty_state(struct bruit_engine *engine, struct br_stream *strea
     return send_message(engine, stream, br_writer_bytes(&w));
 }
 
-static int send_part(struct bruit_engine *engine, struct br_stream *stream, uint32_t sum_count,
-                     struct bruit_bytes theirs)
+static int send_state_part(struct bruit_engine *engine, struct br_stream *stream, uint32_t sum_count,
+                           struct bruit_bytes theirs)
 {
     struct br_buffer buffer = {0};
     struct bruit_bytes message;
@@ -118,8 +118,9 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
     BR_ASSERT(stream->purpose != BR_STREAM_THEIRS);
     BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING);
     if (stream->sum_count != 0)
-        return send_part(engine, stream, stream->sum_count, br_buf_bytes(stream->sums));
+        return send_state_part(engine, stream, stream->sum_count, br_buf_bytes(stream->sums));
     switch (stream->purpose) {
+    case BR_STREAM_EXAM:
     case BR_STREAM_PING: return send_ping(engine, stream);
     case BR_STREAM_LOOK: return send_empty_state(engine, stream);
     case BR_STREAM_USER: return send_user(engine, stream);
@@ -295,7 +296,7 @@ static void exchange_part(struct bruit_engine *engine, struct br_stream *stream,
         br_datacenter_adopt(engine, state);
     if (status == 0 && stream->purpose == BR_STREAM_THEIRS) {
         br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
-        status = send_part(engine, stream, (uint32_t)(sums.size / BR_SUM_SIZE), sums);
+        status = send_state_part(engine, stream, (uint32_t)(sums.size / BR_SUM_SIZE), sums);
         if (status == 0)
             return;
     }
@@ -450,7 +451,7 @@ static void read_error(struct bruit_engine *engine, struct br_stream *stream,
 static void read_ack(struct bruit_engine *engine, struct br_stream *stream,
                      const struct br_frame_message *message)
 {
-    BR_ASSERT_SLOW(stream->purpose == BR_STREAM_PING);
+    BR_ASSERT_SLOW(stream->purpose == BR_STREAM_PING || stream->purpose == BR_STREAM_EXAM);
     struct br_ack ack;
     if (!is_map_complete(stream, message))
         return;
@@ -465,6 +466,7 @@ static bool is_expected(const struct br_stream *stream, uint8_t type)
     case BR_STREAM_THEIRS:
         return type == BR_LINK || type == BR_PING || type == BR_PUSHPULL || type == BR_USER ||
                type == BR_HEARTBEAT;
+    case BR_STREAM_EXAM:
     case BR_STREAM_PING: return type == BR_ACK || type == BR_ERR;
     default: return type == BR_PUSHPULL || type == BR_ERR || type == BR_HEARTBEAT;
     }

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "link/parts.h"
 
-#define PIECE_SIZE_MAX 16384
+#define LINK_PIECE_MAX 16384
 /* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
 #define CREDIT_FIRST 1048576
 #define CREDIT_STEP (CREDIT_FIRST / 4)
@@ -166,7 +166,7 @@ static void write_piece(struct br_links *links, struct br_channel *channel, uint
     struct br_buf *message = first_message(channel);
     size_t rest = message->size - channel->offset;
     size_t room = least_of(br_writer_room(w), channel->credit) - BR_LINK_HEAD_SIZE;
-    size_t size = least_of(rest, least_of(room, PIECE_SIZE_MAX));
+    size_t size = least_of(rest, least_of(room, LINK_PIECE_MAX));
     br_link_frame_write(w, &(struct br_link_frame){size == rest ? BR_LINK_LAST : BR_LINK_PIECE, number,
                                                    br_bytes(message->data + channel->offset, size)});
     channel->credit -= (uint32_t)(BR_LINK_HEAD_SIZE + size);
@@ -332,7 +332,7 @@ static void take_record(struct br_links *links, struct br_link *link, struct bru
 }
 
 /* Takes bytes for the record at the front: a whole one in place, a part into `in`. */
-static void read_record(struct br_links *links, struct br_link *link, struct br_reader *r)
+static void read_link_record(struct br_links *links, struct br_link *link, struct br_reader *r)
 {
     struct bruit_bytes have = link->in_size > 0 ? br_bytes(link->in.data, link->in_size) : br_reader_rest(r);
     bool has_head = have.size >= BR_LINK_HEAD_SIZE;
@@ -362,6 +362,6 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
     struct br_reader r;
     br_reader_init(&r, bytes);
     while (br_reader_left(&r) > 0 && link->stage <= BR_LINK_UP)
-        read_record(links, link, &r);
+        read_link_record(links, link, &r);
     br_link_review(links, link);
 }

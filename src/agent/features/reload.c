@@ -31,10 +31,13 @@ struct br_reload_attempt {
     char why[BR_WHY_MAX]; /* the first failure, or empty */
 };
 
-#define EACH_WARNING(text, attempt)                                                                \
-    for (const char *text = (const char *)(attempt)->warnings.data;                                \
-         text != NULL && text < (const char *)(attempt)->warnings.data + (attempt)->warnings.size; \
-         text += strlen(text) + 1)
+/* The warning after `text`, or the first for NULL; NULL after the last. */
+static const char *next_warning(const struct br_reload_attempt *attempt, const char *text)
+{
+    const char *all = (const char *)attempt->warnings.data;
+    size_t at = text == NULL ? 0 : (size_t)(text - all) + strlen(text) + 1;
+    return at < attempt->warnings.size ? all + at : NULL;
+}
 
 static void keep_warning(void *attempt, const char *sentence)
 {
@@ -106,12 +109,14 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
 {
     const char *failure = attempt->why[0] != 0 ? attempt->why : NULL;
     size_t warning_count = 0;
-    EACH_WARNING(warning, attempt) warning_count++;
+    for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
+        warning_count++;
     for (struct br_call *call; (call = br_calls_find(&reload->calls, NULL, reload->started_count)) != NULL;) {
         struct br_blob body = BR_BLOB_EMPTY;
         br_pack_map(&body, NULL, 1);
         br_pack_array(&body, "Warnings", warning_count);
-        EACH_WARNING(warning, attempt) br_pack_string(&body, NULL, warning);
+        for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
+            br_pack_string(&body, NULL, warning);
         br_call_finish(call, failure, &body);
     }
     BR_LIST_EACH_SAFE(link, &attempt->requests)
@@ -119,7 +124,8 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
         struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
         if (warning_count > 0)
             request->content_type = BR_HTTP_TEXT;
-        EACH_WARNING(warning, attempt) br_blob_printf(&request->json.out, "%s\n", warning);
+        for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
+            br_blob_printf(&request->json.out, "%s\n", warning);
         if (failure != NULL)
             br_http_fail(request, 500, "%s", failure);
         br_http_finish(request);
@@ -136,7 +142,8 @@ static void on_options_read(void *context)
         attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
     }
-    EACH_WARNING(warning, attempt) br_log_note(&agent->log, "%s", warning);
+    for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
+        br_log_note(&agent->log, "%s", warning);
     if (is_valid) {
         apply_fresh_options(agent, attempt);
     } else {

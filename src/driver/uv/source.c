@@ -116,6 +116,7 @@ static int init_attributes(posix_spawnattr_t *attributes)
 /* Returns 0 or an errno. The command keeps our standard error, where its complaints can be read. */
 static int spawn_shell(pid_t *pid, const char *command, int output)
 {
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): posix_spawn() lacks the const, and writes nothing. */
     char *arguments[] = {(char[]){"sh"}, (char[]){"-c"}, (char *)(uintptr_t)command, NULL};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "engine/engine.h"
 #include "module/service/core.h"
 #include "support/memory.h"
 

@@ -1,8 +1,5 @@
 /* The service module among real engines: ownership, failures, restarts, and its distance from the users of kv. */
 #include "sim/world/services.h"
-
-#include "engine/engine.h"
-
 /* All that a node lists, as "member/ID:port=health ...". */
 static const char *view_of(uint32_t node)
 {

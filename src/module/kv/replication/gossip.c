@@ -84,7 +84,7 @@ static struct bruit_bytes write_message(struct br_kv *kv, struct bruit_bytes ite
 }
 
 /* Identifies a broadcast write. An announcement is identified by its actor. */
-static uint64_t identity_of(const struct br_kv *kv, struct bruit_bytes item)
+static uint64_t kv_identity_of(const struct br_kv *kv, struct bruit_bytes item)
 {
     return br_kv_table_hash(&kv->store, item);
 }
@@ -128,7 +128,7 @@ void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *i
     struct br_kv_write write;
     struct bruit_bytes bytes = br_kv_item_bytes(item);
     if (br_kv_fits_datagram(kv, bytes))
-        broadcast_write(kv, dot.counter, identity_of(kv, bytes), write_message(kv, bytes, 0));
+        broadcast_write(kv, dot.counter, kv_identity_of(kv, bytes), write_message(kv, bytes, 0));
     else if (read_item(item, &write, past))
         br_kv_announce_write(kv, dot, write.key, write.value.size);
 }
@@ -199,7 +199,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
-    uint64_t identity = identity_of(kv, plain);
+    uint64_t identity = kv_identity_of(kv, plain);
     if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
     int status = br_kv_apply_write(kv, &write, &merged);

@@ -15,7 +15,7 @@ struct br_kv_bucket {
 };
 _Static_assert(BR_KV_BUCKET_MAX <= UINT16_MAX, "the size of a bucket fits its field");
 
-struct range {
+struct seq_range {
     uint64_t place;
     struct br_kv_run run;
 };
@@ -28,13 +28,13 @@ static uint64_t scatter(uint64_t x)
     return x ^ x >> 31;
 }
 
-static uint64_t hash_range(const struct range *range)
+static uint64_t hash_range(const struct seq_range *range)
 {
     return scatter(scatter(scatter(range->place) + range->run.from) + range->run.to);
 }
 
 /* False at the end, and if the range is malformed. */
-static bool read_range(struct br_reader *r, struct range *range)
+static bool read_range(struct br_reader *r, struct seq_range *range)
 {
     if (br_reader_left(r) == 0)
         return false;
@@ -47,7 +47,7 @@ static bool read_range(struct br_reader *r, struct range *range)
     return !r->failed;
 }
 
-static void write_range(struct br_writer *w, const struct range *range)
+static void write_seq_range(struct br_writer *w, const struct seq_range *range)
 {
     br_write_u64(w, range->place);
     br_kv_write_number(w, 2 * range->run.to + (range->run.from > 1));
@@ -89,7 +89,7 @@ bool br_kv_archive_find(const struct br_kv_archive *a, uint64_t actor, uint64_t 
 {
     uint64_t place = scatter(actor);
     struct br_reader r = read_bucket(a, bucket_of(place));
-    for (struct range range; read_range(&r, &range) && range.place <= place;)
+    for (struct seq_range range; read_range(&r, &range) && range.place <= place;)
         if (range.place == place && range.run.to >= counter) {
             *run = range.run;
             return true;
@@ -122,7 +122,7 @@ static struct bruit_bytes cut_bucket(const struct br_kv_archive *a, struct br_kv
 {
     struct br_reader r = read_bucket(a, bucket_of(path.prefix));
     const uint8_t *first = r.at;
-    for (struct range range; read_range(&r, &range);) {
+    for (struct seq_range range; read_range(&r, &range);) {
         if (range.place < path.prefix) {
             first = r.at;
         } else if (br_kv_path_has(path, range.place)) {
@@ -164,21 +164,21 @@ void br_kv_archive_write(const struct br_kv_archive *a, struct br_kv_path path, 
 
 /* ------------------------------------------------------------------ adding */
 
-static bool is_range_before(const struct range *a, const struct range *b)
+static bool is_range_before(const struct seq_range *a, const struct seq_range *b)
 {
     return a->place != b->place ? a->place < b->place : a->run.from < b->run.from;
 }
 
-static bool ranges_touch(const struct range *earlier, const struct range *later)
+static bool ranges_touch(const struct seq_range *earlier, const struct seq_range *later)
 {
     return earlier->place == later->place && later->run.from <= earlier->run.to + 1;
 }
 
-static void emit_range(struct br_writer *w, const struct range *range, struct br_kv_bucket *out)
+static void emit_range(struct br_writer *w, const struct seq_range *range, struct br_kv_bucket *out)
 {
     if (range->place == 0)
         return;
-    write_range(w, range);
+    write_seq_range(w, range);
     out->sum ^= hash_range(range);
     out->count++;
 }
@@ -187,11 +187,11 @@ static void emit_range(struct br_writer *w, const struct range *range, struct br
 static void unite_ranges(struct br_reader *a, struct br_reader *b, struct br_writer *w,
                          struct br_kv_bucket *out)
 {
-    struct range next_a = {0}, next_b = {0}, open = {0};
+    struct seq_range next_a = {0}, next_b = {0}, open = {0};
     bool has_a = read_range(a, &next_a), has_b = read_range(b, &next_b);
     while (has_a || has_b) {
         bool takes_a = has_a && (!has_b || is_range_before(&next_a, &next_b));
-        struct range next = takes_a ? next_a : next_b;
+        struct seq_range next = takes_a ? next_a : next_b;
         if (takes_a)
             has_a = read_range(a, &next_a);
         else
@@ -251,19 +251,19 @@ enum br_kv_refusal br_kv_archive_add(struct br_kv_archive *a, uint64_t actor, st
     BR_ASSERT(actor != 0);
     BR_ASSERT(run.from > 0 && run.from <= run.to);
     uint8_t bytes[BR_KV_RANGE_SIZE_MAX];
-    struct range range = {scatter(actor), run};
+    struct seq_range range = {scatter(actor), run};
     struct br_writer w;
     br_writer_init(&w, bytes, sizeof bytes);
-    write_range(&w, &range);
+    write_seq_range(&w, &range);
     return merge_bucket(a, bucket_of(range.place), br_writer_bytes(&w));
 }
 
 static bool are_valid_ranges(struct br_kv_path path, struct bruit_bytes ranges)
 {
     struct br_reader r;
-    struct range last = {0};
+    struct seq_range last = {0};
     br_reader_init(&r, ranges);
-    for (struct range range; read_range(&r, &range); last = range)
+    for (struct seq_range range; read_range(&r, &range); last = range)
         if (!br_kv_path_has(path, range.place) || !is_range_before(&last, &range) ||
             ranges_touch(&last, &range))
             return false;
@@ -279,7 +279,7 @@ enum br_kv_refusal br_kv_archive_merge(struct br_kv_archive *a, struct br_kv_pat
     while (refusal == BR_KV_ACCEPTED && br_reader_left(&r) > 0) {
         const uint8_t *first = r.at;
         uint32_t index = bucket_of(br_load_u64(first));
-        struct range range;
+        struct seq_range range;
         while (br_reader_left(&r) > 0 && bucket_of(br_load_u64(r.at)) == index)
             (void)read_range(&r, &range);
         refusal = merge_bucket(a, index, br_bytes(first, (size_t)(r.at - first)));

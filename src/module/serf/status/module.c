@@ -283,7 +283,7 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
 }
 
 /* Is no other member alive or leaving? */
-static bool is_alone(const struct br_status *s)
+static bool knows_nobody(const struct br_status *s)
 {
     size_t self = br_host_self(s->host).state <= BRUIT_SUSPECT ? 1 : 0;
     return bruit_member_alive_count(s->roll.engine) == self;
@@ -309,7 +309,7 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
         br_host_member_returned(s->host);
     if (changes & BRUIT_CHANGE_JOINED || was_pruned)
         br_status_add_member(s, node);
-    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && is_alone(s))
+    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && knows_nobody(s))
         expire_waits(s);
     uint32_t entry = br_roll_of_node(&s->roll, node);
     if (entry == BR_ROLL_NONE)
@@ -542,7 +542,7 @@ static void status_on_time(void *self)
         end_goodbye(s);
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         if (s->removals[i].request != 0 && s->removals[i].deadline <= now)
-            end_removal(s, &s->removals[i], is_alone(s) ? 0 : BRUIT_ETIMEOUT);
+            end_removal(s, &s->removals[i], knows_nobody(s) ? 0 : BRUIT_ETIMEOUT);
     prune_due(s, now);
     if (is_due(&s->reap_at, now))
         reap(s);
