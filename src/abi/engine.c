@@ -71,15 +71,10 @@ BR_ABI_OUTPUT(int, member_get, member, out,
               (const struct bruit_engine *engine, bruit_node node, struct bruit_member *out),
               (engine, node, out))
 
-bool bruit_link_get_sized(const struct bruit_engine *engine, size_t index, struct bruit_link *out,
-                          size_t size)
-{
-    struct bruit_link spare;
-    struct bruit_link *filled = br_abi_output_begin(out, size, &spare, sizeof spare);
-    bool exists = bruit_link_get(engine, index, filled);
-    br_abi_output_end(out, size, filled);
-    return exists;
-}
+/* New in 0.3. The plain symbol keeps the size of that release. */
+#define BR_SIZE_0_1_link BR_SIZE_UP_TO(link, bytes_out, uint64_t)
+BR_ABI_OUTPUT(bool, link_get, link, out,
+              (const struct bruit_engine *engine, size_t index, struct bruit_link *out), (engine, index, out))
 
 int bruit_host_emit_sized(struct bruit_host *host, const struct bruit_event *event, size_t event_size)
 {

@@ -32,10 +32,7 @@ BR_ABI_OUTPUT(int, status_event, status_member, out,
 BR_ABI_OUTPUT_VOID(status_counts, status_counts, out,
                    (const struct bruit_engine *engine, struct bruit_status_counts *out), (engine, out))
 
-void bruit_reach_get_sized(const struct bruit_engine *engine, struct bruit_reach *out, size_t size)
-{
-    struct bruit_reach spare;
-    struct bruit_reach *filled = br_abi_output_begin(out, size, &spare, sizeof spare);
-    bruit_reach_get(engine, filled);
-    br_abi_output_end(out, size, filled);
-}
+/* New in 0.3. The plain symbol keeps the size of that release. */
+#define BR_SIZE_0_1_reach BR_SIZE_UP_TO(reach, since, uint64_t)
+BR_ABI_OUTPUT_VOID(reach_get, reach, out, (const struct bruit_engine *engine, struct bruit_reach *out),
+                   (engine, out))

@@ -159,7 +159,7 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
 int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_header *header,
                       struct bruit_bytes body, struct br_versions *versions, bool active)
 {
-    BR_ASSERT_SLOW(engine->detector == &br_swim_detector);
+    BR_ASSERT_SLOW(engine->core.config.detector == BRUIT_DETECTOR_SWIM);
     struct bruit_bytes state = {0};
     if (!br_versions_fit(versions, &engine->core)) {
         br_core_drop(&engine->core, BRUIT_DROP_VERSIONS);

@@ -80,7 +80,7 @@ void br_look_write(const struct bruit_engine *engine, struct br_writer *w)
 {
     uint8_t buffer[BR_DATACENTER_MARK_MAX];
     struct bruit_bytes mark = br_datacenter_mark(engine, buffer);
-    if (engine->detector == &br_heartbeat_detector) {
+    if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT) {
         /* With heartbeats, only the answer to a join lists the members. */
         struct br_heartbeat_header header = {.join = true, .document_size = br_heartbeat_mark_size(mark)};
         br_heartbeat_state_encode(w, &header);

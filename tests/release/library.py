@@ -8,8 +8,10 @@ LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
 FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
              "module owner_site sim_link sim_set store_op tag_filter uv_join_result wire_exchange".split())
-# New in 0.2, with their numbers of fields. The first needs a wrapper before it grows; the others are passed in arrays.
-WITHOUT_WRAPPER = {"service": 16, "service_pair": 2, "service_address": 3, "check": 8}
+# New since 0.1, with their numbers of fields. The first needs a wrapper before it grows; the rest are passed in arrays.
+WITHOUT_WRAPPER = {"service": 16, "service_pair": 2, "service_address": 3, "check": 8, "seed": 2}
+# The caller states the size in the struct, from its first release on.
+SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)
 INCLUDES = "".join(f"#include <{name}.h>\n" for name in ["bruit/bruit", "bruit/sim", "bruit/uv", "stdio"])
 PROGRAMS = [HERE / "guarded.c", *sorted((RELEASED / "examples").glob("*.c"))]
@@ -92,7 +94,7 @@ class Interface(Case):
 
     def test_every_function_with_a_growing_struct_has_a_wrapper(self):
         text = declarations(ROOT)
-        growing = {name for name, _ in STRUCT.findall(text)} - FROZEN - set(WITHOUT_WRAPPER)
+        growing = {name for name, _ in STRUCT.findall(text)} - FROZEN - SELF_SIZED - set(WITHOUT_WRAPPER)
         wrapped = re.findall(r"#define (bruit_\w+)", (ROOT / "src/abi/br_native.h").read_text())
         for function, parameters in re.findall(r"^BRUIT_API [^;(]*?(bruit_\w+)\(([^;]*);", text, re.M):
             # The functions that read these, and the two that adapt a profile, use only released fields.

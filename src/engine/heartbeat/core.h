@@ -29,9 +29,10 @@ struct br_heartbeat_exchange {
     uint32_t spoken_of;          /* how many members its buckets had so far, as far as we know */
 };
 
+/* The address of the detector does not tell: libbruit-sim has its own copy. */
 static inline bool br_heartbeat_is_on(const struct bruit_engine *engine)
 {
-    return engine->detector == &br_heartbeat_detector;
+    return engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT;
 }
 
 /* ---- round.c ---- */
