@@ -31,6 +31,7 @@ static struct result read_result(const struct br_catalog *from, size_t number)
         result.index = number < 4 ? service->health_index : service->catalog_index;
         br_blob_printf(&text, "%s %s %u %s %u,", service->name, each->node->name,
                        each->node->own->service.port, each->service.id, each->service.port);
+        br_blob_printf(&text, "%d,", number < 4 && each->node->is_out_of_reach); /* ?stale shows it */
         for (size_t j = 0; number < 4 && j < each->node->check_count; j++)
             br_blob_printf(&text, "%d %d %d,", each->health, each->service.checks[0].health,
                            each->node->checks[j].health);

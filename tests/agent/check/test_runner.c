@@ -219,11 +219,12 @@ static void test_script_gets_its_arguments_unchanged(void **state)
 static void test_stop_kills_a_script_with_its_children(void **state)
 {
     struct check check = {0};
-    char command[80], byte;
+    char command[128], byte;
     int ends[2];
     (void)state;
     assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
-    (void)snprintf(command, sizeof command, "sleep 200 & echo >/dev/fd/%d; wait", ends[1]);
+    (void)snprintf(command, sizeof command, "exec 9>/proc/%d/fd/%d; sleep 200 & echo >&9; wait", (int)getpid(),
+                   ends[1]); /* a script inherits no descriptor */
     start_check(&check,
                 (struct br_runner_config){.kind = BR_RUNNER_SCRIPT, .args = ARGS("sh", "-c", command)});
     RUN_UNTIL(read(ends[0], &byte, 1) == 1);
