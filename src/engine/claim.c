@@ -107,7 +107,8 @@ static void believe(struct bruit_engine *engine, uint32_t slot, enum bruit_state
  * The answer to an accusation is a greater incarnation (section 6.6). There is none above the largest number. Then we
  * keep silent and wait to be forgotten: if we wrapped to 0, nobody would ever believe us again.
  */
-static int refute(struct bruit_engine *engine, uint32_t accused, const char *what, struct bruit_bytes from)
+static int refute(struct bruit_engine *engine, uint32_t accused, const char *what, struct bruit_bytes from,
+                  uint8_t cause)
 {
     BR_ASSERT(!engine->core.leaving);
     struct br_core *core = &engine->core;
@@ -124,6 +125,7 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
     BR_TRACE(&core->tracer, refuting, .what = what, .from = from, .theirs = accused, .ours = incarnation);
     core->incarnation = incarnation;
     br_awareness_apply(&engine->awareness, BR_AWARENESS_REFUTED);
+    br_engine_watch_refuted(engine, cause);
     br_view_believe(&core->view, slot, (enum bruit_state)core->view.state[slot], incarnation, core->now);
     return 0;
 }
@@ -177,20 +179,39 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
     br_core_drop(&engine->core, BRUIT_DROP_NAME_CONFLICT);
     (void)br_event_push(engine, &event); /* counted already; a full queue loses the repetition */
     /* Heartbeats report our own name only when its other holder has been heard already. */
-    if (is_self(engine, slot) && engine->detector == &br_swim_detector) {
+    if (is_self(engine, slot) && engine->core.config.detector == BRUIT_DETECTOR_SWIM) {
         br_name_claimed(engine, &event.addr);
         return;
     }
     br_hosts_conflict(engine, slot, &event.addr);
 }
 
-/* May this name move to another address? Left members may, dead ones after a while (section 6.3 step 5). */
+/* Do we reach less than half of the members that we know and that have not crashed or left? */
+static bool is_in_minority(const struct br_core *core)
+{
+    const struct br_view *view = &core->view;
+    uint32_t reached = 0, total = 0;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        uint32_t evidence = br_cause_evidence(view->cause[slot]);
+        reached += br_view_is_live(view, slot) && !(evidence & BRUIT_EVIDENCE_ABSENT);
+        total += view->state[slot] != BRUIT_LEFT && !(evidence & BRUIT_EVIDENCE_REFUSED);
+    }
+    return 2 * (uint64_t)reached < total;
+}
+
+/*
+ * May this name move to another address (section 6.3 step 5)? At once if its holder left or crashed, and after a while
+ * if it failed otherwise. A minority cannot tell a failure from a cut.
+ */
 static bool may_move(const struct br_core *core, uint32_t slot)
 {
-    if (core->view.state[slot] == BRUIT_LEFT)
-        return true;
-    return core->view.state[slot] == BRUIT_DEAD && core->config.dead_reclaim > 0 &&
-           br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
+    if (core->view.state[slot] != BRUIT_DEAD)
+        return core->view.state[slot] == BRUIT_LEFT;
+    bool is_overdue = core->config.dead_reclaim > 0 &&
+                      br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
+    return (is_overdue || br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED) &&
+           !is_in_minority(core);
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */
@@ -294,7 +315,7 @@ static int alive_about_self(struct bruit_engine *engine, const struct br_alive *
     bool differs = is_predecessor || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
     enum br_verdict verdict = br_transition_self(
         BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[core->self], core->leaving, differs);
-    return verdict == BR_REFUTE ? refute(engine, alive->incarnation, "an alive", alive->node) : 0;
+    return verdict == BR_REFUTE ? refute(engine, alive->incarnation, "an alive", alive->node, 0) : 0;
 }
 
 static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
@@ -474,7 +495,7 @@ int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspe
     switch (verdict_of(engine, slot, BRUIT_SUSPECT, suspect->incarnation)) {
     case BR_BECOME: return become_suspect(engine, slot, suspect);
     case BR_CONFIRM: return confirm_suspect(engine, slot, suspect);
-    case BR_REFUTE: return refute(engine, suspect->incarnation, "a suspect", suspect->from);
+    case BR_REFUTE: return refute(engine, suspect->incarnation, "a suspect", suspect->from, suspect->cause);
     case BR_IGNORE: break;
     }
     return 0;
@@ -531,6 +552,8 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
     core->counters.dead++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_engine_member_changed(engine, slot);
+    if (telling == BR_TELL_DEAD && br_cause_is_examined(core->view.cause[slot]))
+        br_watch_verdict_taken(&engine->watch, slot, dead->from);
     br_hosts_changed(engine, slot, changes);
     return 0;
 }
@@ -543,6 +566,7 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
         !br_cause_is_examined(dead->cause) || br_cause_is_examined(view->cause[slot]))
         return;
     set_cause(engine, slot, dead);
+    br_watch_verdict_taken(&engine->watch, slot, dead->from);
     br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
 }
 
@@ -554,9 +578,12 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         return 0;
     dead.cause = br_cause_on_wire(dead.cause);
     enum bruit_state state = br_bytes_equal(dead.node, dead.from) ? BRUIT_LEFT : BRUIT_DEAD;
+    if (br_cause_kind(dead.cause) == BRUIT_CAUSE_UNREACHABLE && state == BRUIT_DEAD &&
+        !is_self(engine, slot) && br_watch_vouches_for(&engine->watch, slot))
+        return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
-    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from);
+    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
     case BR_IGNORE: learn_cause(engine, slot, &dead); break;
     }

@@ -91,6 +91,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_partial_init(&engine->partial, core, &engine->gossip.successors);
     br_sync_init(&engine->sync, core, now);
     br_links_init(&engine->links, core, &engine->wire, &engine->scratch, &br_engine_link_listener, engine);
+    br_watch_init(&engine->watch, core, &engine->links);
     br_join_init(&engine->join, &core->alloc);
     br_seeds_init(engine);
     br_name_init(engine);
@@ -266,6 +267,7 @@ void bruit_engine_free(struct bruit_engine *engine)
     free_modules(engine);
     free_queues(engine);
     br_engine_heartbeat_fini(engine);
+    br_watch_fini(&engine->watch);
     br_links_fini(&engine->links);
     br_streams_fini(engine);
     br_seeds_fini(engine);

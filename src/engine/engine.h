@@ -31,6 +31,7 @@
 #include "detect/swim/awareness.h"
 #include "detect/swim/probe.h"
 #include "detect/swim/suspicion.h"
+#include "detect/watch/watch.h"
 #include "engine/misuse.h"
 #include "engine/seeds.h"
 #include "engine/stream.h"
@@ -134,6 +135,8 @@ struct bruit_engine {
     struct br_suspicion suspicion;
     struct br_probe probe;
     struct br_answer answer;
+    struct br_watch watch;
+    bruit_time patient_until; /* when we stop asking for a longer window */
 
     struct br_gossip gossip;
     struct br_broadcast broadcast;
@@ -288,6 +291,17 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  * over the hold of `record`. Returns its slot, or 0 without memory.
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
+
+/* ---- watch.c ---- */
+
+/* Carries out what watching has decided. Call it after each input to engine->watch. */
+void br_engine_watch_settle(struct bruit_engine *engine);
+/* A BR_WATCH message, without its type byte: 0, or BRUIT_ENOMEM. */
+int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body);
+void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link_report *report);
+/* We have refuted an accusation with this cause. */
+void br_engine_watch_refuted(struct bruit_engine *engine, uint8_t cause);
+void br_engine_watch_tick(struct bruit_engine *engine);
 
 /* ---- link.c ---- */
 

@@ -18,6 +18,7 @@ void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot)
 {
     if (!br_view_is_live(&engine->core.view, slot))
         br_links_forget(&engine->links, slot);
+    br_watch_member_changed(&engine->watch, slot);
 }
 
 void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
@@ -212,14 +213,14 @@ void bruit_host_trace(const struct bruit_host *host, int level, const char *text
         BR_TRACE(tracer, module_debug, .name = name, .text = br_bytes_string(text));
 }
 
-struct choice {
+struct peer_choice {
     const struct bruit_host *host;
     bool (*fits)(void *self, bruit_node node);
 };
 
 static bool fits_choice(const void *context, uint32_t slot)
 {
-    const struct choice *choice = context;
+    const struct peer_choice *choice = context;
     const struct bruit_host *host = choice->host;
     const struct br_core *core = &host->engine->core;
     uint8_t capability = host->module->capability;
@@ -232,7 +233,7 @@ size_t bruit_host_pick(struct bruit_host *host, bruit_node *out, size_t count,
                        bool (*fits)(void *self, bruit_node node))
 {
     return br_pick(&host->engine->core.view, &host->rng, count < BR_PICK_MAX ? (uint32_t)count : BR_PICK_MAX,
-                   fits_choice, &(struct choice){host, fits}, out);
+                   fits_choice, &(struct peer_choice){host, fits}, out);
 }
 
 bruit_time bruit_host_now(const struct bruit_host *host)

@@ -109,5 +109,8 @@ int bruit_announce_restart(struct bruit_engine *engine, bruit_time now)
         return BRUIT_ECLOSED;
     if (!(engine->core.life & BR_TRAIT_WATCH))
         return 0;
-    return br_life_set_traits(engine, BR_TRAIT_WATCH | BR_TRAIT_RESTARTING, BR_TRAIT_RESTARTING);
+    int status = br_life_set_traits(engine, BR_TRAIT_WATCH | BR_TRAIT_RESTARTING, BR_TRAIT_RESTARTING);
+    if (status == 0)
+        br_watch_stop(&engine->watch, true);
+    return status;
 }

@@ -25,6 +25,8 @@ static void on_link_up(void *context, const struct br_link *link)
 static void on_link_down(void *context, const struct br_link_report *report)
 {
     struct bruit_engine *engine = context;
+    if (report->purpose == BR_LINK_WATCH)
+        br_engine_watch_link_down(engine, report);
     for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
         if (report->channels >> i & 1 && engine->hosts[i].hooks.on_link_down != NULL)
             engine->hosts[i].hooks.on_link_down(engine->hosts[i].state, report->slot, report->error);

@@ -38,7 +38,7 @@ static struct br_ping ping_of(const struct bruit_engine *engine, uint32_t seq, s
 
 static void write_ping(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
-    BR_ASSERT_SLOW(br_view_is_live(&engine->core.view, send->slot));
+    BR_ASSERT_SLOW(br_view_is_known(&engine->core.view, send->slot));
     struct br_ping ping = ping_of(engine, send->seq, br_core_name(&engine->core, send->slot));
     br_ping_encode(w, &ping);
 }
@@ -99,7 +99,11 @@ static void write_ack(struct bruit_engine *engine, const struct br_send *send, s
 static void write_send(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
     switch (send->kind) {
-    case BR_SEND_PING: write_ping(engine, send, w); break;
+    case BR_SEND_PING:
+    case BR_SEND_WATCH_PING: write_ping(engine, send, w); break;
+    case BR_SEND_WATCH_NOTE:
+        br_watch_write(&engine->watch, send, w, br_packet_budget(&engine->wire, engine->path.size));
+        break;
     case BR_SEND_INDIRECT: write_indirect(engine, send, w); break;
     case BR_SEND_RELAYED: write_relayed(engine, send, w); break;
     case BR_SEND_ACK: write_ack(engine, send, w); break;
@@ -165,6 +169,7 @@ static bool is_buddy(const struct bruit_engine *engine, const struct br_send *se
     if (send->slot == 0 || !core->config.buddy_pings)
         return false;
     return (send->kind == BR_SEND_PING && core->view.state[send->slot] == BRUIT_SUSPECT) ||
+           (send->kind == BR_SEND_WATCH_PING && core->view.state[send->slot] == BRUIT_DEAD) ||
            (send->kind == BR_SEND_ACK && is_long_dead(core, send->slot));
 }
 
@@ -193,7 +198,8 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
     BR_ASSERT_SLOW(size > 0);
-    *out = (struct bruit_datagram){.size = size, .to = send->to, .token = token_of(send)};
+    *out = (struct bruit_datagram){
+        .size = size, .to = send->to, .token = token_of(send), .wants_refusal = send->wants_refusal};
     engine->core.stats.datagrams_out++;
     engine->core.stats.bytes_out += size;
     if (send->kind != BR_SEND_PATH)
@@ -216,7 +222,7 @@ static size_t encode_message(struct bruit_engine *engine, const struct br_send *
     size_t budget = budget_of(engine);
     if (is_accused)
         add_accusation(engine, send, &builder);
-    else if (budget > builder.used)
+    else if (budget > builder.used && send->kind != BR_SEND_WATCH_PING && send->kind != BR_SEND_WATCH_NOTE)
         fill(engine, send, &builder, budget - builder.used);
     return finish_packet(engine, &builder, send, out);
 }
@@ -338,6 +344,8 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
         if (size > 0 && send.kind == BR_SEND_PING)
             br_probe_sent(&engine->probe, send.seq, engine->core.now);
     }
+    while (size == 0 && br_core_watches(&engine->core) && br_watch_next_send(&engine->watch, &send))
+        size = encode_message(engine, &send, buffer, capacity, out);
     while (size == 0 && br_path_next(&engine->path, &send))
         size = encode_path_ping(engine, &send, buffer, capacity, out);
     if (size == 0)
@@ -370,6 +378,11 @@ int bruit_send_failed(struct bruit_engine *engine, uint64_t token, int error, br
 {
     enum br_send_kind kind = (enum br_send_kind)(token >> 56);
     br_engine_input(engine, now);
+    if (kind == BR_SEND_WATCH_PING && error == BRUIT_EREFUSED) {
+        br_watch_no_port(&engine->watch, (uint32_t)token);
+        br_engine_watch_settle(engine);
+        return 0;
+    }
     engine->core.stats.send_failures++;
     if (kind == BR_SEND_PING || kind == BR_SEND_INDIRECT)
         br_probe_send_failed(&engine->probe, kind, (uint32_t)token, (uint32_t)(token >> 32) & 0xffffffu,

@@ -109,7 +109,8 @@ void br_stream_enter(struct bruit_engine *engine, struct br_stream *stream, enum
     BR_ASSERT(stage > stream->stage);
     BR_ASSERT_SLOW(stage != BR_STREAM_CLOSED);
     stream->stage = (uint8_t)stage;
-    if (stream->purpose != BR_STREAM_PING) /* whose deadline is the probe's */
+    if (stream->purpose != BR_STREAM_PING &&
+        stream->purpose != BR_STREAM_EXAM) /* which keep their deadline */
         stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
 }
 
@@ -123,6 +124,10 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_look_ended(engine, stream, error, text);
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
+    if (stream->purpose == BR_STREAM_EXAM) {
+        br_watch_dial_ended(&engine->watch, stream->index, stream->seq, error, stream->has_opened);
+        br_engine_watch_settle(engine);
+    }
     if (error == 0 && stream->purpose == BR_STREAM_PING)
         br_path_doubt(&engine->path, stream->index);
     if (error != 0 && stream->purpose == BR_STREAM_PING)
@@ -168,6 +173,11 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
     if (stream == NULL || stream->stage != BR_STREAM_OPENING)
         return 0;
     engine->core.stats.streams_out++;
+    stream->has_opened = true;
+    if (stream->purpose == BR_STREAM_PING)
+        br_probe_stream_opened(&engine->probe, stream->seq);
+    if (stream->purpose == BR_STREAM_EXAM)
+        br_watch_dial_opened(&engine->watch, stream->index, stream->seq);
     br_stream_enter(engine, stream, BR_STREAM_ASKING);
     int status = br_stream_send_request(engine, stream);
     if (status != 0)
@@ -345,16 +355,27 @@ int br_stream_look(struct bruit_engine *engine, const struct bruit_addr *to, con
     return 0;
 }
 
-int br_stream_ping(struct bruit_engine *engine, uint32_t slot, uint32_t seq, bruit_time until)
+static int open_ping(struct bruit_engine *engine, enum br_stream_purpose purpose, uint32_t slot, uint32_t seq,
+                     bruit_time until)
 {
     struct bruit_addr to = br_core_addr(&engine->core, slot);
-    struct br_stream *stream = stream_new(engine, &to, BR_STREAM_PING);
+    struct br_stream *stream = stream_new(engine, &to, purpose);
     if (stream == NULL)
         return BRUIT_ENOMEM;
     stream->seq = seq;
     stream->index = slot;
     stream->deadline = until;
     return 0;
+}
+
+int br_stream_ping(struct bruit_engine *engine, uint32_t slot, uint32_t seq, bruit_time until)
+{
+    return open_ping(engine, BR_STREAM_PING, slot, seq, until);
+}
+
+int br_stream_examine(struct bruit_engine *engine, uint32_t slot, uint32_t number, bruit_time until)
+{
+    return open_ping(engine, BR_STREAM_EXAM, slot, number, until);
 }
 
 /*

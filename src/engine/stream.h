@@ -30,6 +30,7 @@ enum br_stream_purpose {
     BR_STREAM_JOIN,
     BR_STREAM_LOOK, /* asks for their state without telling ours: identity.h */
     BR_STREAM_PING,
+    BR_STREAM_EXAM, /* a ping for watching */
     BR_STREAM_USER, /* a module's message: nothing is answered */
 };
 
@@ -64,6 +65,7 @@ struct br_stream {
     uint8_t purpose;  /* enum br_stream_purpose */
     uint8_t stage;    /* enum br_stream_stage */
     bool is_open_owed;
+    bool has_opened;
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
     bool is_syncing;   /* THEIRS: counted as a push/pull */
 };
@@ -92,6 +94,7 @@ int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uin
                    uint32_t index);
 /* br_look_ended() follows a look that returned 0. */
 int br_stream_look(struct bruit_engine *engine, const struct bruit_addr *to, const struct br_look *look);
+int br_stream_examine(struct bruit_engine *engine, uint32_t slot, uint32_t number, bruit_time until);
 int br_stream_ping(struct bruit_engine *engine, uint32_t slot, uint32_t seq, bruit_time until);
 
 /* A module's message, copied: 0, BRUIT_ENOMEM, or BRUIT_EFULL. */

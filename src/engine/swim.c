@@ -73,8 +73,10 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ack_decode(&ack, body) != 0)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !br_path_ack(&engine->path, ack.seq))
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) &&
+            !br_path_ack(&engine->path, ack.seq) && !br_watch_ack(&engine->watch, ack.seq))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
+        br_engine_watch_settle(engine);
         return 0;
     }
     if (cares_for_peers(engine))
@@ -129,6 +131,7 @@ static int take_swim_message(struct bruit_engine *engine, enum br_message_type t
     case BR_ALIVE: return take_alive(engine, body);
     case BR_SUSPECT: return take_suspect(engine, body);
     case BR_DEAD: return take_dead(engine, body);
+    case BR_WATCH: return br_engine_watch_take(engine, body);
     default: br_engine_other_detector(engine, engine->packet_from, false); return 0;
     }
 }
@@ -143,6 +146,12 @@ static void accuse(struct bruit_engine *engine)
     struct br_suspect suspect = {.incarnation = verdict->incarnation,
                                  .node = br_core_name(core, verdict->slot),
                                  .from = br_core_name(core, core->self)};
+    if (br_watch_is_absent(&engine->watch, verdict->slot))
+        return;
+    if (verdict->is_held && br_core_watches(core))
+        suspect.cause = BRUIT_CAUSE_STALLED;
+    else
+        br_watch_hint(&engine->watch, verdict->slot, 0, "it has failed a probe");
     (void)br_claim_suspect(engine, &suspect); /* without memory: the next round will accuse it again */
 }
 
@@ -170,6 +179,10 @@ static void tick_suspicion(struct bruit_engine *engine)
     uint32_t slot;
     uint32_t confirmations;
     while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
+        if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */
+            br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
+            return;
+        }
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
                  .confirmations = confirmations);
         enum br_telling telling = engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD;
@@ -186,13 +199,14 @@ static void tick_swim(struct bruit_engine *engine)
     tick_suspicion(engine);
     tick_probe(engine);
     br_answer_tick(&engine->answer, engine->core.now);
+    br_engine_watch_tick(engine);
 }
 
 static bruit_time swim_deadline(const struct bruit_engine *engine)
 {
     bruit_time next =
         br_time_min(br_probe_deadline(&engine->probe), br_suspicion_deadline(&engine->suspicion));
-    return br_time_min(next, br_answer_deadline(&engine->answer));
+    return br_time_min(br_time_min(next, engine->watch.deadline), br_answer_deadline(&engine->answer));
 }
 
 /* A busy machine is always a little late, so the threshold is a good part of the time that a member has to answer. */
@@ -216,6 +230,7 @@ static int leave_swim(struct bruit_engine *engine)
     const struct br_core *core = &engine->core;
     struct bruit_bytes name = br_core_name(core, core->self);
     struct br_dead goodbye = {.incarnation = core->view.incarnation[core->self], .node = name, .from = name};
+    br_watch_stop(&engine->watch, false);
     return br_claim_dead(engine, &goodbye);
 }
 

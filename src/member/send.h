@@ -16,10 +16,12 @@ enum br_send_kind {
     BR_SEND_RELAYED,  /* a ping to `to` that we send for somebody else; `about` when we know who is meant */
     BR_SEND_ACK,      /* an answer to `to`; `payload`: with what the modules put into acks */
     BR_SEND_NACK,
-    BR_SEND_GOSSIP,    /* rumours to `slot` */
-    BR_SEND_USER,      /* a module's message to `to` */
-    BR_SEND_HEARTBEAT, /* a round of heartbeat gossip to `slot` */
-    BR_SEND_PATH,      /* a ping that tests the path to `slot` (spread/path.h) */
+    BR_SEND_GOSSIP,     /* rumours to `slot` */
+    BR_SEND_USER,       /* a module's message to `to` */
+    BR_SEND_HEARTBEAT,  /* a round of heartbeat gossip to `slot` */
+    BR_SEND_PATH,       /* a ping that tests the path to `slot` (spread/path.h) */
+    BR_SEND_WATCH_PING, /* a ping to `slot` for watching (detect/watch/watch.h) */
+    BR_SEND_WATCH_NOTE, /* a message of watching to `slot` */
 };
 
 struct br_send {
@@ -28,6 +30,8 @@ struct br_send {
     uint32_t slot;        /* the member it goes to; 0 when it is not known as one */
     uint32_t about;       /* the member it is about, or 0 */
     uint32_t token;       /* the owner's own number for it */
+    uint32_t silence_ms;  /* WATCH_NOTE */
+    bool wants_refusal;   /* WATCH_PING */
     uint8_t kind;         /* enum br_send_kind */
     bool nack;            /* INDIRECT: a nack is wanted */
     bool payload;         /* ACK: direct answers carry a payload, relayed ones do not */

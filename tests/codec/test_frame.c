@@ -391,7 +391,7 @@ static void test_closes_silently_on_unknown_types(void **state)
         uint8_t bytes[] = {(uint8_t)type, 0x80, 0, 0, 0, 0};
         struct outcome o = receive(t, br_bytes(bytes, sizeof bytes), true);
         if (type == BR_PING || type == BR_ACK || type == BR_PUSHPULL || type == BR_USER || type == BR_ERR ||
-            type == BR_HEARTBEAT) {
+            type == BR_HEARTBEAT || type == BR_LINK) {
             assert_int_equal(o.step, BR_FRAME_MESSAGE);
             assert_int_equal(o.type, type);
         } else if (type != BR_COMPRESS && type != BR_ENCRYPT && type != BR_HAS_LABEL) {

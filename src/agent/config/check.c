@@ -353,6 +353,19 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     else if (strcmp(options->detector, "swim") != 0)
         return REFUSE(options->detector, BRUIT_EINVAL, "Unknown detector: %.60s: write swim or heartbeat",
                       options->detector);
+    if (strcmp(options->watch, "on") == 0)
+        config->watch = BRUIT_WATCH_ON;
+    else if (strcmp(options->watch, "fast") == 0)
+        config->watch = BRUIT_WATCH_FAST;
+    else if (strcmp(options->watch, "off") != 0)
+        return REFUSE(options->watch, BRUIT_EINVAL, "Unknown way to watch: %.60s: write on, fast or off",
+                      options->watch);
+    config->dead_reclaim = 3 * BRUIT_SECOND; /* a member that was failed wrongly has refuted by then */
+    config->watch_window = options->watch_window;
+    if (config->watch_window != 0 &&
+        (config->watch_window < 100 * BRUIT_MILLISECOND || config->watch_window > 3600 * BRUIT_SECOND))
+        return REFUSE(&options->watch_window, BRUIT_EINVAL,
+                      "Invalid watch window: write 100ms to 1h, such as 2s");
     if (options->packet_size < 1152 || options->packet_size > 65507)
         return REFUSE(&options->packet_size, BRUIT_EINVAL,
                       "Invalid packet size: write 1152 to 65507; the agent finds a smaller one by itself");

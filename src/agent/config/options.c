@@ -163,9 +163,10 @@ static const struct br_option table[] = {
          "The token that RPC clients must send."),
     FLAG("skip-leave-on-interrupt", BR_FLAG_SWITCH, skip_leave_on_interrupt, NULL, NULL,
          "skip_leave_on_interrupt", "Stop at once on SIGINT instead of leaving gracefully."),
-    FLAG("service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
-         "How long the services of a crashed agent keep their state; 0s if they die with it. Default: the shortest "
-         "suspicion."),
+    FLAG(
+        "service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
+        "How long the services of a crashed agent keep their state; 0s if they die with it. Default: the shortest "
+        "suspicion."),
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
          "restart."),
@@ -174,6 +175,14 @@ static const struct br_option table[] = {
           "A tag of this member; may be repeated. All tags together may have 512 bytes."),
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
+    FLAG(
+        "watch", BR_FLAG_TEXT, watch, "on|fast|off", "off", "watch",
+        "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "
+        "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it."),
+    FLAG(
+        "watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
+        "With -watch: how long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
+        "300ms with -watch=fast."),
     KEY("check_deregister_interval_min", BR_FLAG_DURATION, check_deregister_interval_min, "1m",
         "A shorter deregister_critical_service_after counts as this long."),
     KEY("check_update_interval", BR_FLAG_DURATION, check_update_interval, "5m",

@@ -40,7 +40,7 @@ struct br_options {
     /* Texts point into argv or `files`. After br_options_merge a text is never empty: NULL means not given. */
     const char *node, *bind, *advertise, *iface, *profile, *encrypt, *log_level, *role, *rpc_addr, *rpc_auth,
         *label, *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface,
-        *statsite_addr, *statsd_addr, *detector, *generation_file, *log_file, *kv_memory, *kv_rate;
+        *statsite_addr, *statsd_addr, *detector, *watch, *generation_file, *log_file, *kv_memory, *kv_rate;
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
     struct br_config_files files;
     int64_t packet_size;
@@ -57,6 +57,7 @@ struct br_options {
     struct br_values node_meta, dns_service_ttl; /* name=value */
     int64_t dns_a_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
     const char *service_grace; /* a duration, or NULL */
+    bruit_time watch_window;
     bruit_time dns_node_ttl, dns_recursor_timeout, check_update_interval, check_deregister_interval_min;
     bool dns_only_passing, enable_script_checks, enable_local_script_checks;
 

@@ -8,8 +8,30 @@
 struct signals {
     struct br_reload reload;
     uv_signal_t interrupt, terminate, hangup;
+    uv_timer_t restart_timer;
     bool has_requested_leave; /* the next signal stops the agent at once */
 };
+
+static void on_restart_told(uv_timer_t *timer)
+{
+    br_agent_stop(timer->data, 1);
+}
+
+/* An agent that stops without leaving is expected back, so its watchers must not take the stop for a crash. */
+static void stop_for_restart(struct br_agent *agent, struct signals *signals)
+{
+    struct bruit_engine *engine = bruit_uv_engine(agent->uv);
+    struct bruit_member self;
+    if (bruit_member_get(engine, bruit_member_self(engine), &self) != 0 || self.life == 0 ||
+        bruit_member_alive_count(engine) == 1 ||
+        bruit_announce_restart(engine, bruit_uv_now(agent->uv)) != 0) {
+        br_agent_stop(agent, 1);
+        return;
+    }
+    bruit_uv_kick(agent->uv);
+    signals->has_requested_leave = true;
+    br_agent_start_timer(agent, &signals->restart_timer, on_restart_told, BRUIT_RESTART_LEAD);
+}
 
 /* Reloads, leaves gracefully or stops, as the signal and the options say. -broadcast-timeout bounds a leave. */
 static void on_signal(uv_signal_t *handle, int number)
@@ -39,6 +61,8 @@ static void on_signal(uv_signal_t *handle, int number)
             br_log_note(&agent->log, "Error: %s", br_agent_strerror(error));
             br_agent_stop(agent, 1);
         }
+    } else if (agent->state == BR_AGENT_RUNNING) {
+        stop_for_restart(agent, signals);
     } else {
         br_agent_stop(agent, 1);
     }

@@ -64,7 +64,7 @@ static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
     p->deadline = br_time_add(now, p->scaled);
     p->relays_failed = p->relays_nack = 0;
     p->relay_count = p->relays_taken = p->nacks = 0;
-    p->direct_failed = p->stream_ping_wanted = p->stalled = false;
+    p->direct_failed = p->stream_ping_wanted = p->is_stream_open = p->stalled = false;
     p->is_strict = p->strict_left > 0;
     if (p->is_strict)
         p->strict_left--;
@@ -213,6 +213,7 @@ static enum br_probe_event conclude_probe(struct br_probe *p, bruit_time now)
         .waited = br_time_since(p->sent, now),
         .relays = count_bits(relays_asked(p)),
         .nacks = p->nacks,
+        .is_held = p->is_stream_open,
     };
     BR_TRACE(&p->core->tracer, probe_failed, .node = br_core_name(p->core, p->slot),
              .waited = p->verdict.waited, .relays = p->verdict.relays, .nacks = p->verdict.nacks);
@@ -338,8 +339,14 @@ bool br_probe_next_stream(struct br_probe *p, uint32_t *seq, uint32_t *slot, bru
 
 /* ---- what comes back ---- */
 
+void br_probe_stream_opened(struct br_probe *p, uint32_t seq)
+{
+    p->is_stream_open |= p->seq == seq;
+}
+
 void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now)
 {
+    p->is_stream_open &= p->seq != seq;
     if (p->stage != BR_PROBE_ASKED || p->seq != seq || !ok)
         return;
     if (is_target_there(p))

@@ -44,6 +44,7 @@ struct br_probe_verdict {
     bruit_time waited;
     uint32_t relays;
     uint32_t nacks;
+    bool is_held; /* its kernel has accepted our stream, so its host runs */
 };
 
 struct br_probe {
@@ -74,6 +75,7 @@ struct br_probe {
     bool searching;     /* this tick has not found its target yet */
     bool direct_failed; /* the ping could not be sent to the target */
     bool stream_ping_wanted; /* see br_probe_next_stream */
+    bool is_stream_open;
     bool stalled;            /* we were, since the ping was sent: its round trip means nothing */
 };
 
@@ -101,6 +103,7 @@ void br_probe_sent(struct br_probe *p, uint32_t seq, bruit_time now);
  * as it is known; after `until` it does not count.
  */
 bool br_probe_next_stream(struct br_probe *p, uint32_t *seq, uint32_t *slot, bruit_time *until);
+void br_probe_stream_opened(struct br_probe *p, uint32_t seq);
 void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now);
 
 /*

@@ -193,6 +193,7 @@ static void close_handles(struct bruit_uv *uv)
         br_uv_post_close(uv);
     if (uv->streams.listener.poll.data != NULL)
         br_uv_streams_close(uv);
+    br_uv_refusals_expire(uv, BRUIT_NEVER);
     br_uv_store_close(uv);
     br_uv_seeds_close(uv);
     close_if_open((uv_handle_t *)&uv->timer, on_handle_closed);
@@ -361,7 +362,10 @@ static unsigned pull_batch(struct bruit_uv *uv, bruit_time now)
     unsigned pulled = 0;
     while ((buffer = br_udp_room(&uv->udp)) != NULL &&
            bruit_next_datagram(uv->engine, buffer, uv->udp.out_datagram_max, &datagram, now)) {
-        br_udp_queue(&uv->udp, datagram.size, &datagram.to, datagram.token);
+        if (datagram.wants_refusal)
+            br_uv_refusal_send(uv, &datagram, buffer);
+        else
+            br_udp_queue(&uv->udp, datagram.size, &datagram.to, datagram.token);
         pulled++;
     }
     uv->stats.datagrams_sent += pulled;
@@ -373,6 +377,7 @@ static void send_datagrams(struct bruit_uv *uv)
     if (uv->udp.out_queued > 0 && !flush(uv))
         return;
     bruit_time now = bruit_uv_now(uv);
+    br_uv_refusals_expire(uv, now);
     while (pull_batch(uv, now) > 0) {
         bool was_full = br_udp_room(&uv->udp) == NULL;
         if (!flush(uv) || !was_full)

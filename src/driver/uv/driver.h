@@ -18,6 +18,7 @@
 #include <bruit/uv.h>
 
 #include "driver/uv/post.h"
+#include "driver/uv/refusal.h"
 #include "driver/uv/resolve.h"
 #include "driver/uv/seeds.h"
 #include "driver/uv/store.h"
@@ -37,6 +38,7 @@ struct bruit_uv {
     struct bruit_addr bound;
     struct br_udp udp;
     struct br_uv_streams streams;
+    struct br_uv_refusals refusals;
     struct br_uv_post post;
     struct br_uv_joins joins;
     struct br_uv_seeds seeds;

@@ -148,9 +148,9 @@ int br_socket_connect(const struct bruit_addr *addr, int type)
     return error;
 }
 
-void br_socket_keep_alive(int fd)
+static void keep_alive_every(int fd, int seconds)
 {
-    const int on = 1, seconds = 15; /* Go's default */
+    const int on = 1;
     /* A connection works without these options, so errors are ignored. */
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 #ifdef TCP_KEEPIDLE
@@ -159,6 +159,26 @@ void br_socket_keep_alive(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPALIVE, &seconds, sizeof seconds); /* its name on macOS */
 #endif
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+}
+
+void br_socket_keep_alive(int fd)
+{
+    keep_alive_every(fd, 15); /* Go's default */
+}
+
+void br_socket_make_link(int fd, bool is_watched)
+{
+    const int probes = 1;
+    if (is_watched) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+        keep_alive_every(fd, 1);
+        return;
+    }
+    br_socket_keep_alive(fd);
+#ifdef TCP_NOTSENT_LOWAT
+    const int unsent_max = 131072; /* or a small message would wait behind megabytes */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof unsent_max);
+#endif
 }
 
 int br_uv_error(int status)

@@ -43,6 +43,8 @@ int br_socket_accept(int listener);
 
 /* Lets the kernel probe an idle connection and end it if the peer is gone. Accepted connections inherit this. */
 void br_socket_keep_alive(int fd);
+/* Prepares the socket of a link: see `is_link` and `is_watched` of struct bruit_stream_op. */
+void br_socket_make_link(int fd, bool is_watched);
 
 /* libuv's status (or a negative errno, which on POSIX is the same) as one of ours. */
 int br_uv_error(int status);

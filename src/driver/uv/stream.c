@@ -16,6 +16,7 @@ struct br_uv_stream {
     uint32_t number;           /* 0: the engine does not know it, or not any more */
     unsigned writes;           /* under way */
     bool is_lingering;
+    bool is_link;
     bruit_time linger_deadline;
 };
 
@@ -355,6 +356,11 @@ void br_uv_streams_run(struct bruit_uv *uv)
         struct br_uv_stream *stream = find(&uv->streams, op.stream);
         if (stream == NULL)
             continue;
+        uv_os_fd_t fd;
+        if (op.is_link && !stream->is_link && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
+            stream->is_link = true;
+            br_socket_make_link(fd, op.is_watched);
+        }
         if (op.type == BRUIT_STREAM_SEND)
             send_bytes(stream, op.bytes);
         else

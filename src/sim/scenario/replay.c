@@ -244,6 +244,11 @@ static void know(struct replay *p)
         met++;
     if (!ok || met < count || br_engine_preload(p->engine, records, incarnations, capabilities, count) != 0)
         p->mistake = "the members known from the beginning cannot be read";
+    for (uint32_t i = 0; p->mistake == NULL && i < count;
+         i++) { /* no scenario watches, so the life follows */
+        uint32_t life = capabilities[i] != 0 ? BR_TRAIT_LINKS : 0;
+        br_engine_preload_lives(p->engine, &records[i], &life, 1);
+    }
     while (met > 0)
         br_roster_drop(p->engine->core.roster, records[--met]);
     free(records);

@@ -50,8 +50,11 @@ enum br_sim_kind {
     BR_SIM_OPENED,
     BR_SIM_BYTES,
     BR_SIM_END,
-    BR_SIM_SENT,  /* of our own kernel: it has taken a chunk */
-    BR_SIM_RETRY, /* a packet of a stream that has to be sent again */
+    BR_SIM_SENT,      /* of our own kernel: it has taken a chunk */
+    BR_SIM_RETRY,     /* a packet of a stream that has to be sent again */
+    BR_SIM_KEEPALIVE, /* of our own kernel: it is time to probe a watched connection */
+    BR_SIM_KNOCK,     /* goes with a datagram that wants a refusal */
+    BR_SIM_NO_PORT,   /* ICMP; `line` is the token of the datagram */
 };
 
 struct br_sim_packet {
@@ -80,6 +83,8 @@ struct br_sim_line {
     bruit_time retry_at;     /* what is sent before this waits for it */
     uint8_t tries;
     bool is_dialler;
+    bool is_watched; /* it has keepalive */
+    bool is_probe_lost;
 };
 
 /* What an agent's snapshot would tell it. */
@@ -357,6 +362,14 @@ void br_sim_stream_op(struct br_sim_node *node, const struct bruit_stream_op *op
 void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet);
 /* Sends it now or waits; takes it over. */
 void br_sim_stream_transmit(struct br_sim_node *node, struct br_sim_packet *packet);
+/* The kernel of a process that cannot run accepts a connection all the same. */
+void br_sim_stream_queue(struct br_sim_node *node, const struct br_sim_packet *packet);
+/* Takes the packet over. */
+void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *packet);
+/* The same for the ICMP error that a datagram with `wants_refusal` may cause. */
+void br_sim_take_knock(struct br_sim_node *node, struct br_sim_packet *packet);
+/* Sends a companion of that datagram, which the kernel on the other side or a refusing rule sends back. */
+void br_sim_knock(struct br_sim_node *node, uint32_t to, uint64_t token);
 /* Nobody listens there any more. */
 void br_sim_stream_refuse(struct br_sim_node *node, const struct br_sim_packet *packet);
 /* The process is gone: its kernel resets what was open. */

@@ -102,6 +102,9 @@ static void take(struct br_sim_node *node, struct br_sim_packet *packet)
 {
     if (packet->kind == BR_SIM_DATAGRAM)
         take_datagram(node, packet);
+    else if (packet->kind == BR_SIM_NO_PORT)
+        br_sim_input(node, (struct bruit_sim_input){
+                               .type = BRUIT_SIM_IN_UNSENT, .token = packet->line, .error = BRUIT_EREFUSED});
     else
         br_sim_stream_arrive(node, packet);
     br_sim_packet_free(node->shard, packet);
@@ -115,6 +118,8 @@ static bool pull_datagrams(struct br_sim_node *node, bruit_time now)
     bool any = false;
     uint8_t *buffer = node->shard->buffer;
     while (bruit_next_datagram(node->engine, buffer, BR_SIM_BUFFER, &out, now)) {
+        if (BR_UNLIKELY(out.wants_refusal))
+            br_sim_knock(node, br_sim_whose(node->sim, &out.to), out.token);
         if (BR_LIKELY(node->send_error == 0))
             br_sim_send(node, &out, buffer);
         else
@@ -254,7 +259,7 @@ static void miss(struct br_sim_node *node, struct br_sim_packet *packet)
 {
     if (packet->kind == BR_SIM_DATAGRAM)
         br_sim_lose(node->shard, BRUIT_SIM_LOST_NOBODY);
-    else if (node->addr.size != 0)
+    else if (node->addr.size != 0 && packet->kind != BR_SIM_NO_PORT)
         br_sim_stream_refuse(node, packet);
     br_sim_packet_free(node->shard, packet);
 }
@@ -283,6 +288,14 @@ void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
         br_sim_stream_transmit(node, packet);
         return;
     }
+    if (packet->kind == BR_SIM_KNOCK) {
+        br_sim_take_knock(node, packet);
+        return;
+    }
+    if (packet->kind == BR_SIM_KEEPALIVE) {
+        br_sim_stream_keep_alive(node, packet);
+        return;
+    }
     if (!has_passed_line(node, packet))
         return;
     if (node->engine == NULL || node->addr.size == 0) {
@@ -291,6 +304,7 @@ void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
     }
     node->shard->stats.events += packet->kind == BR_SIM_DATAGRAM || packet->kind == BR_SIM_BYTES;
     if (is_halted(node) || node->cpu > 0 || node->inbox != NULL) {
+        br_sim_stream_queue(node, packet);
         enqueue(node, packet);
         if (node->cpu > 0 && node->busy_until == BRUIT_NEVER)
             node->busy_until = node->shard->now + node->cpu;

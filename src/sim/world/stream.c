@@ -18,6 +18,7 @@
 
 #define RETRY_FIRST (200 * BRUIT_MILLISECOND)
 #define GIVE_UP (15 * BRUIT_SECOND)
+#define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
 
 /* ---- ends ---- */
 
@@ -210,6 +211,10 @@ static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *o
     if (packet == NULL)
         return;
     bool is_free = node->bandwidth_up == 0;
+    if (op->is_watched && !line->is_watched) {
+        line->is_watched = true;
+        tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, node->shard->now + KEEPALIVE);
+    }
     br_sim_stream_transmit(node, packet);
     line = find_stream(node, op->stream);
     if (line == NULL || line->retry_at > node->shard->now || !is_free)
@@ -263,6 +268,41 @@ void br_sim_stream_refuse(struct br_sim_node *node, const struct br_sim_packet *
         br_sim_launch(node, answer, packet->from,
                       br_time_max(effect.clog,
                                   node->shard->now + br_sim_latency(node, packet->from, way) + effect.delay));
+}
+
+/* Only members that watch tell an open connection from a silent one, so other worlds are spared the packet. */
+void br_sim_stream_queue(struct br_sim_node *node, const struct br_sim_packet *packet)
+{
+    struct br_sim_line line = {.number = packet->line, .peer = packet->from};
+    struct br_sim_effect effect;
+    if (packet->kind != BR_SIM_CONNECT || node->sim->config.engine.watch == BRUIT_WATCH_OFF)
+        return;
+    br_sim_effect_of(node, packet->from, BRUIT_SIM_STREAMS, &effect);
+    struct br_sim_packet *answer =
+        effect.block || effect.lose ? NULL : packet_of(node, &line, BR_SIM_OPENED, (struct bruit_bytes){0});
+    bruit_time latency =
+        br_sim_latency(node, packet->from, br_sim_way_of(node->sim, node->index, packet->from));
+    if (answer != NULL)
+        br_sim_launch(node, answer, packet->from,
+                      br_time_max(effect.clog, node->shard->now + latency + effect.delay));
+}
+
+/* The probe and its answer may each be lost. Rules count in our own direction only: the peer probes the other. */
+void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *packet)
+{
+    struct br_sim_line *line = find_line(node, packet->line);
+    struct br_sim_effect effect;
+    if (line == NULL || line->stream == 0 || line->is_probe_lost) {
+        if (line != NULL && line->stream != 0)
+            give_up(node, line, BRUIT_ETIMEOUT);
+        br_sim_packet_free(node->shard, packet);
+        return;
+    }
+    uint64_t loss = br_sim_way_of(node->sim, node->index, line->peer)->loss;
+    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    bool is_unplugged = node->addr.size == 0 || br_sim_node(node->sim, line->peer)->addr.size == 0;
+    line->is_probe_lost = effect.block || effect.lose || is_unplugged || br_sim_chance(&node->rng, 2 * loss);
+    br_sim_launch(node, packet, node->index, node->shard->now + KEEPALIVE);
 }
 
 static void accept_line(struct br_sim_node *node, const struct br_sim_packet *packet)
@@ -340,7 +380,7 @@ void br_sim_streams_reset(struct br_sim_node *node)
         if (packet == NULL)
             continue;
         node->shard->stats.streams_reset++;
-        packet->error = BRUIT_ERESET;
+        packet->error = line->is_watched ? 0 : BRUIT_ERESET; /* only an idle connection has no unread bytes */
         bruit_time at = node->shard->now +
                         br_sim_latency(node, line->peer, br_sim_way_of(node->sim, node->index, line->peer));
         br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));

@@ -34,7 +34,8 @@ static const char examples[] =
     "|dns_config.soa.min_ttl 5|dns_config.udp_answer_limit 3|query_response_size_limit 1300|query_size_limit 1300"
     "|reconnect_interval '10s'|reconnect_timeout '72h'|statsd_addr '10.0.0.9:8125'|statsite_addr '10.0.0.9:8125'"
     "|syslog_facility 'DAEMON'|tombstone_timeout '1h'|user_event_size_limit 1024|check {'name': 'cron', 'ttl': '1h'}"
-    "|checks [{'name': 'cron', 'ttl': '1h'}]|service {'name': 'web', 'port': 80}|services [{'name': 'web'}]";
+    "|checks [{'name': 'cron', 'ttl': '1h'}]|service {'name': 'web', 'port': 80}|services [{'name': 'web'}]"
+    "|packet_size 1280|service_grace '0s'|watch 'on'|watch_window '5s'";
 
 static bool must_write;
 

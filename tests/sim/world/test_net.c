@@ -339,12 +339,22 @@ static void test_a_clog_holds_and_lets_go(void **state)
     bruit_sim_free(sim);
 }
 
+static bool has_heard[30][30];
+
+static void note_pair(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_sim_input *input)
+{
+    (void)context;
+    if (input->type == BRUIT_SIM_IN_DATAGRAM)
+        has_heard[node][bruit_sim_at_addr(sim, &input->addr)] = true;
+}
+
 /* Half of the pairs are cut, the same ones all the time. */
 static void test_some_pairs_are_cut_for_good(void **state)
 {
     (void)state;
     struct watch watch;
     struct bruit_sim_config config = config_of(30, &watch);
+    config.on_input = note_pair;
     struct bruit_sim *sim = full_view(&config);
     struct bruit_sim_rule rule;
     bruit_sim_rule_default(&rule);
@@ -354,7 +364,10 @@ static void test_some_pairs_are_cut_for_good(void **state)
     rule.pairs = 100000;
     assert_int_equal(bruit_sim_rule_add(sim, &rule, NULL), 0);
     bruit_sim_run(sim, 120 * S);
-    expect_part("blocked", stats_of(sim).lost[BRUIT_SIM_LOST_RULE], sim, 50000, 150000);
+    uint32_t blocked = 0; /* pairs, not datagrams: members test a blocked path more often than others */
+    for (uint32_t i = 0; i < 30 * 30; i++)
+        blocked += i / 30 != i % 30 && !has_heard[i / 30][i % 30];
+    assert_in_range(blocked, 30 * 29 * 5 / 100, 30 * 29 * 15 / 100);
     assert_true(bruit_sim_all_agree(sim, NULL)); /* others could reach them */
     bruit_sim_free(sim);
 }

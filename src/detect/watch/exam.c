@@ -1,0 +1,468 @@
+/*
+ * Examinations: ping a member at each step, dial it, and ask witnesses to do the same.
+ *
+ *     an ack to anybody                                      alive: nothing is told
+ *     a connection stays open for anybody, without an ack    stalled: SWIM decides
+ *     FIN, a refusal and ICMP; a witness is refused too      crashed
+ *     the same without ICMP, for 200 ms at most witnesses    crashed
+ *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
+ *
+ * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
+ * refusal. The watcher repeats its ask at each step, and a witness answers each one, so no single loss matters.
+ */
+#include "base/array.h"
+#include "base/check.h"
+#include "detect/watch/parts.h"
+#include "member/pick.h"
+
+#define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
+/* A kernel sends only about six ICMP errors at once. */
+#define ICMP_TRIES 3
+/* The listener of a dying process outlives its links by a moment, and resets what it has accepted. */
+#define REDIALS_MAX 4
+
+static const char *finding_text(unsigned finding)
+{
+    static const char *const texts[] = {"no verdict",
+                                        "nothing yet",
+                                        "silence",
+                                        "connection refused",
+                                        "stalled: a connection opens, but no ack comes",
+                                        "alive"};
+    return finding < sizeof texts / sizeof texts[0] ? texts[finding] : texts[0];
+}
+
+static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
+{
+    for (uint32_t i = 0; i < w->exam_count && slot != 0; i++)
+        if (w->exams[i].slot == slot)
+            return &w->exams[i];
+    return NULL;
+}
+
+static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
+{
+    return br_watch_window_for(w, w->core->view.life[slot]);
+}
+
+static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
+{
+    if (!(exam->evidence & bit) && exam->is_ours)
+        BR_TRACE(&w->core->tracer, evidence, .node = br_core_name(w->core, exam->slot),
+                 .what = bruit_evidence_text(bit));
+    exam->evidence |= (uint8_t)bit;
+}
+
+/* ---- as a witness ---- */
+
+static enum br_testimony finding_of(const struct br_exam *exam)
+{
+    if (exam->is_open)
+        return BR_FOUND_NOTHING_YET;
+    return exam->refused_at != 0 ? BR_FOUND_REFUSED
+           : exam->has_dialled   ? BR_FOUND_SILENT
+                                 : BR_FOUND_NOTHING_YET;
+}
+
+static void send_report(struct br_watch *w, struct br_asker asker, uint32_t subject,
+                        enum br_testimony finding, bruit_time silence)
+{
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                      .slot = asker.slot,
+                                      .about = subject,
+                                      .seq = asker.number,
+                                      .token = br_note_token(BR_NOTE_REPORT, finding),
+                                      .silence_ms = (uint32_t)(silence / BRUIT_MILLISECOND)});
+}
+
+static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enum br_testimony finding)
+{
+    for (unsigned i = 0; i < exam->asker_count; i++)
+        if (br_watch_takes_part(w, exam->askers[i].slot))
+            send_report(w, exam->askers[i], exam->slot, finding,
+                        br_time_since(exam->silent_since, w->core->now));
+}
+
+static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony finding)
+{
+    if (finding >= BR_FOUND_HELD)
+        report_to_askers(w, exam, finding);
+    if (exam->is_ours && br_view_is_live(&w->core->view, exam->slot))
+        BR_TRACE(&w->core->tracer, examined, .node = br_core_name(w->core, exam->slot),
+                 .took = br_time_since(exam->started, w->core->now), .outcome = finding_text(finding));
+    exam->slot = 0;
+}
+
+void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding)
+{
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam != NULL)
+        end_exam(w, exam, finding);
+}
+
+void br_exams_abandon(struct br_watch *w)
+{
+    for (uint32_t i = 0; i < w->exam_count; i++)
+        if (w->exams[i].slot != 0)
+            end_exam(w, &w->exams[i], BR_FOUND_NO_REPORT);
+}
+
+/* ---- gathering evidence ---- */
+
+static void dial_subject(struct br_watch *w, struct br_exam *exam)
+{
+    if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number))
+        return;
+    exam->is_dialling = exam->has_dialled = true;
+    exam->dial_at = br_time_add(w->core->now, 3 * w->step);
+}
+
+static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
+{
+    if ((exam->evidence & (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_NO_PORT)) == BRUIT_EVIDENCE_CLOSED)
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING,
+                                          .slot = exam->slot,
+                                          .seq = w->seq + exam->slot,
+                                          .wants_refusal = true});
+}
+
+/* It sends its first ping. Its first connection waits a step, in which most members answer. */
+static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
+{
+    struct br_exam *exams = w->exam_count == BR_EXAMS_MAX
+                                ? NULL
+                                : br_array_reserve(&w->core->alloc, w->exams, &w->exam_capacity,
+                                                   w->exam_count + 1, sizeof *exams);
+    if (exams == NULL) {
+        br_core_drop(w->core, BRUIT_DROP_WATCH_FULL);
+        return NULL;
+    }
+    w->exams = exams;
+    w->last_number += w->last_number + 1 == BR_CALL_DIAL ? 2 : 1;
+    struct br_exam *exam = &exams[w->exam_count++];
+    bruit_time now = w->core->now;
+    *exam = (struct br_exam){.slot = slot, .number = w->last_number, .started = now, .silent_since = now};
+    br_watch_set_timer(w, &exam->step_at, w->step);
+    br_watch_ping(w, slot);
+    return exam;
+}
+
+bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
+{
+    BR_ASSERT(br_watch_takes_part(w, slot));
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam == NULL && (exam = new_exam(w, slot)) == NULL)
+        return false;
+    if (!exam->is_ours) {
+        BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
+        exam->is_ours = true;
+        exam->silent_since = since; /* what we saw as a witness does not shorten the window */
+        exam->ends = br_time_add(w->core->now, br_time_mul(exam_window(w, slot), 3));
+    }
+    if (evidence != 0) {
+        note_evidence(w, exam, evidence);
+        ask_for_icmp(w, exam);
+        dial_subject(w, exam);
+    }
+    return true;
+}
+
+struct witness_choice {
+    const struct br_watch *watch;
+    const struct br_exam *exam;
+};
+
+static bool fits_witness(const void *context, uint32_t slot)
+{
+    const struct witness_choice *choice = context;
+    const struct br_watch *w = choice->watch;
+    for (unsigned i = 0; i < choice->exam->witness_count; i++)
+        if (choice->exam->witnesses[i].slot == slot)
+            return false;
+    return slot != choice->exam->slot && br_watch_takes_part(w, slot) &&
+           w->core->view.state[slot] == BRUIT_ALIVE && br_call_admits_witness(w, slot);
+}
+
+/* Keeps the witnesses that have reported, and replaces the others. */
+static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
+{
+    uint32_t slots[BR_WITNESSES];
+    uint8_t kept = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT)
+            exam->witnesses[kept++] = exam->witnesses[i];
+    exam->witness_count = kept;
+    uint32_t count = kept == BR_WITNESSES ? 0
+                                          : br_pick(&w->core->view, &w->rng, BR_WITNESSES - kept,
+                                                    fits_witness, &(struct witness_choice){w, exam}, slots);
+    for (uint32_t i = 0; i < count; i++)
+        exam->witnesses[exam->witness_count++] = (struct br_witness){.slot = slots[i]};
+    exam->asked_at = br_time_max(w->core->now, 1);
+    exam->roll = w->roll.stage == BR_CALL_MAJORITY ? w->roll.number : 0;
+}
+
+static bool fits_stand_in(const void *context, uint32_t slot)
+{
+    const struct witness_choice *choice = context;
+    const struct br_core *core = choice->watch->core;
+    return slot != choice->exam->slot && slot != core->self && core->view.state[slot] == BRUIT_ALIVE;
+}
+
+/* Members that take no part cannot testify to silence. But they relay pings, so they can show that a member lives. */
+static void ask_relays(struct br_watch *w, const struct br_exam *exam)
+{
+    uint32_t slots[3];
+    uint32_t count =
+        br_pick(&w->core->view, &w->rng, 3, fits_stand_in, &(struct witness_choice){w, exam}, slots);
+    for (uint32_t i = 0; i < count; i++)
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT,
+                                          .slot = slots[i],
+                                          .about = exam->slot,
+                                          .seq = w->seq + exam->slot});
+}
+
+static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
+{
+    if (exam->asked_at == 0 || (w->roll.stage == BR_CALL_MAJORITY && exam->roll != w->roll.number))
+        choose_witnesses(w, exam);
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (br_watch_takes_part(w, exam->witnesses[i].slot))
+            br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                              .slot = exam->witnesses[i].slot,
+                                              .about = exam->slot,
+                                              .seq = exam->number,
+                                              .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
+    if (exam->witness_count == 0 && exam->steps % 5 == 1)
+        ask_relays(w, exam);
+}
+
+/* ---- judging ---- */
+
+/* The witnesses that have found at least `finding`, for at least `silence`. */
+static unsigned count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        count += exam->witnesses[i].finding >= finding && exam->witnesses[i].silence >= silence;
+    return count;
+}
+
+static bool do_most_confirm(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
+{
+    return exam->witness_count == 0 || 2 * count_witnesses(exam, finding, silence) > exam->witness_count;
+}
+
+static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
+{
+    if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
+        return false;
+    if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
+        return exam->witness_count == 0 || count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0;
+    return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
+           do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
+}
+
+/* If all of five random members answer, we are hardly in a minority. */
+static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam)
+{
+    uint32_t others = br_view_live_count(&w->core->view) - 2;
+    unsigned count = count_witnesses(exam, BR_FOUND_NOTHING_YET, 0);
+    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
+}
+
+static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
+{
+    if (br_call_is_cut_off(w))
+        return false;
+    if (w->roll.stage == BR_CALL_MAJORITY)
+        return exam->roll == w->roll.number;
+    return w->roll.stage == BR_CALL_IDLE && w->core->now >= w->roll.deferred_until &&
+           have_all_reported(w, exam);
+}
+
+static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time now = w->core->now;
+    return exam->has_dialled && br_time_since(exam->silent_since, now) >= exam_window(w, exam->slot) &&
+           br_time_since(exam->started, now) >= w->window / 4 && is_in_majority(w, exam) &&
+           do_most_confirm(exam, BR_FOUND_SILENT, w->window / 4);
+}
+
+static void judge(struct br_watch *w, struct br_exam *exam)
+{
+    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open)
+        return;
+    bool is_crash = has_crashed(w, exam);
+    if (!is_crash && !is_unreachable(w, exam))
+        return;
+    uint32_t evidence = exam->evidence | (exam->witness_count > 0 ? BRUIT_EVIDENCE_WITNESSED : 0);
+    uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
+    (void)br_watch_act(w,
+                       (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});
+}
+
+/* ---- what comes back ---- */
+
+void br_watch_no_port(struct br_watch *w, uint32_t seq)
+{
+    struct br_exam *exam = find_exam(w, seq - w->seq);
+    if (exam == NULL)
+        return;
+    note_evidence(w, exam, BRUIT_EVIDENCE_NO_PORT);
+    judge(w, exam);
+}
+
+void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
+{
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam != NULL && exam->number == number)
+        exam->is_open = true;
+}
+
+static void take_refusal(struct br_watch *w, struct br_exam *exam)
+{
+    if (exam->refused_at != 0)
+        return;
+    exam->refused_at = br_time_max(w->core->now, 1);
+    note_evidence(w, exam, BRUIT_EVIDENCE_REFUSED);
+    report_to_askers(w, exam, BR_FOUND_REFUSED);
+    if (exam->is_ours) {
+        ask_for_icmp(w, exam);
+        ask_witnesses(w, exam);
+    }
+}
+
+void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
+{
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam == NULL || exam->number != number)
+        return;
+    exam->is_dialling = exam->is_open = false;
+    if (error == 0 || (was_open && error != BRUIT_ERESET)) {
+        end_exam(w, exam, error == 0 ? BR_FOUND_ALIVE : BR_FOUND_HELD);
+        return;
+    }
+    if (error == BRUIT_EREFUSED)
+        take_refusal(w, exam);
+    else if (was_open)
+        exam->refused_at = 0;
+    if (error == BRUIT_EIO || error == BRUIT_ENOMEM) /* our own trouble is no evidence */
+        exam->has_dialled = false;
+    if (error == BRUIT_ERESET && exam->redials < REDIALS_MAX) {
+        exam->redials++;
+        dial_subject(w, exam);
+    }
+    judge(w, exam);
+}
+
+static void add_asker(struct br_exam *exam, struct br_asker asker)
+{
+    unsigned i = 0;
+    while (i < exam->asker_count && exam->askers[i].slot != asker.slot)
+        i++;
+    if (i == BR_ASKERS_MAX)
+        return; /* it gets the answers to its own asks */
+    exam->askers[i] = asker;
+    exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
+}
+
+void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+{
+    const struct br_core *core = w->core;
+    struct br_asker asker = {from, note->number};
+    if (!br_watch_takes_part(w,
+                             subject)) { /* the asker will hear of its death, or leave it to SWIM as we do */
+        bool is_live = br_view_is_live(&core->view, subject);
+        send_report(w, asker, subject, is_live ? BR_FOUND_HELD : BR_FOUND_NOTHING_YET, 0);
+        return;
+    }
+    struct br_exam *exam = find_exam(w, subject);
+    if (exam == NULL) {
+        br_token_bucket_fill(&w->asks, core->now);
+        if (w->asks.level <= 0)
+            br_core_drop(w->core, BRUIT_DROP_WATCH_FULL);
+        if (w->asks.level <= 0 || (exam = new_exam(w, subject)) == NULL)
+            return;
+        br_token_bucket_take(&w->asks, 1);
+    }
+    add_asker(exam, asker);
+    exam->ends = br_time_max(exam->ends, br_time_add(core->now, br_watch_dial_time(w) + 2 * w->step));
+    if (note->flag == 1 && !exam->has_dialled)
+        dial_subject(w, exam);
+    send_report(w, asker, subject, finding_of(exam), br_time_since(exam->silent_since, core->now));
+}
+
+void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+{
+    struct br_exam *exam = find_exam(w, subject);
+    if (exam == NULL || exam->number != note->number || note->flag == BR_FOUND_NO_REPORT ||
+        note->flag > BR_FOUND_ALIVE)
+        return;
+    for (unsigned i = 0; i < exam->witness_count; i++) {
+        struct br_witness *witness = &exam->witnesses[i];
+        if (witness->slot != from)
+            continue;
+        if (witness->finding != note->flag && note->flag != BR_FOUND_NOTHING_YET)
+            BR_TRACE(&w->core->tracer, witness, .node = note->subject, .from = note->from,
+                     .what = finding_text(note->flag));
+        witness->finding = note->flag;
+        witness->silence = note->silence_ms * BRUIT_MILLISECOND;
+        if (note->flag < BR_FOUND_HELD) {
+            judge(w, exam);
+            return;
+        }
+        exam->asker_count = 0; /* they asked what we find ourselves */
+        end_exam(w, exam, (enum br_testimony)note->flag);
+        return;
+    }
+}
+
+/* ---- time ---- */
+
+static void step_exam(struct br_watch *w, struct br_exam *exam)
+{
+    bruit_time now = w->core->now;
+    bruit_time lateness = br_time_since(exam->step_at, now);
+    if (lateness > w->step) /* we were stalled, and could hear no answer */
+        exam->silent_since = br_time_min(now, br_time_add(exam->silent_since, lateness));
+    else
+        judge(w, exam);
+    exam->step_at = br_time_add(now, w->step);
+    exam->steps++;
+    br_watch_ping(w, exam->slot);
+    if (now >= exam->dial_at)
+        dial_subject(w, exam);
+    if (!exam->is_ours)
+        return;
+    if (exam->steps < ICMP_TRIES)
+        ask_for_icmp(w, exam);
+    ask_witnesses(w, exam);
+    if (br_time_since(exam->asked_at, now) >= w->window / 4 && !have_all_reported(w, exam) && !exam->is_open)
+        br_call_begin(w, false);
+}
+
+bruit_time br_exams_tick(struct br_watch *w)
+{
+    bruit_time next = BRUIT_NEVER;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < w->exam_count; i++) {
+        struct br_exam *exam = &w->exams[i];
+        if (exam->slot != 0 && exam->ends <= w->core->now)
+            end_exam(w, exam, BR_FOUND_NO_REPORT);
+        if (exam->slot != 0 && exam->step_at <= w->core->now)
+            step_exam(w, exam);
+    }
+    for (uint32_t i = 0; i < w->exam_count; i++) {
+        if (w->exams[i].slot == 0)
+            continue;
+        next = br_time_min(next, w->exams[i].step_at);
+        w->exams[kept++] = w->exams[i];
+    }
+    w->exam_count = kept;
+    if (kept == 0) {
+        br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
+        w->exams = NULL;
+        w->exam_capacity = 0;
+    }
+    return next;
+}

@@ -1,0 +1,75 @@
+/* The datagrams of watching; see message.h. */
+#include "detect/watch/message.h"
+
+#include "base/check.h"
+
+static struct bruit_bytes read_note_name(struct br_reader *r)
+{
+    struct bruit_bytes name = br_read_bytes(r, br_read_u8(r));
+    if (name.size == 0)
+        br_reader_fail(r);
+    return name;
+}
+
+static void write_note_name(struct br_writer *w, struct bruit_bytes name)
+{
+    BR_ASSERT(name.size > 0);
+    BR_ASSERT(name.size <= BRUIT_NAME_MAX);
+    br_write_u8(w, (uint8_t)name.size);
+    br_write_bytes(w, name);
+}
+
+int br_note_decode(struct br_note *out, struct bruit_bytes body)
+{
+    struct br_reader r;
+    struct br_dead verdict;
+    br_reader_init(&r, body);
+    *out = (struct br_note){.kind = br_read_u8(&r)};
+    out->number = br_read_u32(&r);
+    out->from = read_note_name(&r);
+    if (out->kind <= BR_NOTE_CALL)
+        out->flag = br_read_u8(&r);
+    if (out->kind <= BR_NOTE_REPORT)
+        out->subject = read_note_name(&r);
+    if (out->kind == BR_NOTE_REPORT)
+        out->silence_ms = br_read_u32(&r);
+    if (out->kind == BR_NOTE_VERDICTS) {
+        out->verdicts = br_reader_rest(&r);
+        while (br_verdict_read(&r, &verdict))
+            continue;
+    }
+    return r.failed ? BRUIT_EFORMAT : 0;
+}
+
+void br_note_encode(struct br_writer *w, const struct br_note *note)
+{
+    br_write_u8(w, BR_WATCH);
+    br_write_u8(w, note->kind);
+    br_write_u32(w, note->number);
+    write_note_name(w, note->from);
+    if (note->kind <= BR_NOTE_CALL)
+        br_write_u8(w, note->flag);
+    if (note->kind <= BR_NOTE_REPORT)
+        write_note_name(w, note->subject);
+    if (note->kind == BR_NOTE_REPORT)
+        br_write_u32(w, note->silence_ms);
+}
+
+bool br_verdict_read(struct br_reader *r, struct br_dead *out)
+{
+    if (br_reader_left(r) == 0)
+        return false;
+    out->incarnation = br_read_u32(r);
+    out->cause = br_read_u8(r);
+    out->node = read_note_name(r);
+    out->from = read_note_name(r);
+    return !r->failed;
+}
+
+void br_verdict_write(struct br_writer *w, const struct br_dead *verdict)
+{
+    br_write_u32(w, verdict->incarnation);
+    br_write_u8(w, verdict->cause);
+    write_note_name(w, verdict->node);
+    write_note_name(w, verdict->from);
+}

@@ -1,0 +1,50 @@
+/*
+ * The datagrams of watching (docs/internals/wire/watch.md). They go only to members with BR_TRAIT_WATCH.
+ *
+ *     49  kind:u8  number:u32  from:name  and by kind:
+ *
+ *     ASK       flag:u8  subject:name                    the flag: the subject has refused our connection
+ *     REPORT    finding:u8  subject:name  silence:u32    in milliseconds; `number` is that of the ask
+ *     CALL      flag:u8                                  the flag: the sender is in a minority so far
+ *     VERDICTS  (incarnation:u32  cause:u8  subject:name  accuser:name)*
+ *     RECEIPT                                            `number` is that of the verdicts
+ *
+ * A name is its size in one byte, and its bytes. A reader ignores further bytes, and kinds that it does not know.
+ */
+#ifndef BR_DETECT_WATCH_MESSAGE_H
+#define BR_DETECT_WATCH_MESSAGE_H
+
+#include "codec/memberlist.h"
+
+enum br_note_kind { BR_NOTE_ASK, BR_NOTE_REPORT, BR_NOTE_CALL, BR_NOTE_VERDICTS, BR_NOTE_RECEIPT };
+
+/* What a witness has found. */
+enum br_testimony {
+    BR_FOUND_NO_REPORT,
+    BR_FOUND_NOTHING_YET,
+    BR_FOUND_SILENT,
+    BR_FOUND_REFUSED,
+    BR_FOUND_HELD, /* a connection opens, and no ack comes */
+    BR_FOUND_ALIVE,
+};
+
+struct br_note {
+    struct bruit_bytes from;
+    struct bruit_bytes subject;
+    struct bruit_bytes verdicts; /* encoded */
+    uint32_t number;
+    uint32_t silence_ms;
+    uint8_t kind;
+    uint8_t flag; /* or the finding */
+};
+
+/* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte. */
+int br_note_decode(struct br_note *out, struct bruit_bytes body);
+/* Writes all but the verdicts, which br_verdict_write() appends. */
+void br_note_encode(struct br_writer *w, const struct br_note *note);
+
+/* False at the end, or if the reader has failed. */
+bool br_verdict_read(struct br_reader *r, struct br_dead *out);
+void br_verdict_write(struct br_writer *w, const struct br_dead *verdict);
+
+#endif

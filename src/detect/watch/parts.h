@@ -1,0 +1,82 @@
+/* What the files of detect/watch/ do for each other. */
+#ifndef BR_DETECT_WATCH_PARTS_H
+#define BR_DETECT_WATCH_PARTS_H
+
+#include "base/time.h"
+#include "detect/watch/watch.h"
+
+/* ---- ring.c ---- */
+
+static inline void br_watch_set_timer(struct br_watch *w, bruit_time *timer, bruit_time delay)
+{
+    *timer = br_time_add(w->core->now, delay);
+    w->deadline = br_time_min(w->deadline, *timer);
+}
+
+/* A connection gets this long to open and to bring an ack. */
+static inline bruit_time br_watch_dial_time(const struct br_watch *w)
+{
+    return br_time_max(3 * w->step, w->window / 4);
+}
+
+/* Is this another live member that takes part in watching? */
+bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
+/* These drop what finds no room: every step repeats it. */
+void br_watch_send(struct br_watch *w, struct br_send send);
+void br_watch_ping(struct br_watch *w, uint32_t slot);
+/* In a BR_SEND_WATCH_NOTE, `token` is this, `seq` the number, `about` the subject, and `silence_ms` for a report. */
+static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
+{
+    return (uint32_t)kind | flag << 8;
+}
+/* These return false without room. */
+bool br_watch_act(struct br_watch *w, struct br_watch_act act);
+bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number);
+/* Pings unreachable members for a while, to notice when they are back. */
+void br_watch_recall(struct br_watch *w);
+
+/* ---- exam.c ---- */
+
+/* Begins our examination of a member that has been silent since `since`. Returns false without room. */
+bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
+/* Ends the examination of this member, if there is one, and tells those who asked. */
+void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding);
+void br_exams_abandon(struct br_watch *w);
+void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
+void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
+void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
+/* These and the two ticks below return their next deadline. */
+bruit_time br_exams_tick(struct br_watch *w);
+
+/* ---- roll.c ---- */
+
+/* Connections of a roll call have this number, which no examination has. */
+#define BR_CALL_DIAL 0
+
+static inline bool br_call_is_cut_off(const struct br_watch *w)
+{
+    return w->roll.fail_at != BRUIT_NEVER;
+}
+/* Calls the roll, unless we or another member are doing so. */
+void br_call_begin(struct br_watch *w, bool is_follower);
+void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
+void br_call_ack(struct br_watch *w, uint32_t slot);
+void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
+void br_call_forget(struct br_watch *w, uint32_t slot);
+/* May this member be a witness, as far as the roll call knows? */
+bool br_call_admits_witness(const struct br_watch *w, uint32_t slot);
+void br_call_stop(struct br_watch *w);
+bruit_time br_call_tick(struct br_watch *w);
+
+/* ---- verdicts.c ---- */
+
+void br_verdicts_init(struct br_watch *w);
+void br_verdicts_fini(struct br_watch *w);
+/* The successors may have changed. */
+void br_verdicts_retarget(struct br_watch *w);
+void br_verdicts_received(struct br_watch *w, uint32_t from, uint32_t number);
+bool br_verdicts_next_send(struct br_watch *w, struct br_send *out);
+void br_verdicts_write(struct br_watch *w, uint32_t first, struct br_writer *writer, size_t room);
+bruit_time br_verdicts_tick(struct br_watch *w);
+
+#endif

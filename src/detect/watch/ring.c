@@ -1,0 +1,353 @@
+/* Whom we watch, the way in for all inputs, and the way out for what is sent; see watch.h. */
+#include "base/check.h"
+#include "base/num.h"
+#include "detect/watch/parts.h"
+
+#define WINDOW_MIN (2 * BRUIT_SECOND)
+#define WINDOW_FAST (300 * BRUIT_MILLISECOND)
+#define STEP_MAX (100 * BRUIT_MILLISECOND)
+#define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
+/* Members that join in a burst change the ring only once. */
+#define RELINK_DELAY (20 * BRUIT_MILLISECOND)
+/* Each of 256 examinations sends a ping and five asks in a step. */
+#define WATCH_SENDS_MAX 4096
+#define WATCH_ACTS_MAX 1024
+#define WATCH_QUEUES_KEPT 16
+/* A partition asks a witness about 128 members in a quarter of the window. */
+#define ASKS_PER_SECOND 512
+
+/* A sixth of the profile's shortest suspicion gives 5 s in a WAN. */
+static bruit_time window_of(const struct bruit_config *config)
+{
+    if (config->watch_window != 0)
+        return config->watch_window;
+    bruit_time usual = config->profile_suspicion;
+    bruit_time window = config->watch == BRUIT_WATCH_FAST ? WINDOW_FAST : br_time_max(WINDOW_MIN, usual / 6);
+    bruit_time own = br_time_mul(config->probe_interval, config->suspicion_mult);
+    return usual < 1000 || own <= usual ? window : br_time_mul(window / 1000, own / (usual / 1000));
+}
+
+void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *links)
+{
+    *w = (struct br_watch){.core = core,
+                           .links = links,
+                           .window = window_of(&core->config),
+                           .deadline = BRUIT_NEVER,
+                           .relink_at = BRUIT_NEVER,
+                           .beat_at = BRUIT_NEVER,
+                           .recall_at = BRUIT_NEVER,
+                           .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
+    w->step = br_time_min(STEP_MAX, w->window / 6);
+    br_rng_init(&w->rng, core->config.seed, "watch");
+    w->seq = (uint32_t)br_rng_u64(&w->rng);
+    w->last_number = (uint32_t)br_rng_u64(&w->rng);
+    br_token_bucket_init(&w->asks, ASKS_PER_SECOND, BR_EXAMS_MAX, core->now);
+    br_ring_init(&w->acts, &core->alloc, sizeof(struct br_watch_act), WATCH_ACTS_MAX);
+    br_ring_init(&w->sends, &core->alloc, sizeof(struct br_send), WATCH_SENDS_MAX);
+    br_verdicts_init(w);
+}
+
+void br_watch_fini(struct br_watch *w)
+{
+    br_verdicts_fini(w);
+    br_call_stop(w);
+    br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
+    br_ring_fini(&w->acts);
+    br_ring_fini(&w->sends);
+}
+
+void br_watch_stop(struct br_watch *w, bool restarts)
+{
+    BR_ASSERT(!br_watch_is_on(w));
+    br_exams_abandon(w);
+    br_call_stop(w);
+    br_links_end_all(w->links, BR_LINK_WATCH, restarts);
+    w->successors[0] = w->successors[1] = 0;
+    w->deadline = BRUIT_NEVER;
+}
+
+bruit_time br_watch_window_for(const struct br_watch *w, uint32_t life)
+{
+    const struct bruit_config *config = &w->core->config;
+    unsigned doublings = (life & BR_TRAIT_PATIENCE) >> BR_PATIENCE_SHIFT;
+    if (doublings == 0)
+        return w->window;
+    bruit_time most =
+        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
+    return br_time_max(w->window, br_time_min(br_time_mul(w->window, 1u << doublings), most));
+}
+
+bool br_watch_takes_part(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    return br_view_is_known(view, slot) && slot != w->core->self && br_view_is_live(view, slot) &&
+           view->life[slot] & BR_TRAIT_WATCH;
+}
+
+/* ---- the ring ---- */
+
+static uint64_t ring_place(const struct br_core *core, uint32_t slot)
+{
+    return br_roster_name_id(core->roster, br_roster_name_of(core->roster, core->view.record[slot]));
+}
+
+/* Is `slot` ahead of us before `other`, which may be nobody? The subtractions wrap. */
+static bool is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
+{
+    uint64_t self = ring_place(core, core->self);
+    return other == 0 || ring_place(core, slot) - self < ring_place(core, other) - self;
+}
+
+static void relink(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t next[2] = {0, 0};
+    for (uint32_t slot = 1; slot < view->used; slot++) {
+        if (!br_watch_takes_part(w, slot) || !is_nearer(w->core, slot, next[1]))
+            continue;
+        next[1] = slot;
+        if (is_nearer(w->core, slot, next[0])) {
+            next[1] = next[0];
+            next[0] = slot;
+        }
+    }
+    w->relink_at = BRUIT_NEVER;
+    for (unsigned i = 0; i < 2; i++)
+        if (w->successors[i] != next[0] && w->successors[i] != next[1])
+            (void)br_links_release(w->links, w->successors[i], BR_LINK_WATCH, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        w->successors[i] = next[i];
+        if (next[i] != 0 && br_links_want(w->links, next[i], BR_LINK_WATCH, 0) != 0)
+            br_watch_set_timer(w, &w->relink_at, w->window);
+    }
+    if (w->core->config.watch == BRUIT_WATCH_FAST && next[0] != 0 && w->beat_at == BRUIT_NEVER)
+        br_watch_set_timer(w, &w->beat_at, br_rng_time_below(&w->rng, BEAT_INTERVAL));
+    br_verdicts_retarget(w);
+}
+
+void br_watch_member_changed(struct br_watch *w, uint32_t slot)
+{
+    if (!br_watch_is_on(w) || slot == w->core->self)
+        return;
+    br_exam_end(w, slot, br_view_is_live(&w->core->view, slot) ? BR_FOUND_ALIVE : BR_FOUND_NO_REPORT);
+    br_call_forget(w, slot);
+    bool is_successor = slot == w->successors[0] || slot == w->successors[1];
+    if (is_successor && !br_watch_takes_part(w, slot))
+        br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */
+    else if (!is_successor && w->relink_at == BRUIT_NEVER && br_watch_takes_part(w, slot) &&
+             (!br_watch_takes_part(w, w->successors[1]) || is_nearer(w->core, slot, w->successors[1])))
+        br_watch_set_timer(w, &w->relink_at, RELINK_DELAY);
+}
+
+static void beat(struct br_watch *w)
+{
+    bool is_late = br_time_since(w->beat_at, w->core->now) > BEAT_INTERVAL / 2;
+    if (!is_late)
+        br_watch_hint(w, w->beaten, 0, "it has not answered a ping");
+    w->beaten = br_watch_takes_part(w, w->successors[0]) ? w->successors[0] : 0;
+    w->beat_at = BRUIT_NEVER;
+    if (w->successors[0] != 0)
+        br_watch_set_timer(w, &w->beat_at, BEAT_INTERVAL);
+    if (w->beaten != 0)
+        br_watch_ping(w, w->beaten);
+}
+
+/* ---- members that may come back ---- */
+
+/* Nobody probes the dead. Without these pings, the halves of a short partition would wait for a reconnect. */
+#define RECALL_DRAWS 3
+#define RECALL_INTERVAL BRUIT_SECOND
+
+static bool is_missed(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    if (view->state[slot] != BRUIT_DEAD)
+        return br_watch_is_absent(w, slot);
+    return br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_UNREACHABLE &&
+           br_time_since(view->since[slot], w->core->now) <= w->core->config.gossip_to_the_dead;
+}
+
+void br_watch_recall(struct br_watch *w)
+{
+    w->recall_until = br_time_add(w->core->now, w->core->config.gossip_to_the_dead);
+    if (w->recall_at == BRUIT_NEVER)
+        br_watch_set_timer(w, &w->recall_at, br_rng_time_below(&w->rng, RECALL_INTERVAL));
+}
+
+static void recall(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (unsigned i = 0; i < RECALL_DRAWS; i++) {
+        uint32_t slot = view->order[br_rng_below(&w->rng, view->count)];
+        if (is_missed(w, slot))
+            br_watch_ping(w, slot);
+    }
+    w->recall_at = BRUIT_NEVER;
+    if (w->core->now < w->recall_until || br_call_is_cut_off(w))
+        br_watch_set_timer(w, &w->recall_at, RECALL_INTERVAL);
+}
+
+/* ---- inputs ---- */
+
+void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
+{
+    if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_watch_is_absent(w, slot))
+        (void)br_exam_begin(w, slot, w->core->now, evidence, why); /* without room, SWIM decides */
+}
+
+bool br_watch_ack(struct br_watch *w, uint32_t seq)
+{
+    uint32_t slot = seq - w->seq;
+    if (!br_core_watches(w->core) || !br_view_is_listed(&w->core->view, slot))
+        return false;
+    if (!br_watch_is_on(w))
+        return true;
+    if (slot == w->beaten)
+        w->beaten = 0;
+    br_exam_end(w, slot, BR_FOUND_ALIVE);
+    br_call_ack(w, slot);
+    if (is_missed(w, slot) && w->core->now >= w->sync_after &&
+        br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
+        w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
+    return true;
+}
+
+void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
+{
+    BR_ASSERT(w->dials > 0);
+    w->dials--;
+    if (number == BR_CALL_DIAL)
+        br_call_dial_ended(w, slot, error, was_open);
+    else
+        br_exam_dial_ended(w, slot, number, error, was_open);
+}
+
+/* Answers go to the known address of the sender, and only known members are examined: nobody can name a stranger. */
+bool br_watch_note(struct br_watch *w, const struct br_note *note)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t from = br_view_find_text(view, note->from);
+    uint32_t subject = note->subject.size == 0 ? 0 : br_view_find_text(view, note->subject);
+    if (!br_watch_is_on(w))
+        return false;
+    if (!br_watch_takes_part(w, from)) {
+        br_core_drop(w->core, BRUIT_DROP_WATCH_STRANGER);
+        return false;
+    }
+    if (note->kind == BR_NOTE_ASK && subject != 0)
+        br_exam_ask(w, from, subject, note);
+    if (note->kind == BR_NOTE_REPORT && subject != 0)
+        br_exam_report(w, from, subject, note);
+    if (note->kind == BR_NOTE_CALL)
+        br_call_heard(w, from, note->flag == 1);
+    if (note->kind == BR_NOTE_RECEIPT)
+        br_verdicts_received(w, from, note->number);
+    if (note->kind != BR_NOTE_VERDICTS)
+        return false;
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                      .slot = from,
+                                      .seq = note->number,
+                                      .token = br_note_token(BR_NOTE_RECEIPT, 0)});
+    return true;
+}
+
+void br_watch_tick(struct br_watch *w)
+{
+    bruit_time now = w->core->now;
+    if (w->deadline > now)
+        return;
+    w->deadline = BRUIT_NEVER;
+    if (!br_watch_is_on(w))
+        return;
+    if (w->relink_at <= now)
+        relink(w);
+    if (w->beat_at <= now)
+        beat(w);
+    if (w->recall_at <= now)
+        recall(w);
+    bruit_time next = br_call_tick(w);
+    next = br_time_min(next, br_exams_tick(w));
+    next = br_time_min(next, br_verdicts_tick(w));
+    next = br_time_min(next, br_time_min(w->relink_at, br_time_min(w->beat_at, w->recall_at)));
+    w->deadline = br_time_min(w->deadline, next);
+}
+
+/* ---- outputs ---- */
+
+bool br_watch_act(struct br_watch *w, struct br_watch_act act)
+{
+    struct br_watch_act *place = br_ring_push(&w->acts);
+    if (place != NULL)
+        *place = act;
+    return place != NULL;
+}
+
+bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
+{
+    struct br_watch_act act = {.kind = BR_WATCH_DIAL,
+                               .slot = slot,
+                               .number = number,
+                               .until = br_time_add(w->core->now, br_watch_dial_time(w))};
+    if (w->dials == BR_WATCH_DIALS_MAX || !br_watch_act(w, act))
+        return false;
+    w->dials++;
+    return true;
+}
+
+bool br_watch_next_act(struct br_watch *w, struct br_watch_act *out)
+{
+    const struct br_watch_act *first = br_ring_front(&w->acts);
+    if (first == NULL)
+        return false;
+    *out = *first;
+    br_ring_pop(&w->acts);
+    br_ring_trim(&w->acts, WATCH_QUEUES_KEPT);
+    return true;
+}
+
+void br_watch_send(struct br_watch *w, struct br_send send)
+{
+    struct br_send *place = br_ring_push(&w->sends);
+    if (place == NULL)
+        br_core_drop(w->core, BRUIT_DROP_WATCH_FULL);
+    else
+        *place = send;
+}
+
+void br_watch_ping(struct br_watch *w, uint32_t slot)
+{
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING, .slot = slot, .seq = w->seq + slot});
+}
+
+bool br_watch_next_send(struct br_watch *w, struct br_send *out)
+{
+    const struct br_view *view = &w->core->view;
+    bool has_one = br_verdicts_next_send(w, out);
+    for (const struct br_send *first; !has_one && (first = br_ring_front(&w->sends)) != NULL;) {
+        *out = *first;
+        has_one =
+            br_view_is_listed(view, out->slot) && (out->about == 0 || br_view_is_listed(view, out->about));
+        br_ring_pop(&w->sends);
+        br_ring_trim(&w->sends, WATCH_QUEUES_KEPT);
+    }
+    if (has_one)
+        out->to = br_core_addr(w->core, out->slot);
+    return has_one;
+}
+
+void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_writer *writer, size_t room)
+{
+    const struct br_core *core = w->core;
+    BR_ASSERT(send->kind == BR_SEND_WATCH_NOTE);
+    struct br_note note = {.kind = (uint8_t)send->token,
+                           .flag = (uint8_t)(send->token >> 8),
+                           .number = send->seq,
+                           .silence_ms = send->silence_ms,
+                           .from = br_core_name(core, core->self)};
+    if (send->about != 0)
+        note.subject = br_core_name(core, send->about);
+    if (note.kind == BR_NOTE_VERDICTS)
+        br_verdicts_write(w, send->seq, writer, room);
+    else
+        br_note_encode(writer, &note);
+}

@@ -1,0 +1,343 @@
+/*
+ * The roll call: pings all members, to learn whether we are on the larger side of a partition.
+ *
+ *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
+ *                             -> IDLE, cut off        we accuse nobody; after the longest suspicion the absent fail
+ *
+ * A member whose kernel accepts or refuses a connection counts as present, so a mass crash or a stalled machine is no
+ * cut. One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself,
+ * because only its own evidence can show that it is cut off.
+ */
+#include "base/array.h"
+#include "base/check.h"
+#include "base/num.h"
+#include "detect/watch/parts.h"
+#include "member/pick.h"
+
+enum mark {
+    UNCALLED, /* also a member that has joined or refuted since */
+    CALLED,
+    DIALLING,
+    DIALLED, /* without an answer */
+    REFUSED,
+    ACCEPTS,
+    PRESENT,
+};
+
+/* At 30 % loss, a member misses four pings once in fifteen calls. */
+#define PASSES_MIN 4
+#define SAMPLE_FROM 128 /* members */
+#define SAMPLE_ABSENT_MAX (BR_PICK_MAX / 8)
+/* The acks of a batch fit into a socket's default buffer. */
+#define CALL_BATCH 128
+#define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
+
+static bool is_calling(const struct br_watch *w)
+{
+    return w->roll.stage == BR_CALL_SAMPLE || w->roll.stage == BR_CALL_ALL;
+}
+
+static enum mark mark_of(const struct br_watch *w, uint32_t slot)
+{
+    return slot < w->roll.mark_capacity ? (enum mark)w->roll.marks[slot] : UNCALLED;
+}
+
+static bool is_silent(const struct br_watch *w, uint32_t slot)
+{
+    return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
+}
+
+void br_call_stop(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    br_alloc_free(&w->core->alloc, roll->marks, roll->mark_capacity);
+    roll->marks = NULL;
+    roll->mark_capacity = 0;
+    roll->stage = BR_CALL_IDLE;
+    roll->step_at = BRUIT_NEVER;
+}
+
+void br_call_forget(struct br_watch *w, uint32_t slot)
+{
+    if (slot < w->roll.mark_capacity)
+        w->roll.marks[slot] = UNCALLED;
+}
+
+bool br_call_admits_witness(const struct br_watch *w, uint32_t slot)
+{
+    return !br_watch_is_absent(w, slot) &&
+           (w->roll.stage != BR_CALL_MAJORITY || mark_of(w, slot) == UNCALLED || mark_of(w, slot) == PRESENT);
+}
+
+bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
+{
+    if (br_call_is_cut_off(w))
+        return !br_watch_is_absent(w, slot);
+    return is_calling(w) && mark_of(w, slot) == PRESENT &&
+           br_time_since(w->roll.started, w->core->now) < w->window;
+}
+
+/* ---- calling ---- */
+
+static bool fits_call(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && br_view_is_live(&core->view, slot);
+}
+
+static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
+{
+    struct br_roll_call *roll = &w->roll;
+    roll->stage = (uint8_t)stage;
+    roll->started = w->core->now;
+    roll->passes = roll->cursor = roll->dial_cursor = 0;
+    br_watch_set_timer(w, &roll->step_at, 0);
+}
+
+static void call_all(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (br_view_is_listed(view, slot) && fits_call(w->core, slot))
+            w->roll.marks[slot] = CALLED;
+    begin_passes(w, BR_CALL_ALL);
+}
+
+void br_call_begin(struct br_watch *w, bool is_follower)
+{
+    struct br_roll_call *roll = &w->roll;
+    struct br_core *core = w->core;
+    if (roll->stage != BR_CALL_IDLE || core->now < roll->rest_until ||
+        (!is_follower && (core->now < roll->deferred_until || br_call_is_cut_off(w))))
+        return;
+    roll->marks = br_array_reserve(&core->alloc, NULL, &roll->mark_capacity, core->view.used, 1);
+    if (roll->marks == NULL)
+        return;
+    roll->number += roll->number == UINT32_MAX ? 2 : 1;
+    roll->is_follower = is_follower;
+    if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
+        call_all(w);
+        return;
+    }
+    uint32_t slots[BR_PICK_MAX];
+    uint32_t count = br_pick(&core->view, &w->rng, BR_PICK_MAX, fits_call, core, slots);
+    for (uint32_t i = 0; i < count; i++)
+        roll->marks[slots[i]] = CALLED;
+    begin_passes(w, BR_CALL_SAMPLE);
+}
+
+void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
+{
+    struct br_roll_call *roll = &w->roll;
+    const struct br_core *core = w->core;
+    if (is_calling(w) && !roll->is_follower) {
+        bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
+        if (roll->stage == BR_CALL_ALL && (do_we_win || is_minority))
+            return;
+        br_call_stop(w);
+    }
+    roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
+    if (is_minority && !br_call_is_cut_off(w))
+        br_call_begin(w, true);
+}
+
+static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
+{
+    if (w->roll.stage == BR_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                          .slot = slot,
+                                          .token = br_note_token(BR_NOTE_CALL, is_minority)});
+}
+
+/* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
+static bool ping_batch(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
+        bool is_minority = roll->passes >= PASSES_MIN && roll->passes < 2 * PASSES_MIN;
+        if (is_silent(w, roll->cursor)) {
+            br_watch_ping(w, roll->cursor);
+            if (roll->passes < PASSES_MIN)
+                tell_call(w, roll->cursor, false);
+            sent++;
+        } else if (is_minority && mark_of(w, roll->cursor) == PRESENT) {
+            tell_call(w, roll->cursor, true);
+            sent++;
+        }
+    }
+    return roll->cursor == roll->mark_capacity;
+}
+
+/* Half of the connections stay free for examinations. Refusals come quickly, so each makes room for the next. */
+static void dial_silent(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    for (; roll->dial_cursor < roll->mark_capacity; roll->dial_cursor++) {
+        if (roll->marks[roll->dial_cursor] != CALLED && roll->marks[roll->dial_cursor] != DIALLED)
+            continue;
+        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_CALL_DIAL))
+            return;
+        roll->marks[roll->dial_cursor] = DIALLING;
+    }
+}
+
+void br_call_ack(struct br_watch *w, uint32_t slot)
+{
+    if (mark_of(w, slot) != UNCALLED)
+        w->roll.marks[slot] = PRESENT;
+    else if (br_watch_is_absent(w, slot) && br_view_is_live(&w->core->view, slot))
+        br_call_begin(w, true);
+}
+
+void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
+{
+    if (mark_of(w, slot) == DIALLING)
+        w->roll.marks[slot] = was_open ? ACCEPTS : error == BRUIT_EREFUSED ? REFUSED : DIALLED;
+    if (is_calling(w) && w->roll.passes > 0)
+        dial_silent(w);
+}
+
+/* ---- counting ---- */
+
+/* Members that were lost in this incident still count, or a minority would shrink the cluster until it is none. */
+static bool was_just_lost(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    enum bruit_cause cause = br_cause_kind(view->cause[slot]);
+    return view->state[slot] == BRUIT_DEAD && cause != BRUIT_CAUSE_CRASHED &&
+           cause != BRUIT_CAUSE_RESTARTED &&
+           !(br_cause_evidence(view->cause[slot]) & (BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_ABSENT)) &&
+           br_time_since(view->since[slot], w->core->now) < 3 * w->window;
+}
+
+static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)
+{
+    const struct br_view *view = &w->core->view;
+    *present = *total = 0;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        bool is_live = br_view_is_live(view, slot);
+        *present += is_live && !is_silent(w, slot);
+        *total += is_live || (w->roll.stage == BR_CALL_ALL && was_just_lost(w, slot));
+    }
+}
+
+uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
+{
+    struct br_view *view = &w->core->view;
+    for (uint32_t slot = previous + 1; slot < view->used; slot++) {
+        if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
+            br_watch_is_absent(w, slot) == (br_call_is_cut_off(w) && is_silent(w, slot)))
+            continue;
+        view->cause[slot] ^= br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT);
+        return slot;
+    }
+    if (w->roll.stage == BR_CALL_IDLE)
+        br_call_stop(w);
+    return 0;
+}
+
+static void become_cut_off(struct br_watch *w)
+{
+    const struct bruit_config *config = &w->core->config;
+    struct br_roll_call *roll = &w->roll;
+    if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
+        return;
+    bruit_time shortest =
+        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
+    if (!br_call_is_cut_off(w))
+        br_watch_set_timer(w, &roll->fail_at, br_time_mul(shortest, config->suspicion_max_mult));
+    roll->stage = BR_CALL_IDLE; /* the marks stay until the view has them */
+    roll->step_at = BRUIT_NEVER;
+    roll->rest_until = br_time_add(w->core->now, w->window / 2);
+    br_exams_abandon(w);
+    br_watch_recall(w);
+}
+
+static void become_majority(struct br_watch *w)
+{
+    if (br_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
+        return;
+    w->roll.fail_at = BRUIT_NEVER;
+    w->roll.stage = BR_CALL_MAJORITY;
+    w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
+}
+
+static void end_pass(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    uint32_t present, total;
+    count_roll(w, &present, &total);
+    bool is_sample = roll->stage == BR_CALL_SAMPLE;
+    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : 2 * present >= total;
+    bool is_over = br_time_since(roll->started, w->core->now) >= w->window;
+    if (!is_sample && (is_majority || is_over))
+        BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
+    if (is_majority)
+        become_majority(w);
+    else if (is_sample)
+        call_all(w);
+    else if (is_over)
+        become_cut_off(w);
+}
+
+/* The absent have been silent since the call began, so all reach their verdicts together, as one list. */
+static void examine_absent(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    for (; roll->cursor < roll->mark_capacity; roll->cursor++) {
+        uint32_t slot = roll->cursor;
+        if ((!is_silent(w, slot) && mark_of(w, slot) != REFUSED) || !br_watch_takes_part(w, slot))
+            continue;
+        if (w->exam_count >= BR_EXAMS_MAX / 2 ||
+            !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
+            return;
+    }
+    bool is_examining = false;
+    for (uint32_t i = 0; i < w->exam_count; i++)
+        is_examining |=
+            w->exams[i].slot != 0 && w->exams[i].is_ours && w->exams[i].started <= roll->started + w->window;
+    if (br_time_since(roll->started, w->core->now) >
+        (is_examining ? 4 * w->window : w->window + w->window / 2))
+        br_call_stop(w);
+}
+
+static void step_call(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    bruit_time lateness = br_time_since(roll->step_at, w->core->now);
+    roll->step_at = br_time_add(w->core->now, w->step);
+    if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
+        roll->started = br_time_add(roll->started, lateness);
+    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= PASSES_MIN)
+        end_pass(w);
+    if (roll->stage == BR_CALL_MAJORITY)
+        examine_absent(w);
+    if (!is_calling(w))
+        return;
+    if (roll->passes > 0) {
+        roll->dial_cursor %= roll->mark_capacity;
+        dial_silent(w);
+    }
+    if (ping_batch(w)) {
+        roll->cursor = 0;
+        roll->passes++;
+        roll->step_at = br_time_add(w->core->now, w->step);
+    } else {
+        roll->step_at = br_time_add(w->core->now, CALL_BATCH_PAUSE);
+    }
+}
+
+bruit_time br_call_tick(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    if (roll->step_at <= w->core->now)
+        step_call(w);
+    if (roll->fail_at <= w->core->now) {
+        roll->fail_at = BRUIT_NEVER;
+        if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_FAIL_ABSENT}))
+            br_watch_set_timer(w, &roll->fail_at, w->step);
+        br_watch_recall(w);
+    }
+    return br_time_min(roll->step_at, roll->fail_at);
+}

@@ -1,0 +1,186 @@
+/*
+ * Watching: failure detection by evidence, beside SWIM (docs/internals/decisions/0024-watching.md).
+ *
+ * Each member keeps watch links with the next two members on a ring, so it has four watchers. The end of a link, or a
+ * failed probe, is only a *hint*. The watcher then *examines* the member with pings and connections, and has
+ * *witnesses* do the same. If witnesses do not answer, it holds a *roll call*, to learn whether it is cut off itself.
+ *
+ *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
+ *     exam.c      examinations, as watcher and as witness        roll.c     the roll call
+ *     verdicts.c  passes verdicts on until they are received     message.c  the bytes
+ *
+ * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
+ * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
+ */
+#ifndef BR_DETECT_WATCH_WATCH_H
+#define BR_DETECT_WATCH_WATCH_H
+
+#include "base/token_bucket.h"
+#include "detect/watch/message.h"
+#include "link/link.h"
+#include "member/send.h"
+
+#define BR_WITNESSES 5
+/* Watchers for which one examination is a witness at a time. A member has four. */
+#define BR_ASKERS_MAX 6
+#define BR_EXAMS_MAX 256
+#define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
+
+struct br_exam {
+    bruit_time started;
+    bruit_time silent_since; /* not counting the time in which we were stalled */
+    bruit_time step_at;
+    bruit_time ends; /* without a verdict */
+    bruit_time dial_at;
+    bruit_time asked_at;   /* when the witnesses were chosen; 0: not yet */
+    bruit_time refused_at; /* the first refusal since a connection did anything else; or 0 */
+    uint32_t slot;         /* 0: the examination is over */
+    uint32_t number;
+    uint32_t steps;
+    uint32_t roll; /* the number of the roll call after which the witnesses were chosen */
+    struct br_witness {
+        bruit_time silence;
+        uint32_t slot;
+        uint8_t finding;
+    } witnesses[BR_WITNESSES];
+    struct br_asker {
+        uint32_t slot;
+        uint32_t number;
+    } askers[BR_ASKERS_MAX];
+    uint8_t witness_count;
+    uint8_t asker_count;
+    uint8_t evidence; /* enum bruit_evidence */
+    uint8_t redials;
+    bool is_ours; /* we judge; otherwise we are only a witness */
+    bool is_dialling;
+    bool is_open; /* that connection has opened */
+    bool has_dialled;
+};
+
+enum br_roll_call_stage { BR_CALL_IDLE, BR_CALL_SAMPLE, BR_CALL_ALL, BR_CALL_MAJORITY };
+
+struct br_roll_call {
+    bruit_time started;
+    bruit_time step_at;
+    bruit_time deferred_until; /* another member is calling */
+    bruit_time rest_until;     /* no new call before this */
+    bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
+    uint8_t *marks;            /* by slot: roll.c */
+    uint32_t mark_capacity;
+    uint32_t number;
+    uint32_t passes;
+    uint32_t cursor;      /* the slot at which this pass goes on */
+    uint32_t dial_cursor; /* the same for connections */
+    uint8_t stage;        /* enum br_roll_call_stage */
+    bool is_follower;     /* we call only to learn whether we are cut off */
+};
+
+#define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
+
+struct br_verdict_log {
+    struct br_ring entries; /* verdicts.c */
+    bruit_time resend_at;
+    uint32_t first; /* the number of the first entry */
+    struct br_verdict_target {
+        uint32_t slot;
+        uint32_t received; /* it has the entries before this number */
+        uint8_t tries;
+        bool is_owed;
+    } targets[BR_VERDICT_TARGETS];
+};
+
+enum br_watch_act_kind {
+    BR_WATCH_DIAL,    /* ping `slot` over a stream; report to br_watch_dial_opened() and _ended() */
+    BR_WATCH_DECLARE, /* `slot` is dead, for `cause` */
+    BR_WATCH_SYNC,    /* `slot` can be reached again */
+    BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
+    BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
+};
+
+struct br_watch_act {
+    bruit_time until; /* DIAL */
+    uint32_t slot;
+    uint32_t number; /* DIAL */
+    uint8_t kind;    /* enum br_watch_act_kind */
+    uint8_t cause;
+};
+
+struct br_watch {
+    struct br_core *core;
+    struct br_links *links;
+    struct br_rng rng;
+    bruit_time window;
+    bruit_time step;     /* between two pings of an examination */
+    bruit_time deadline; /* no timer is earlier */
+    uint32_t seq;        /* our pings have this number plus the slot of their target */
+    uint32_t last_number;
+    uint32_t dials;
+
+    uint32_t successors[2];
+    bruit_time relink_at;
+    bruit_time beat_at; /* BRUIT_WATCH_FAST */
+    uint32_t beaten;    /* the member that owes an ack for it */
+    bruit_time recall_at;
+    bruit_time recall_until;
+    bruit_time sync_after;
+
+    struct br_exam *exams;
+    uint32_t exam_count;
+    uint32_t exam_capacity;
+    struct br_token_bucket asks; /* examinations that others may begin here */
+    struct br_roll_call roll;
+    struct br_verdict_log log;
+
+    struct br_ring acts;  /* struct br_watch_act */
+    struct br_ring sends; /* struct br_send */
+};
+
+void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *links);
+void br_watch_fini(struct br_watch *w);
+/* We leave or restart: ends the links with a bye, and judges nobody any more. */
+void br_watch_stop(struct br_watch *w, bool restarts);
+
+static inline bool br_watch_is_on(const struct br_watch *w)
+{
+    return w->core->life & BR_TRAIT_WATCH && !w->core->leaving;
+}
+
+static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
+{
+    return br_cause_evidence(w->core->view.cause[slot]) & BRUIT_EVIDENCE_ABSENT;
+}
+
+/* The window for a member with this life: ours, doubled as often as it asks, up to the shortest suspicion. */
+bruit_time br_watch_window_for(const struct br_watch *w, uint32_t life);
+
+/* ---- inputs ---- */
+
+void br_watch_member_changed(struct br_watch *w, uint32_t slot);
+/* A verdict from an examination, ours or another's, has failed this member. */
+void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
+/* Has this member answered us so lately that "unreachable" must come from the other side of a partition? */
+bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
+
+/* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
+void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+/* Returns false if the ack is for no ping of ours. */
+bool br_watch_ack(struct br_watch *w, uint32_t seq);
+/* Our ping `seq` has come back with "port unreachable". */
+void br_watch_no_port(struct br_watch *w, uint32_t seq);
+void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
+/* `error` 0: the member has answered. */
+void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
+/* Returns true if the caller shall take the note's verdicts. */
+bool br_watch_note(struct br_watch *w, const struct br_note *note);
+void br_watch_tick(struct br_watch *w);
+
+/* ---- outputs ---- */
+
+bool br_watch_next_act(struct br_watch *w, struct br_watch_act *out);
+/* Makes the view's absence of the member after `previous` agree with the roll call. Returns the member, or 0. */
+uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous);
+/* BR_SEND_WATCH_PING, BR_SEND_INDIRECT or BR_SEND_WATCH_NOTE; br_watch_write() writes the last in `room` bytes. */
+bool br_watch_next_send(struct br_watch *w, struct br_send *out);
+void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_writer *writer, size_t room);
+
+#endif

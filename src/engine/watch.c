@@ -1,0 +1,125 @@
+/* Connects watching (detect/watch/watch.h) to links, streams and claims. */
+#include "base/check.h"
+#include "base/time.h"
+#include "engine/engine.h"
+
+/* A member that others found unreachable asks for a longer window for this long. */
+#define PATIENCE_TIME (3600 * BRUIT_SECOND)
+
+/* ---- acts ---- */
+
+/* A suspicion that began during the cut starts anew, so that the member has time to refute it. */
+static void tell_absence(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    for (uint32_t slot = 0; (slot = br_watch_next_absence(&engine->watch, slot)) != 0;) {
+        if (core->view.state[slot] == BRUIT_SUSPECT && br_suspicion_reserve(&engine->suspicion, 1) == 0)
+            br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
+        br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
+    }
+}
+
+static void fail_absent(struct bruit_engine *engine)
+{
+    const struct br_view *view = &engine->core.view;
+    uint8_t cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_ABSENT);
+    for (uint32_t slot = 1; slot < view->used; slot++)
+        if (br_view_is_listed(view, slot) && br_view_is_live(view, slot) &&
+            br_watch_is_absent(&engine->watch, slot))
+            (void)br_claim_verdict(engine, slot, cause, BR_TELL_NOTHING); /* which cannot fail */
+}
+
+/* What fails for want of memory is repeated at the next step. */
+static void carry_out(struct bruit_engine *engine, const struct br_watch_act *act)
+{
+    const struct br_core *core = &engine->core;
+    bool is_listed = br_view_is_listed(&core->view, act->slot);
+    struct bruit_addr addr = is_listed ? br_core_addr(core, act->slot) : (struct bruit_addr){0};
+    switch ((enum br_watch_act_kind)act->kind) {
+    case BR_WATCH_DIAL:
+        if (!is_listed || br_stream_examine(engine, act->slot, act->number, act->until) != 0)
+            br_watch_dial_ended(&engine->watch, act->slot, act->number, BRUIT_ENOMEM, false);
+        break;
+    case BR_WATCH_DECLARE:
+        if (is_listed && br_view_is_live(&core->view, act->slot))
+            (void)br_claim_verdict(engine, act->slot, act->cause, BR_TELL_DEAD);
+        break;
+    case BR_WATCH_SYNC:
+        if (is_listed)
+            (void)br_stream_sync(engine, &addr);
+        break;
+    case BR_WATCH_ABSENCE: tell_absence(engine); break;
+    case BR_WATCH_FAIL_ABSENT: fail_absent(engine); break;
+    }
+}
+
+void br_engine_watch_settle(struct bruit_engine *engine)
+{
+    struct br_watch_act act;
+    while (br_watch_next_act(&engine->watch, &act))
+        carry_out(engine, &act);
+}
+
+/* ---- inputs ---- */
+
+int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
+{
+    struct br_note note;
+    struct br_dead verdict;
+    struct br_reader r;
+    int status = 0;
+    if (br_note_decode(&note, body) != 0) {
+        br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
+        return 0;
+    }
+    br_reader_init(&r, br_watch_note(&engine->watch, &note) ? note.verdicts : br_bytes(NULL, 0));
+    while (status == 0 && br_verdict_read(&r, &verdict))
+        status = br_claim_dead(engine, &verdict);
+    br_engine_watch_settle(engine);
+    return status;
+}
+
+void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link_report *report)
+{
+    struct br_view *view = &engine->core.view;
+    uint32_t slot = report->slot;
+    switch (report->end) {
+    case BR_LINK_END_ORDERLY: return;
+    case BR_LINK_END_RESTART: /* its alive may come later than its end */
+        br_view_set_life(view, slot, (view->life[slot] & ~(uint32_t)BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING);
+        br_watch_member_changed(&engine->watch, slot);
+        return;
+    case BR_LINK_END_FIN:
+        br_watch_hint(&engine->watch, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
+        break;
+    case BR_LINK_END_ERROR: br_watch_hint(&engine->watch, slot, 0, "its link has failed"); break;
+    }
+    br_engine_watch_settle(engine);
+}
+
+/* ---- patience ---- */
+
+void br_engine_watch_refuted(struct bruit_engine *engine, uint8_t cause)
+{
+    struct br_core *core = &engine->core;
+    if (br_cause_kind(cause) != BRUIT_CAUSE_UNREACHABLE || !br_watch_is_on(&engine->watch))
+        return;
+    uint32_t life = core->life;
+    if ((life & BR_TRAIT_PATIENCE) != BR_TRAIT_PATIENCE)
+        life += 1u << BR_PATIENCE_SHIFT;
+    if (br_watch_window_for(&engine->watch, life) > br_watch_window_for(&engine->watch, core->life)) {
+        core->life = life; /* the refutation reads it when it is sent */
+        BR_TRACE(&core->tracer, patience, .window = br_watch_window_for(&engine->watch, life));
+    }
+    engine->patient_until = br_time_add(core->now, PATIENCE_TIME);
+}
+
+void br_engine_watch_tick(struct bruit_engine *engine)
+{
+    const struct br_core *core = &engine->core;
+    br_watch_tick(&engine->watch);
+    br_engine_watch_settle(engine);
+    if (core->life & BR_TRAIT_PATIENCE && core->now >= engine->patient_until &&
+        br_watch_is_on(&engine->watch))
+        (void)br_life_set_traits(engine, BR_TRAIT_PATIENCE, 0); /* without memory, at the next tick */
+}
