@@ -187,7 +187,10 @@ if(BRUIT_SIM)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_find(LIBUV libuv1-dev libuv)
-    bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV)
+    if(CMAKE_SYSTEM_NAME MATCHES "^(Linux|Darwin)$") # macOS and glibc before 2.34 keep res_search() there
+        set(BRUIT_RESOLVER -lresolv)
+    endif()
+    bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV ${BRUIT_RESOLVER})
     # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
     target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
     bruit_layer(thread FOLDERS driver/thread LINK br-uv br-abi)
@@ -275,7 +278,7 @@ if(BRUIT_OPENSSL)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread LINK bruit PkgConfig::LIBUV
-        SHARED_ONLY_LINK br-abi br-codec br-base)
+        ${BRUIT_RESOLVER} SHARED_ONLY_LINK br-abi br-codec br-base)
     target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()
 
