@@ -103,10 +103,24 @@ static void run_shards(struct bruit_sim *sim, bruit_time until)
     turn_boxes(sim);
 }
 
+static bruit_time next_act(const struct bruit_sim *sim)
+{
+    return sim->act_count == 0 ? BRUIT_NEVER : sim->acts[sim->act_count - 1].time;
+}
+
+/* A callback may ask for an act before `until`. The moment that has begun is completed first. */
+static bruit_time end_of_run(const struct bruit_sim *sim, bruit_time until)
+{
+    bruit_time act = next_act(sim), now = sim->shards[0].now;
+    if (act > until)
+        return until;
+    return act > now ? act - 1 : now;
+}
+
 static void run_alone(struct bruit_sim *sim, bruit_time until)
 {
     struct br_sim_shard *shard = &sim->shards[0];
-    for (uint32_t events = 1; next_in(shard) <= until && !is_interrupted(sim); events++) {
+    for (uint32_t events = 1; next_in(shard) <= end_of_run(sim, until) && !is_interrupted(sim); events++) {
         do_one(shard);
         if (events % POLL_EVENTS == 0)
             (void)br_sim_poll(sim);
@@ -116,10 +130,12 @@ static void run_alone(struct bruit_sim *sim, bruit_time until)
 static void run_events(struct bruit_sim *sim, bruit_time until)
 {
     sim->is_running = true;
-    if (sim->shard_count == 1)
+    if (sim->shard_count == 1) {
         run_alone(sim, until);
-    else
+        until = end_of_run(sim, until);
+    } else {
         run_shards(sim, until);
+    }
     sim->is_running = false;
     bruit_time reached = is_interrupted(sim) ? sim->now : until;
     size_t held = 0;
@@ -153,17 +169,12 @@ int bruit_sim_at(struct bruit_sim *sim, bruit_time time, bruit_sim_act act, void
         sim->acts = acts;
         sim->act_capacity = wanted;
     }
-    struct br_sim_act new = {br_time_max(time, sim->now), sim->act_order++, act, context};
+    struct br_sim_act new = {br_time_max(time, bruit_sim_now(sim)), sim->act_order++, act, context};
     size_t at = sim->act_count++;
     for (; at > 0 && is_before(&sim->acts[at - 1], &new); at--)
         sim->acts[at] = sim->acts[at - 1];
     sim->acts[at] = new;
     return 0;
-}
-
-static bruit_time next_act(const struct bruit_sim *sim)
-{
-    return sim->act_count == 0 ? BRUIT_NEVER : sim->acts[sim->act_count - 1].time;
 }
 
 static void do_acts(struct bruit_sim *sim)
@@ -181,22 +192,28 @@ bruit_time bruit_sim_now(const struct bruit_sim *sim)
     return sim->is_running ? sim->shards[0].now : sim->now;
 }
 
-void bruit_sim_run_until(struct bruit_sim *sim, bruit_time time)
+static void run_acts_until(struct bruit_sim *sim, bruit_time time)
 {
     for (bruit_time act; (act = next_act(sim)) <= time && !is_interrupted(sim);) {
         if (act > sim->now)
             run_events(sim, act - 1);
         if (is_interrupted(sim))
             return;
-        sim->now = br_time_max(act, sim->now); /* a callback may have asked for a moment that had begun */
+        /* A callback may have asked for an earlier moment, even one that had begun. */
+        sim->now = br_time_max(next_act(sim), sim->now);
         for (uint32_t i = 0; i < sim->shard_count; i++)
             sim->shards[i].now = sim->now;
         do_acts(sim);
     }
-    if (time >= sim->now && !is_interrupted(sim))
-        run_events(sim, time);
-    if (next_act(sim) <= time && !is_interrupted(sim))
-        do_acts(sim); /* which callbacks have asked for meanwhile */
+}
+
+void bruit_sim_run_until(struct bruit_sim *sim, bruit_time time)
+{
+    do {
+        run_acts_until(sim, time);
+        if (time >= sim->now && !is_interrupted(sim))
+            run_events(sim, time);
+    } while (next_act(sim) <= time && !is_interrupted(sim));
 }
 
 void bruit_sim_run(struct bruit_sim *sim, bruit_time duration)

@@ -217,7 +217,7 @@ static void ask_late(void *context, struct bruit_sim *sim, uint32_t node, const 
     assert_int_equal(bruit_sim_at(sim, late->asked, act_late, late), 0);
 }
 
-/* An act that a callback asks for at once comes as soon as it can; time does not go back for it. */
+/* An act that a callback asks for at once comes in that moment, however long the run is. */
 static void test_time_never_goes_back_for_an_act(void **state)
 {
     (void)state;
@@ -232,7 +232,7 @@ static void test_time_never_goes_back_for_an_act(void **state)
     assert_int_equal(bruit_sim_join(sim, 1, &first, 1, NULL), 0);
     bruit_sim_run(sim, 10 * BRUIT_SECOND);
     assert_true(late.asked > 0);
-    assert_true(late.done >= late.asked);
+    assert_int_equal(late.done, late.asked);
     assert_int_equal(bruit_sim_now(sim), 10 * BRUIT_SECOND);
     bruit_sim_free(sim);
 }
