@@ -15,7 +15,7 @@
 
 struct bruit_engine;
 
-/* Identifies news about ourselves until it has been told; 0 is none. */
+/* Identifies a broadcast about this member until its last transmission; 0 is none. */
 typedef uint64_t br_ticket;
 
 struct br_detector {
@@ -43,7 +43,7 @@ struct br_detector {
     int (*leave)(struct bruit_engine *engine);
     /* Follows the last news about ourselves. Returns 0 if it cannot. */
     br_ticket (*follow)(struct bruit_engine *engine);
-    /* Returns a ticket whose news has been told often enough, or 0. */
+    /* Returns the ticket of a broadcast that has had its last transmission, or 0. */
     br_ticket (*next_told)(struct bruit_engine *engine);
 
     /* Writes our side of a sync into `out`, which the caller frees. Returns 0, or BRUIT_ENOMEM. */

@@ -37,7 +37,7 @@ enum br_link_stage {
     BR_LINK_GREETING,   /* our hello goes out, and theirs comes */
     BR_LINK_CONFIRMING, /* the first record comes */
     BR_LINK_UP,
-    BR_LINK_CLOSING, /* the last bytes go out; the listener has been told */
+    BR_LINK_CLOSING, /* the last bytes go out; the listener knows of the end */
     BR_LINK_CLOSED,  /* the driver has to be told */
 };
 

@@ -18,7 +18,7 @@ void br_courier_init(struct br_courier *courier, struct br_core *core)
 void br_courier_fini(struct br_courier *courier)
 {
     while (br_ring_count(&courier->deliveries) > 0)
-        (void)br_courier_pop(courier); /* nobody is told any more */
+        (void)br_courier_pop(courier); /* the engine ends, so no module gets the result */
     br_ring_fini(&courier->deliveries);
 }
 

@@ -91,7 +91,7 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now);
 /* The size of a push/pull message, type byte included, with `user_size` bytes of modules' state; or a little more. */
 size_t br_sync_size(const struct br_core *core, const struct br_part *part, size_t user_size);
 
-/* Writes it: every member we know, or with a `part` those in it, in whatever state, in the order of their slots. */
+/* Writes the local state: all known members, or only those of `part`, live or not, in the order of their slots. */
 void br_sync_write(struct br_writer *w, const struct br_core *core, const struct br_part *part, bool join,
                    struct bruit_bytes datacenter, struct bruit_bytes user_state);
 

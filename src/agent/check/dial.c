@@ -138,7 +138,7 @@ static void on_lookup_result(uv_poll_t *poll, int status, int events)
         connect_next_address(&dial->next_timer);
 }
 
-/* These names are loopback, whatever the resolver says (RFC 6761, section 6.3). */
+/* Localhost names mean loopback, so we do not ask the resolver (RFC 6761, section 6.3). */
 static bool is_localhost(const char *host)
 {
     const char *dot = strrchr(host, '.');

@@ -9,7 +9,7 @@
 struct br_reload {
     struct br_reload_attempt *attempt; /* or NULL */
     uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
-    bool must_repeat;                  /* somebody has asked during the attempt */
+    bool must_repeat;                  /* another reload was requested during the attempt */
     struct br_list next_requests;      /* wait for the next attempt */
     struct br_calls calls;
 };
@@ -22,7 +22,7 @@ void br_reload_init(struct br_reload *reload);
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);
 
-/* In the hook `reload`: a part stays as it was. The log and whoever asked for the reload get the sentence. */
+/* A `reload` hook reports that its feature keeps the old settings. The log and the clients get the sentence. */
 void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* http.c: reads -http-token-file, on any thread. Returns 0, or an error with a sentence in `why`. */

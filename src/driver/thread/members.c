@@ -87,7 +87,7 @@ static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_tim
     return check_synced(context, engine, NULL);
 }
 
-/* The join has succeeded, whatever ends this wait. */
+/* The join has already succeeded, so a timeout of this wait is no error. */
 static void await_sync(struct bruit_thread *thread, bruit_time timeout)
 {
     struct br_thread_call call = {

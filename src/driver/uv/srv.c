@@ -1,4 +1,4 @@
-/* SRV names (RFC 2782), through the system's resolver; see lookup.h. All targets count, whatever their priority. */
+/* SRV names (RFC 2782), through the system's resolver; see lookup.h. The lookup ignores priorities. */
 #include "driver/uv/lookup.h"
 
 #include "base/bytes.h"

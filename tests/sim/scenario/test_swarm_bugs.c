@@ -39,7 +39,7 @@ enum bug {
     EXCUSES_ALL_ERRORS,  /* no probe with a send error has a verdict */
     KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
     JOINS_ONCE,          /* a member that has had company joins no seed */
-    TRUSTS_ADDRESSES,    /* a reconnect syncs with whoever answers */
+    TRUSTS_ADDRESSES,    /* a reconnect syncs with any member at the address */
 };
 
 static enum bug bug;
