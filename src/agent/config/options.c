@@ -176,12 +176,12 @@ static const struct br_option table[] = {
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
     FLAG(
-        "watch", BR_FLAG_TEXT, watch, "on|fast|off", "off", "watch",
+        "watch", BR_FLAG_TEXT, watch, "on|fast|off", "on", "watch",
         "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "
         "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it."),
     FLAG(
         "watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
-        "With -watch: how long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
+        "How long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
         "300ms with -watch=fast."),
     KEY("check_deregister_interval_min", BR_FLAG_DURATION, check_deregister_interval_min, "1m",
         "A shorter deregister_critical_service_after counts as this long."),
