@@ -6,7 +6,6 @@
 #include "driver/thread/call.h"
 
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Above this size, the queue takes only news that Python waits for. The number of open requests bounds those. */
@@ -88,17 +87,6 @@ uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out)
 
 /* ---- start and stop ---- */
 
-/* Uses the agent's settings, so that both find the same owners. */
-static int configure_modules(void *context, struct bruit_engine *engine, bruit_time now)
-{
-    struct bruit_aggregate_options options;
-    (void)context, (void)now;
-    bruit_aggregate_options_default(&options);
-    options.life = (uint32_t)time(NULL);
-    (void)bruit_aggregate_configure(engine, &options); /* `life` is only a hint */
-    return bruit_owner_configure(engine, bruit_owner_site_of_tags, NULL);
-}
-
 int br_py_start(struct br_py_member **out, const struct bruit_config *config, const char *bind,
                 int trace_level, int wakeup, char *why, size_t why_size)
 {
@@ -127,8 +115,6 @@ int br_py_start(struct br_py_member **out, const struct bruit_config *config, co
         (void)snprintf(why, why_size, "%s", bruit_cipher_openssl_hint()); /* may be cut */
     if (error == 0)
         error = bruit_thread_start(&member->thread, &options, why, why_size);
-    if (error == 0)
-        error = bruit_thread_call(member->thread, configure_modules, NULL);
     if (error == 0)
         *out = member;
     else

@@ -6,9 +6,9 @@
 void *br_abi_import(void *native, size_t native_size, const void *in, size_t size_min, size_t size_max)
 {
     BR_ASSERT(size_min <= native_size);
-    BR_ASSERT(size_min <= size_max);
     if (in == NULL)
         return NULL;
+    BR_ASSERT(size_min <= size_max);
     size_t declared = *(const size_t *)in;
     bool is_valid = declared >= size_min && declared <= native_size;
     memcpy(native, in, is_valid ? br_abi_min(declared, size_max) : size_min);

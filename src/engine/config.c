@@ -282,7 +282,8 @@ static const char *check_modules(const struct bruit_config *c)
     for (size_t i = 0; i < c->module_count; i++) {
         const char *why = check_module(c->modules[i]);
         for (size_t j = 0; j < i && why == NULL; j++)
-            why = check_pair(c->modules[i], c->modules[j]);
+            if (c->modules[i] != c->modules[j])
+                why = check_pair(c->modules[i], c->modules[j]);
         if (why != NULL)
             return why;
     }

@@ -133,10 +133,21 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     return module->init == NULL ? 0 : module->init(state, host);
 }
 
+static bool is_listed_before(const struct bruit_config *config, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (config->modules[i] == config->modules[index])
+            return true;
+    return false;
+}
+
 /* After an error, *part is the name of the module that failed. */
 static int add_modules(struct bruit_engine *engine, const struct bruit_config *config, const char **part)
 {
     for (size_t i = 0; i < config->module_count; i++) {
+        /* A program may add a module to the standard ones that a later release has made standard. */
+        if (is_listed_before(config, i))
+            continue;
         int status = add_module(engine, config->modules[i]);
         if (status != 0) {
             *part = config->modules[i]->name;

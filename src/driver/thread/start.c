@@ -52,10 +52,18 @@ static int encode_tags(struct setup *setup)
     return 0;
 }
 
+/* Where the agent differs from the LAN profile. */
+static void set_agent_defaults(struct bruit_config *config)
+{
+    config->dead_reclaim = 3 * BRUIT_SECOND;
+}
+
 static int complete_config(struct setup *setup)
 {
     struct bruit_config *config = &setup->config;
     size_t size = sizeof setup->host_name;
+    if (setup->options.config == NULL)
+        set_agent_defaults(config);
     if (setup->options.name != NULL)
         config->name = bruit_text(setup->options.name);
     else if (config->name.size == 0 && uv_os_gethostname(setup->host_name, &size) == 0)
@@ -79,6 +87,16 @@ static int resolve_bind(const struct setup *setup, struct bruit_addr *out)
     return bruit_uv_resolve(host, 0, out, setup->why, setup->why_size);
 }
 
+/* Uses the agent's settings, so that both find the same owners. Each call fails only if its module is absent. */
+static void configure_modules(struct bruit_engine *engine)
+{
+    struct bruit_aggregate_options aggregates;
+    bruit_aggregate_options_default(&aggregates);
+    aggregates.life = (uint32_t)time(NULL);
+    (void)bruit_aggregate_configure(engine, &aggregates);
+    (void)bruit_owner_configure(engine, bruit_owner_site_of_tags, NULL);
+}
+
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
 {
     struct bruit_uv_options options;
@@ -95,6 +113,7 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
         error = bruit_uv_new(&thread->uv, &thread->loop, &options, setup->why, setup->why_size);
     if (error != 0)
         return error;
+    configure_modules(bruit_uv_engine(thread->uv));
     struct bruit_addr bound = bruit_uv_bound(thread->uv);
     br_text_init(&text, thread->address, sizeof thread->address);
     br_text_addr(&text, &bound);

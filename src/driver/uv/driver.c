@@ -232,6 +232,8 @@ static int open_and_make(struct bruit_uv *uv, const struct bruit_uv_options *opt
     uv->bound = (struct bruit_addr){.size = 4, .port = PORT_DEFAULT};
     if (options->bind.size != 0)
         uv->bound = br_addr_unmapped(&options->bind);
+    /* No seed listens on a port that the kernel has chosen for us. */
+    uv->seed_port = uv->bound.port != 0 ? uv->bound.port : PORT_DEFAULT;
     if (init_udp(uv, options) != 0)
         return say(why, why_size, BRUIT_ENOMEM, bruit_strerror(BRUIT_ENOMEM), NULL, "");
     int status = open_both(&uv->udp, listener, &uv->bound);

@@ -36,6 +36,7 @@ struct bruit_uv {
     void *context;
 
     struct bruit_addr bound;
+    uint16_t seed_port; /* for seeds without a port */
     struct br_udp udp;
     struct br_uv_streams streams;
     struct br_uv_refusals refusals;

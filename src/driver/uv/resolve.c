@@ -97,7 +97,7 @@ int bruit_uv_join_names(struct bruit_uv *uv, const char *const *names, size_t co
     if (!br_uv_names_fit(names, count))
         return BRUIT_EINVAL;
     struct br_uv_join *join = malloc(sizeof *join);
-    struct br_uv_lookups *lookups = join == NULL ? NULL : br_uv_lookups_new(names, count, uv->bound.port);
+    struct br_uv_lookups *lookups = join == NULL ? NULL : br_uv_lookups_new(names, count, uv->seed_port);
     if (lookups == NULL) {
         free(join);
         return BRUIT_ENOMEM;

@@ -68,7 +68,7 @@ bool br_uv_seeds_look_up(struct bruit_uv *uv)
         return seeds->count > 0;
     for (size_t i = 0; i < seeds->count; i++)
         names[i] = seeds->items[i].text;
-    seeds->lookups = br_uv_lookups_new(names, seeds->count, uv->bound.port);
+    seeds->lookups = br_uv_lookups_new(names, seeds->count, uv->seed_port);
     if (seeds->lookups == NULL)
         return true;
     for (size_t i = 0; i < seeds->count; i++)

@@ -276,6 +276,64 @@ static void test_a_join_returns_with_the_state(void **state)
     bruit_thread_free(b.member);
 }
 
+static int count_owners(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    bruit_node owners[2];
+    (void)context, (void)now;
+    return bruit_owner_find(engine, KEY, owners, 2);
+}
+
+static int offer_web(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context;
+    struct bruit_service web = {.struct_size = sizeof web, .id = "web-1", .name = "web", .port = 80};
+    return bruit_service_put(engine, &web, now);
+}
+
+static int count_web(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context, (void)now;
+    return bruit_service_count(engine, "web", BRUIT_HEALTH_PASSING);
+}
+
+/* The worker starts as a program in another language would: with size 0 for the structs that it leaves out. */
+static void test_defaults_are_those_of_the_agent(void **state)
+{
+    struct program seed = {0};
+    struct bruit_thread *worker;
+    struct bruit_thread_options options = {
+        .name = "worker", .bind = ANY_PORT, .tags = (const char *[]){"weight=0", NULL}};
+    (void)state;
+    start_program(&seed, "seed", "127.91.254.3");
+    assert_int_equal(bruit_thread_call(seed.member, offer_web, NULL), 0);
+    assert_int_equal(bruit_thread_start_sized(&worker, &options, NULL, 0, sizeof options, 0, 0), 0);
+    assert_int_equal(bruit_thread_join(worker, "127.91.254.3", PATIENCE, NULL, 0), 0);
+    assert_int_equal(bruit_thread_call(worker, count_owners, NULL), 1);
+    assert_int_equal(bruit_thread_call(worker, count_web, NULL), 1);
+    bruit_thread_free(worker);
+    bruit_thread_free(seed.member);
+}
+
+/* Release 0.2 told programs to add the service module themselves. */
+static void test_a_standard_module_may_be_added_again(void **state)
+{
+    const struct bruit_module *modules[16];
+    struct bruit_config config;
+    struct bruit_thread *member;
+    (void)state;
+    bruit_config_lan(&config);
+    bruit_config_standard_modules(&config);
+    for (size_t i = 0; i < config.module_count; i++)
+        modules[i] = config.modules[i];
+    modules[config.module_count++] = &bruit_service_module;
+    config.modules = modules;
+    struct bruit_thread_options options = {.bind = ANY_PORT, .config = &config};
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_call(member, offer_web, NULL), 0);
+    assert_int_equal(bruit_thread_call(member, count_web, NULL), 1);
+    bruit_thread_free(member);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +341,8 @@ int main(void)
         cmocka_unit_test(test_every_event_of_a_burst_arrives),
         cmocka_unit_test(test_many_threads_wait_for_their_own_writes),
         cmocka_unit_test(test_a_join_returns_with_the_state),
+        cmocka_unit_test(test_defaults_are_those_of_the_agent),
+        cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),

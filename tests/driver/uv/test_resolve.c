@@ -133,22 +133,20 @@ static void join(struct rig *rig, const char *const *names, size_t count)
     assert_int_equal(joined.calls, 1);
 }
 
-/* Addresses need no resolver: all are contacted with their port, or ours, and the name expected goes
+/* Addresses need no resolver: all are contacted with their port, or the default, and the name expected goes
  * along. */
 static void test_joins_literal_addresses(void **state)
 {
     (void)state;
     static const char *const names[] = {"127.83.4.2", "beta/127.83.4.3:99", "[::1]:98"};
     struct rig rig;
-    char line[64];
     rig_start_joining(&rig, 0, NULL);
     join(&rig, names, 3);
     assert_int_equal(joined.contacted, 3);
     assert_int_equal(joined.count, 3);
     assert_string_equal(joined.names[1], "beta/127.83.4.3:99");
     assert_string_equal(joined.texts[1], "");
-    (void)snprintf(line, sizeof line, "join 127.83.4.2:%u ", bruit_uv_bound(rig.uv).port);
-    assert_int_equal(fake_lines(line), 1);
+    assert_int_equal(fake_lines("join 127.83.4.2:7946 "), 1); /* we bound port 0 */
     assert_int_equal(fake_lines("join 127.83.4.3:99 beta"), 1);
     assert_int_equal(fake_lines("join [::1]:98 "), 1);
     assert_int_equal(fake->join_calls, 1);
