@@ -1,7 +1,7 @@
 /* The endpoints below /v1/catalog and /v1/health: views of the catalogue. */
 #include "agent/consul/consul.h"
 
-#include "agent/core/gate.h"
+#include "agent/http/feature.h"
 
 #include <stdlib.h>
 

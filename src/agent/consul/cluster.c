@@ -3,6 +3,7 @@
 
 #include "agent/config/tags.h"
 #include "agent/core/gate.h"
+#include "agent/http/feature.h"
 #include "codec/addr.h"
 
 #include <ctype.h>

@@ -7,7 +7,7 @@
  */
 #include "agent/consul/consul.h"
 
-#include "agent/core/gate.h"
+#include "agent/http/feature.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,6 +9,8 @@
  */
 #include "agent/core/agent.h"
 
+#include "agent/config/why.h"
+
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -159,6 +161,17 @@ int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal
         return BRUIT_EIO;
     handle->data = agent;
     return uv_signal_start(handle, callback, number) == 0 ? 0 : BRUIT_EIO;
+}
+
+void br_reload_fail(struct br_agent *agent, const char *format, ...)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    BR_BLOB_FORMAT(&text, format);
+    br_log_note(&agent->log, "%s", br_blob_string(&text));
+    if (agent->why[0] == 0)
+        (void)br_why(agent->why, BRUIT_EINVAL, "%s (the other settings were reloaded)",
+                     br_blob_string(&text));
+    br_blob_release(&text);
 }
 
 const char *br_agent_strerror(int error)

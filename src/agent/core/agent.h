@@ -9,8 +9,8 @@
 #define BR_AGENT_CORE_AGENT_H
 
 #include "agent/config/options.h"
+#include "agent/core/event.h"
 #include "agent/disk/saver.h"
-#include "agent/events/event.h"
 #include "agent/log/syslog.h"
 #include "agent/rpc/server.h"
 #include "base/check.h"
@@ -18,7 +18,7 @@
 #include <bruit/bruit.h>
 #include <bruit/uv.h>
 
-#define BR_FEATURES_MAX 40
+#define BR_FEATURES_MAX 48
 
 /* The settings from which the engine and its driver will be created. */
 struct br_engine_setup {
@@ -67,7 +67,7 @@ struct br_agent {
     int exit_code;
     bool
         has_only_disk; /* it has no seeds, and no remembered member answers: -data-dir is all that it can know */
-    int argc; /* a reload parses the command line again */
+    int argc;          /* a reload parses the command line again */
     char **argv;
     char shell_prelude[64]; /* shell commands that give a child the settings which the agent inherited */
     struct br_options options;
@@ -83,7 +83,7 @@ struct br_agent {
     const struct br_feature *const *features;
     size_t feature_count;
     void *feature_states[BR_FEATURES_MAX];
-    char why[BR_WHY_MAX]; /* why the start failed */
+    char why[BR_WHY_MAX]; /* why the start failed; during a reload, its first failure */
 };
 
 /* Calls a hook of every feature that has it. The remaining arguments are the hook's. */
@@ -136,6 +136,9 @@ void br_agent_ensure_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_c
 
 /* Watches a signal with a handle that the core closes likewise. Returns 0 or BRUIT_EIO. */
 int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal_cb callback, int number);
+
+/* A `reload` hook reports that its feature keeps the old settings. The log and the clients get the sentence. */
+void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Like bruit_strerror(), but with advice that an operator can follow: the agent has no memory_max. */
 const char *br_agent_strerror(int error);

@@ -16,14 +16,3 @@ const char *br_gate_command(struct br_request *request, bruit_time patience)
         br_request_postpone(request, patience);
     return BR_GATE_UNSYNCED;
 }
-
-bool br_gate_http(struct br_http_request *request)
-{
-    if (br_agent_is_synced(request->agent))
-        return true;
-    if (br_http_postpone(request, BR_GATE_PATIENCE))
-        return false;
-    br_http_fail(request, 500, "No cluster leader: " BR_GATE_UNSYNCED); /* clients know Consul's words */
-    br_http_add_header(request, "X-Consul-KnownLeader", "false");
-    return false;
-}

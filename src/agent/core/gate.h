@@ -8,7 +8,6 @@
 #define BR_AGENT_CORE_GATE_H
 
 #include "agent/core/agent.h"
-#include "agent/http/request.h"
 
 /* Enough for a slow seed, and below the 5 s after which many clients give up. */
 #define BR_GATE_PATIENCE (3 * BRUIT_SECOND)
@@ -21,8 +20,5 @@ bool br_agent_is_synced(const struct br_agent *agent);
 
 /* Returns NULL if the command may go on. Otherwise the command returns this error, and may be executed again. */
 const char *br_gate_command(struct br_request *request, bruit_time patience);
-
-/* Returns whether the handler may go on. Otherwise the request is postponed or has failed. It must have no body. */
-bool br_gate_http(struct br_http_request *request);
 
 #endif

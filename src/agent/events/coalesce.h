@@ -7,7 +7,7 @@
 #ifndef BR_AGENT_EVENTS_COALESCE_H
 #define BR_AGENT_EVENTS_COALESCE_H
 
-#include "agent/events/event.h"
+#include "agent/core/event.h"
 #include "base/table.h"
 
 /* Serf's agent has these two built in. */

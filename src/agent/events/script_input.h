@@ -3,7 +3,7 @@
 #ifndef BR_AGENT_EVENTS_SCRIPT_INPUT_H
 #define BR_AGENT_EVENTS_SCRIPT_INPUT_H
 
-#include "agent/events/event.h"
+#include "agent/core/event.h"
 #include "text/blob.h"
 
 #include <bruit/member.h>

@@ -1,6 +1,8 @@
 /* The ways out of the cluster: our graceful leave, `force-leave` of another member, and a lost name conflict. */
 #include "agent/features/list.h"
 
+#include "agent/http/request.h"
+
 struct leave {
     struct br_calls leave_calls, force_leave_calls;
     uv_timer_t linger_timer;
@@ -103,10 +105,21 @@ static const struct br_rpc_command commands[] = {
     {0},
 };
 
+static void handle_leave(struct br_http_request *request)
+{
+    int error = request->agent->state >= BR_AGENT_LEAVING ? 0 : br_leave_start(request->agent);
+    if (error != 0)
+        br_http_fail(request, 500, "%s", br_agent_strerror(error));
+}
+
+static const struct br_http_route routes[] = {
+    {.path = "/v1/agent/leave", .handle = handle_leave, .methods = BR_HTTP_PUT}, {0}};
+
 const struct br_feature br_feature_leave = {
     .state_size = sizeof(struct leave),
     .module = &bruit_conflict_module,
     .commands = commands,
+    .routes = routes,
     .open = configure_name_conflicts,
     .engine_event = on_leave_event,
 };

@@ -7,6 +7,16 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/api/feature.h"
+#include "agent/catalog/feature.h"
+#include "agent/consul/feature.h"
+#include "agent/dns/feature.h"
+#include "agent/events/feature.h"
+#include "agent/http/feature.h"
+#include "agent/metrics/feature.h"
+#include "agent/service/feature.h"
+
+/* clang-format off */
 const struct br_feature *const br_features[] = {
     &br_feature_signals,
     &br_feature_http,
@@ -34,6 +44,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_owner,
     &br_feature_catalog,
     &br_feature_services,
+    &br_feature_service_lists,
     &br_feature_consul,
     &br_feature_why,
     &br_feature_dns,
@@ -45,3 +56,4 @@ const struct br_feature *const br_features[] = {
     &br_feature_join,
     NULL,
 };
+/* clang-format on */

@@ -1,4 +1,4 @@
-/* The features of the agent, one file each, and the few functions that they offer to each other. */
+/* The list of all features, and those whose subject has no room: one file each. The others are in ROOM/feature.h. */
 #ifndef BR_AGENT_FEATURES_LIST_H
 #define BR_AGENT_FEATURES_LIST_H
 
@@ -6,15 +6,10 @@
 #include "driver/uv/lookup.h"
 
 extern const struct br_feature br_feature_aggregate, br_feature_coordinates, br_feature_discover,
-    br_feature_events, br_feature_handlers, br_feature_heartbeat, br_feature_join, br_feature_keyring,
-    br_feature_kv, br_feature_leave, br_feature_members, br_feature_metrics, br_feature_orphans,
-    br_feature_owner, br_feature_query, br_feature_queue_depth, br_feature_signals, br_feature_snapshot,
-    br_feature_stats, br_feature_store, br_feature_memory, br_feature_streams, br_feature_tags,
+    br_feature_heartbeat, br_feature_join, br_feature_keyring, br_feature_kv, br_feature_leave,
+    br_feature_members, br_feature_memory, br_feature_orphans, br_feature_owner, br_feature_queue_depth,
+    br_feature_signals, br_feature_snapshot, br_feature_stats, br_feature_store, br_feature_tags,
     br_feature_why;
-
-extern const struct br_feature br_feature_catalog, br_feature_services; /* see catalog.h */
-
-extern const struct br_feature br_feature_api, br_feature_live, br_feature_prometheus;
 
 /* All features, in the order in which their hooks are called. Ends with NULL. */
 extern const struct br_feature *const br_features[];
@@ -33,10 +28,10 @@ struct br_join {
     size_t count;
     bool replay; /* deliver the past user events that the cluster remembers */
     void (*done)(struct br_agent *agent, const struct br_join_result *result);
-    uint64_t id;     /* the caller's */
-    bool is_retried; /* the caller tries again after a failure */
-    bool is_probe;   /* `bruit doctor` only tests TCP, so a failure is not remembered */
-    bool is_trusted; /* the names are from our own options, so they may be files and commands */
+    uint64_t id;        /* the caller's */
+    bool is_retried;    /* the caller tries again after a failure */
+    bool is_probe;      /* `bruit doctor` only tests TCP, so a failure is not remembered */
+    bool is_trusted;    /* the names are from our own options, so they may be files and commands */
     bool expects_names; /* NAME/address is joined only if the member of that name answers */
 };
 
@@ -52,29 +47,8 @@ void br_join_write_stats(const struct br_agent *agent, struct br_blob *out);
  */
 bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited);
 
-/* dns.c: the counters of the DNS server; NULL without -dns-addr. */
-extern const struct br_feature br_feature_dns;
-const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent);
-
-/* dns.c: br_dns_server_resume() for each server. */
-void br_agent_resume_dns(struct br_agent *agent);
-
-/* http.c: the HTTP server; NULL without -http-addr, and once the agent stops. */
-extern const struct br_feature br_feature_http, br_feature_consul;
-struct br_http *br_agent_http(const struct br_agent *agent);
-
 /* leave.c: begins a graceful leave, after which the agent stops. Returns 0 or the engine's error. */
 int br_leave_start(struct br_agent *agent);
-
-/* metrics.c: records a duration under a key in Serf's form, followed by `name` unless that is empty. */
-void br_measure_duration(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns);
-
-/* prometheus.c: counts one occurrence under a key of agent/metrics/totals.c. Only histograms use `duration`. */
-void br_count_total(struct br_agent *agent, const char *key, struct bruit_bytes name, bruit_time duration);
-
-/* query.c: responds to a query of the cluster. Returns NULL, or Serf's error message in `why`. */
-const char *br_respond_to_query(struct br_agent *agent, uint64_t handle, struct bruit_bytes payload,
-                                char why[BR_WHY_MAX]);
 
 /* snapshot.c: the remembered members; NULL without -snapshot and -data-dir. */
 extern const struct br_feature br_feature_rejoin;
@@ -94,11 +68,5 @@ void br_readiness_note_silence(struct br_agent *agent);
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;
 void br_systemd_ready(struct br_agent *agent, const char *join_failure);
-
-/* Clamps a configured size limit to the range that the modules accept. */
-static inline uint32_t br_clamp_size_limit(int64_t bytes)
-{
-    return bytes < 1 ? 1 : bytes > UINT16_MAX ? UINT16_MAX : (uint32_t)bytes;
-}
 
 #endif

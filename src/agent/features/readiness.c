@@ -7,6 +7,8 @@
 #include "agent/features/list.h"
 
 #include "agent/core/gate.h"
+#include "agent/dns/feature.h"
+#include "agent/http/feature.h"
 #include "agent/http/server.h"
 
 #include <bruit/service.h>

@@ -8,8 +8,8 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/disk/snapshot.h"
-#include "agent/features/catalog.h"
 #include "codec/addr.h"
 
 #include <stdio.h>

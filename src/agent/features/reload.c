@@ -9,10 +9,12 @@
 #include "agent/features/reload.h"
 
 #include "agent/config/changes.h"
+#include "agent/dns/feature.h"
 #include "agent/dns/zone.h"
-#include "agent/features/catalog.h"
 #include "agent/features/list.h"
+#include "agent/http/feature.h"
 #include "agent/http/server.h"
+#include "agent/service/feature.h"
 #include "agent/service/state.h"
 
 #include <stdlib.h>
@@ -74,26 +76,13 @@ static int validate_fresh_options(struct br_agent *agent, const struct br_option
     return error == 0 ? 0 : br_why(why, error, "Failed to reload services: %s", why);
 }
 
-void br_reload_fail(struct br_agent *agent, const char *format, ...)
-{
-    struct br_reload_attempt *attempt =
-        ((struct br_reload *)br_feature_state(agent, &br_feature_signals))->attempt;
-    struct br_blob text = BR_BLOB_EMPTY;
-    BR_ASSERT(attempt != NULL);
-    BR_BLOB_FORMAT(&text, format);
-    br_log_note(&agent->log, "%s", br_blob_string(&text));
-    if (attempt->why[0] == 0)
-        (void)br_why(attempt->why, BRUIT_EINVAL, "%s (the other settings were reloaded)",
-                     br_blob_string(&text));
-    br_blob_release(&text);
-}
-
 /* As in Serf, a wrong log level or too long tags do not keep the other settings from changing. */
 static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
     struct br_options *fresh = &attempt->fresh;
     char why[BR_WHY_MAX];
     int level = br_options_level(fresh, why);
+    agent->why[0] = 0;
     if (level < 0)
         br_reload_fail(agent, "%s", why);
     else
@@ -103,6 +92,7 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
     if (attempt->token_file != NULL)
         br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
     BR_CALL_FEATURES(agent, reload, agent, fresh);
+    memcpy(attempt->why, agent->why, BR_WHY_MAX);
 }
 
 static void answer_clients(struct br_reload *reload, struct br_reload_attempt *attempt)

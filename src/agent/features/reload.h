@@ -1,4 +1,4 @@
-/* Reloading the configuration: what the features that ask for it, or take part in it, need. */
+/* Reloading the configuration: what the features that ask for it need. */
 #ifndef BR_AGENT_FEATURES_RELOAD_H
 #define BR_AGENT_FEATURES_RELOAD_H
 
@@ -21,11 +21,5 @@ void br_reload_init(struct br_reload *reload);
 
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);
-
-/* A `reload` hook reports that its feature keeps the old settings. The log and the clients get the sentence. */
-void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-/* http.c: reads -http-token-file, on any thread. Returns 0, or an error with a sentence in `why`. */
-int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WHY_MAX]);
 
 #endif

@@ -5,6 +5,7 @@
 #include "agent/features/list.h"
 
 #include "agent/disk/snapshot.h"
+#include "agent/metrics/feature.h"
 
 /*
  * The member clock also moves without events. Serf saves it every 500 ms; at rest we do so ten times less often. A

@@ -2,7 +2,6 @@
 #include "agent/features/list.h"
 
 #include "agent/disk/saved.h"
-#include "agent/features/reload.h"
 
 /* What a call waits for; its `id`. */
 enum { AWAITS_BROADCAST, AWAITS_DISK };

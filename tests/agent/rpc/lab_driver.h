@@ -5,6 +5,7 @@
 #ifndef BRUIT_TEST_AGENT_RPC_LAB_DRIVER_H
 #define BRUIT_TEST_AGENT_RPC_LAB_DRIVER_H
 
+#include "agent/events/feature.h"
 #include "agent/features/list.h"
 #include "agent/rpc/client.h"
 

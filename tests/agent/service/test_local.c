@@ -1,7 +1,8 @@
 /* The local registry in virtual time. The test stands in for the runners, so no check opens a connection. */
 #include "agent/rpc/lab.h"
 
-#include "agent/features/catalog.h"
+#include "agent/catalog/feature.h"
+#include "agent/service/feature.h"
 #include "agent/service/state.h"
 #include "base/rng.h"
 #include "support/memory.h"

@@ -7,9 +7,9 @@
  *     check-update         {ID, Output, Status}  reports to a TTL check
  *     maintenance          {Enable, ID, Reason}  of a service, or with an empty ID of the node
  */
-#include "agent/features/catalog.h"
+#include "agent/service/feature.h"
 
-#include "agent/features/list.h"
+#include "agent/catalog/feature.h"
 #include "agent/service/state.h"
 
 /* Longer than any ID, so a longer one is still unknown after the cut. */

@@ -3,7 +3,7 @@
  *
  *     engine -> coalescers (member events, and user events that ask for it) -> `deliver` of every feature
  */
-#include "agent/features/list.h"
+#include "agent/events/feature.h"
 
 #include "agent/events/coalesce.h"
 #include "base/time.h"
@@ -16,7 +16,8 @@ struct events {
     struct br_coalescer members;
     struct br_user_coalescer users;
     uv_timer_t flush_timer, backlog_timer;
-    struct br_calls throttled; /* senders of held events; `id` is the time at which they are answered anyway */
+    struct br_calls
+        throttled; /* senders of held events; `id` is the time at which they are answered anyway */
 };
 
 struct event_args {

@@ -1,10 +1,9 @@
 /* The option -dns-addr: answers DNS queries from the catalogue (docs/internals/wire/consul-dns.md). */
-#include "agent/features/list.h"
+#include "agent/dns/feature.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/config/listen.h"
 #include "agent/dns/server.h"
-#include "agent/features/catalog.h"
-#include "agent/features/reload.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 

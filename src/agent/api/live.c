@@ -4,10 +4,10 @@
  * Nothing is coalesced. A `member` event has the whole member, so a client can open the stream, then list the members,
  * and apply all events to that list. Without a client this feature does no work.
  */
-#include "agent/features/list.h"
+#include "agent/api/feature.h"
 
 #include "agent/api/cluster.h"
-#include "agent/features/catalog.h"
+#include "agent/catalog/feature.h"
 
 /* Writes may come by the thousand, so one `kv` event reports all of this time, and names this many keys. */
 #define KV_PERIOD (50 * BRUIT_MILLISECOND)

@@ -3,7 +3,9 @@
  *
  * Acks and responses come back as records of a stream. The last record, "done", is never dropped.
  */
-#include "agent/features/list.h"
+#include "agent/events/feature.h"
+
+#include "agent/metrics/feature.h"
 
 #include <stdio.h>
 #include <stdlib.h>

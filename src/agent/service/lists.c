@@ -1,5 +1,5 @@
 /*
- * Keeps the catalogue current from its first use on, and shows it to RPC clients.
+ * The RPC commands that show the catalogue and the services of this agent.
  *
  *     service-list   -> {Services: [{Critical, Name, Passing, Warning}, ...]}         the numbers of instances;
  *                    also CutOff: bool, if those out of reach count as critical
@@ -9,105 +9,11 @@
  *                    It fails if a cut hides all healthy instances with Passing and Tags; Stale shows their last state
  *     service-local  -> {Services: [{Checks, ID, Name, Status}, ...]}     of this agent; the first is the node
  */
-#include "agent/features/catalog.h"
+#include "agent/service/feature.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/core/gate.h"
-#include "agent/features/list.h"
 #include "codec/service.h"
-
-struct catalog {
-    struct br_catalog model; /* its index is 0 until the first use */
-    struct br_catalog_watch *watches;
-    uv_timer_t timer;
-    uint64_t reported_index;
-    bool is_outdated; /* memory ran out */
-};
-
-static void report_catalog_changes(uv_timer_t *timer);
-
-static void update_catalog(struct br_agent *agent, struct catalog *catalog, struct bruit_bytes member,
-                           struct bruit_bytes ids)
-{
-    BR_ASSERT(catalog->model.index != 0);
-    catalog->is_outdated |= !br_catalog_update_services(&catalog->model, agent->engine, member, ids);
-    if (catalog->is_outdated || catalog->model.index != catalog->reported_index)
-        br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes,
-                              catalog->is_outdated ? BRUIT_SECOND : 0);
-}
-
-static void report_catalog_changes(uv_timer_t *timer)
-{
-    struct br_agent *agent = timer->data;
-    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    if (catalog->is_outdated) {
-        catalog->is_outdated = false;
-        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
-    }
-    catalog->reported_index = catalog->model.index;
-    for (struct br_catalog_watch *watch = catalog->watches; watch != NULL; watch = watch->next)
-        watch->changed(agent);
-}
-
-const struct br_catalog *br_agent_catalog(struct br_agent *agent)
-{
-    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    if (catalog->model.index == 0) {
-        uv_timeval64_t now = {0};
-        (void)uv_gettimeofday(&now);
-        br_catalog_init(
-            &catalog->model, agent->options.datacenter,
-            br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
-    }
-    for (struct bruit_bytes member;
-         agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
-        update_catalog(agent, catalog, member, bruit_service_changed_ids(agent->engine));
-    catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
-    return &catalog->model;
-}
-
-void br_agent_refresh_catalog(struct br_agent *agent)
-{
-    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    if (catalog->model.index != 0)
-        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
-}
-
-void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch)
-{
-    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    BR_ASSERT(watch->changed != NULL);
-    watch->next = catalog->watches;
-    catalog->watches = watch;
-}
-
-static void on_catalog_event(struct br_agent *agent, const struct bruit_event *event)
-{
-    struct bruit_status_member member;
-    if (event->type == BRUIT_EVENT_SERVICE_CHANGED) {
-        (void)br_agent_catalog(agent);
-    } else if (bruit_status_event(event, &member) == 0) {
-        struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-        if (catalog->model.index != 0)
-            update_catalog(agent, catalog, member.name, br_bytes(NULL, 0));
-    }
-}
-
-static int open_catalog(struct br_agent *agent)
-{
-    bruit_time grace;
-    if (agent->options.service_grace == NULL)
-        return 0;
-    if (br_duration_parse(&grace, agent->options.service_grace, agent->why) != 0)
-        return BRUIT_EINVAL;
-    return bruit_service_set_grace(agent->engine, grace);
-}
-
-static void free_catalog(struct br_agent *agent)
-{
-    br_catalog_fini(&((struct catalog *)br_feature_state(agent, &br_feature_catalog))->model);
-}
-
-/* ------------------------------------------------------------------ RPC */
 
 struct show_args {
     struct bruit_bytes name;
@@ -267,12 +173,4 @@ static const struct br_rpc_command commands[] = {
     {0},
 };
 
-const struct br_feature br_feature_catalog = {
-    .state_size = sizeof(struct catalog),
-    .module = &bruit_service_module,
-    .commands = commands,
-    .open = open_catalog,
-    .error_prefix = "Invalid -service-grace: ",
-    .engine_event = on_catalog_event,
-    .fini = free_catalog,
-};
+const struct br_feature br_feature_service_lists = {.commands = commands};

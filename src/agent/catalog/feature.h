@@ -1,10 +1,11 @@
-/* What the features `catalog` and `services` offer to later features, from their `open` hook to their `stop` hook. */
-#ifndef BR_AGENT_FEATURES_CATALOG_H
-#define BR_AGENT_FEATURES_CATALOG_H
+/* What the feature `catalog` offers to later features, from its `open` hook to its `stop` hook. */
+#ifndef BR_AGENT_CATALOG_FEATURE_H
+#define BR_AGENT_CATALOG_FEATURE_H
 
 #include "agent/catalog/catalog.h"
 #include "agent/core/agent.h"
-#include "agent/service/local.h"
+
+extern const struct br_feature br_feature_catalog;
 
 /* The catalogue with all changes up to now; never NULL. The first call builds it, and later ones cost a few loads. */
 const struct br_catalog *br_agent_catalog(struct br_agent *agent);
@@ -22,8 +23,5 @@ struct br_catalog_watch {
  * inside another call. Subscribing does not build the catalogue: nothing is reported before br_agent_catalog().
  */
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch);
-
-/* The local registry; never NULL. It sends its changes itself, so callers need no br_agent_kick(). */
-struct br_local *br_agent_local(struct br_agent *agent);
 
 #endif

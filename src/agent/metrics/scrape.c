@@ -1,8 +1,10 @@
 /* GET /metrics, for Prometheus. Without -http-addr this feature counts nothing. */
-#include "agent/features/list.h"
+#include "agent/metrics/feature.h"
 
+#include "agent/catalog/feature.h"
+#include "agent/dns/feature.h"
 #include "agent/dns/server.h"
-#include "agent/features/catalog.h"
+#include "agent/http/feature.h"
 #include "agent/http/server.h"
 #include "agent/metrics/totals.h"
 

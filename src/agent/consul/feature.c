@@ -1,8 +1,9 @@
 /* Consul's HTTP API: its routes, and the events that end its waiting requests. The handlers are in agent/consul. */
-#include "agent/features/list.h"
+#include "agent/consul/feature.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/consul/consul.h"
-#include "agent/features/catalog.h"
+#include "agent/service/feature.h"
 #include "base/time.h"
 
 struct consul_feature {
@@ -94,13 +95,6 @@ static void stop_consul(struct br_agent *agent)
     br_consul_free_results(br_feature_state(agent, &br_feature_consul));
 }
 
-static void handle_leave(struct br_http_request *request)
-{
-    int error = request->agent->state >= BR_AGENT_LEAVING ? 0 : br_leave_start(request->agent);
-    if (error != 0)
-        br_http_fail(request, 500, "%s", br_agent_strerror(error));
-}
-
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
 
 /* clang-format off */
@@ -142,7 +136,6 @@ static const struct br_http_route routes[] = {
     ROUTE(BR_HTTP_PUT, "agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
     ROUTE(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
     PUT("agent/check/update/*", br_consul_update_check),
-    PUT("agent/leave", handle_leave),
 
     GET("kv/*", br_consul_get_kv),
     ROUTE(BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0),

@@ -4,7 +4,7 @@
  * Counters are read when the loop wakes for another reason in a new interval of ten seconds, so metrics never wake an
  * idle agent. Their increase belongs to the previous interval.
  */
-#include "agent/features/list.h"
+#include "agent/metrics/feature.h"
 
 #include "agent/config/why.h"
 #include "agent/metrics/registry.h"

@@ -1,10 +1,10 @@
 /* The routes of /v1/bruit and of the page (docs/operating/monitoring.md). live.c has the stream. */
-#include "agent/features/list.h"
+#include "agent/api/feature.h"
 
 #include "agent/api/cluster.h"
 #include "agent/api/files.h"
-#include "agent/core/gate.h"
-#include "agent/features/catalog.h"
+#include "agent/catalog/feature.h"
+#include "agent/http/feature.h"
 
 enum variant {
     WHY,

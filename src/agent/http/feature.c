@@ -1,8 +1,8 @@
 /* -http-addr: serves the routes of all features, and reads -http-token-file. */
-#include "agent/features/list.h"
+#include "agent/http/feature.h"
 
 #include "agent/config/json.h"
-#include "agent/features/reload.h"
+#include "agent/core/gate.h"
 #include "agent/http/server.h"
 #include "codec/addr.h"
 
@@ -54,6 +54,17 @@ static int open_http(struct br_agent *agent)
 struct br_http *br_agent_http(const struct br_agent *agent)
 {
     return ((const struct http *)br_feature_state(agent, &br_feature_http))->server;
+}
+
+bool br_gate_http(struct br_http_request *request)
+{
+    if (br_agent_is_synced(request->agent))
+        return true;
+    if (br_http_postpone(request, BR_GATE_PATIENCE))
+        return false;
+    br_http_fail(request, 500, "No cluster leader: " BR_GATE_UNSYNCED); /* clients know Consul's words */
+    br_http_add_header(request, "X-Consul-KnownLeader", "false");
+    return false;
 }
 
 static void announce_http(struct br_agent *agent)

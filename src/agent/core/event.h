@@ -1,6 +1,6 @@
 /* A cluster event as streams and handlers receive it: a change of some members, a user event, or a query. */
-#ifndef BR_AGENT_EVENTS_EVENT_H
-#define BR_AGENT_EVENTS_EVENT_H
+#ifndef BR_AGENT_CORE_EVENT_H
+#define BR_AGENT_CORE_EVENT_H
 
 #include <bruit/event.h>
 #include <bruit/query.h>

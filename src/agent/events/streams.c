@@ -3,7 +3,7 @@
  * `stop` for both, and `respond` for the queries that a stream has delivered. The id of a subscription is its sequence
  * number.
  */
-#include "agent/features/list.h"
+#include "agent/events/feature.h"
 
 #include <ctype.h>
 

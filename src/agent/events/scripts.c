@@ -1,8 +1,8 @@
 /* The option -event-handler: connects the scripts of agent/events/handler.h with events, queries and metrics. */
-#include "agent/features/list.h"
+#include "agent/events/feature.h"
 
 #include "agent/events/handler.h"
-#include "agent/features/reload.h"
+#include "agent/metrics/feature.h"
 
 /* Sends a script's output as the response to its query. Only the first response to a query succeeds. */
 static void respond_with_output(void *context, uint64_t query, struct bruit_bytes name,

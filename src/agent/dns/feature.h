@@ -1,0 +1,15 @@
+/* The DNS server as a feature. */
+#ifndef BR_AGENT_DNS_FEATURE_H
+#define BR_AGENT_DNS_FEATURE_H
+
+#include "agent/core/agent.h"
+
+extern const struct br_feature br_feature_dns;
+
+/* The counters of the DNS server; NULL without -dns-addr. */
+const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent);
+
+/* br_dns_server_resume() for each server. */
+void br_agent_resume_dns(struct br_agent *agent);
+
+#endif

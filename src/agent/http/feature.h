@@ -1,0 +1,19 @@
+/* The HTTP server as a feature. */
+#ifndef BR_AGENT_HTTP_FEATURE_H
+#define BR_AGENT_HTTP_FEATURE_H
+
+#include "agent/core/agent.h"
+#include "agent/http/request.h"
+
+extern const struct br_feature br_feature_http;
+
+/* The HTTP server; NULL without -http-addr, and once the agent stops. */
+struct br_http *br_agent_http(const struct br_agent *agent);
+
+/* core/gate.h for a request without a body. Returns false if the request is postponed or has failed. */
+bool br_gate_http(struct br_http_request *request);
+
+/* Reads -http-token-file, on any thread. Returns 0, or an error with a sentence in `why`. */
+int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WHY_MAX]);
+
+#endif
