@@ -215,6 +215,17 @@ static void read_bandwidth(struct br_words *w, struct br_statement *s)
     end_for(w, s);
 }
 
+static void read_proxy(struct br_words *w, struct br_statement *s)
+{
+    static const char *const options[] = {"dies"};
+    br_words_nodes(w, &s->who);
+    s->number = br_words_accept(w, "dies") ? BRUIT_SIM_PROXY_DEAD : BRUIT_SIM_PROXY_RUNS;
+    if (s->number == BRUIT_SIM_PROXY_DEAD)
+        end_for(w, s);
+    else
+        br_words_end(w, options, 1);
+}
+
 /* ------------------------------------------------------------------ requests */
 
 static void read_meta(struct br_words *w, struct br_statement *s)
@@ -413,6 +424,13 @@ static void read_unplug(struct br_words *w, struct br_statement *s)
     read_who_for(w, s);
 }
 
+static void read_freeze(struct br_words *w, struct br_statement *s)
+{
+    read_unplug(w, s);
+    s->unplugs = false;
+    s->freezes = true;
+}
+
 static void read_network(struct br_words *w, struct br_statement *s)
 {
     const char *names[16];
@@ -465,6 +483,8 @@ const struct br_form br_forms_act[] = {
      BR_ACT_MEMORY},
     {"bandwidth", "bandwidth NODES BYTES [for D]", "bytes a second that they can send, and take",
      read_bandwidth, BR_ACT_BANDWIDTH},
+    {"proxy", "proxy NODES [dies [for D]]", "a TCP proxy takes their connections; or it dies, and they live",
+     read_proxy, BR_ACT_PROXY},
     {"meta", "meta NODES TEXT", "they change their metadata", read_meta, BR_ACT_META},
     {"key", "key add|use|remove NODES HEX", "they change their keyrings", read_secret, BR_ACT_KEY},
     {"throw", "throw TEXT at NODES [from NODE]", "a datagram of any bytes", read_throw, BR_ACT_THROW},
@@ -478,6 +498,8 @@ const struct br_form br_forms_act[] = {
     {"partition", "partition NODES [for D]", "cuts them off from all others", read_partition, BR_ACT_RULE},
     {"unplug", "unplug NODES [for D]", "pulls their cables: nothing passes, and sending fails", read_unplug,
      BR_ACT_RULE},
+    {"freeze", "freeze NODES [for D]", "their machines stand still, and so do their kernels", read_freeze,
+     BR_ACT_RULE},
     {"cut", "cut [refusing] PATH [datagrams | streams] [pairs 50%] [for D]",
      "blocks it. PATH: of NODES, between NODES and NODES, from NODES to NODES", read_cut, BR_ACT_RULE},
     {"lose", "lose 30% PATH [...as cut]", "loses this part", read_lose, BR_ACT_RULE},
@@ -486,7 +508,7 @@ const struct br_form br_forms_act[] = {
     {"duplicate", "duplicate 5% PATH [...as cut]", "arrives twice", read_duplicate, BR_ACT_RULE},
     {"corrupt", "corrupt 1% PATH [...as cut]", "some bits are flipped", read_corrupt, BR_ACT_RULE},
     {"mtu", "mtu BYTES PATH [...as cut]", "longer datagrams vanish", read_mtu, BR_ACT_RULE},
-    {"heal", "heal", "ends all of the last nine", read_nothing, BR_ACT_HEAL},
+    {"heal", "heal", "ends all of the last ten", read_nothing, BR_ACT_HEAL},
     {"network", "network SETTING", "the links are others from now on: latency, loss, ... as above",
      read_network, BR_ACT_NETWORK},
     {"calm", "calm", "ends all faults; the links are again as in the settings", read_nothing, BR_ACT_CALM},

@@ -30,6 +30,7 @@ enum br_check_id {
     BR_CHECK_EVENTS,
     BR_CHECK_REUNION,
     BR_CHECK_SEPARATION,
+    BR_CHECK_CRASHES,
     BR_CHECK_COUNT,
 };
 
@@ -74,5 +75,6 @@ extern const struct br_check br_check_isolation;
 extern const struct br_check br_check_events;
 extern const struct br_check br_check_reunion;
 extern const struct br_check br_check_separation;
+extern const struct br_check br_check_crashes;
 
 #endif

@@ -304,16 +304,26 @@ static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint
     return count;
 }
 
-static void set_unplugged(struct br_run_statement *st, bool is_unplugged)
+/* What a rule does to the machines themselves: `unplug` and `freeze`. */
+static void set_machines(struct br_run_statement *st, bool begins)
 {
     struct br_run *run = st->run;
-    for (uint32_t i = 0; i < run->scenario->config.nodes && st->statement->unplugs; i++) {
+    const struct br_statement *s = st->statement;
+    for (uint32_t i = 0; i < run->scenario->config.nodes && (s->unplugs || s->freezes); i++) {
         struct br_run_node *node = &run->nodes[i];
-        if (!br_scenario_has(run->scenario, &st->statement->who, run->scenario->config.seed, i))
+        if (!br_scenario_has(run->scenario, &s->who, run->scenario->config.seed, i))
             continue;
-        BR_ASSERT(is_unplugged || node->unplugs > 0);
-        node->unplugs = is_unplugged ? node->unplugs + 1 : node->unplugs - 1;
-        bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
+        if (s->unplugs) {
+            BR_ASSERT(begins || node->unplugs > 0);
+            node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
+            bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
+        } else if (begins) {
+            trouble(run, i);
+            bruit_sim_pause(run->sim, i);
+        } else {
+            relief(run, i);
+            bruit_sim_resume(run->sim, i);
+        }
     }
 }
 
@@ -337,7 +347,7 @@ static void add_rule(struct br_run_statement *st)
     if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &rule, &st->rule) == 0) {
         st->has_rule = true;
         br_run_note_rule(st, &rule);
-        set_unplugged(st, true);
+        set_machines(st, true);
         run->rules++;
         network_changed(run);
     }
@@ -352,7 +362,7 @@ static void remove_rule(struct br_run_statement *st)
         return;
     (void)bruit_sim_rule_remove(run->sim, st->rule);
     st->has_rule = false;
-    set_unplugged(st, false);
+    set_machines(st, false);
     BR_ASSERT(run->rules > 0);
     run->rules--;
     network_changed(run);
@@ -372,6 +382,16 @@ static void set_network(struct br_run *run, const struct bruit_sim_link *inside,
     for (uint32_t from = 0; from < zones; from++)
         for (uint32_t to = 0; to < zones; to++)
             (void)bruit_sim_set_link(run->sim, from, to, from == to ? inside : across);
+}
+
+static void set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy)
+{
+    bruit_time *dead_until = &run->nodes[node].proxy_dead_until;
+    bruit_sim_set_proxy(run->sim, node, proxy);
+    if (proxy == BRUIT_SIM_PROXY_DEAD)
+        *dead_until = BRUIT_NEVER;
+    else if (*dead_until == BRUIT_NEVER)
+        *dead_until = br_run_now(run);
 }
 
 static void change_network(struct br_run_statement *st)
@@ -411,6 +431,10 @@ static void undo(struct br_run_statement *st, uint32_t node)
         bruit_sim_set_bandwidth(run->sim, node, run->scenario->config.bandwidth_up,
                                 run->scenario->config.bandwidth_down);
         break;
+    case BR_ACT_PROXY:
+        if (st->statement->number == BRUIT_SIM_PROXY_DEAD)
+            set_proxy(run, node, BRUIT_SIM_PROXY_RUNS);
+        return;
     default: return;
     }
     relief(run, node);
@@ -499,6 +523,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_CLOCK:
     case BR_ACT_MEMORY:
     case BR_ACT_BANDWIDTH: impair(st, node); break;
+    case BR_ACT_PROXY: set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
     case BR_ACT_RESUME: resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
     case BR_ACT_CLONE: clone(run, node); break;

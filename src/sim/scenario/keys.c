@@ -7,7 +7,7 @@
 
 /* ------------------------------------------------------------------ the engine */
 
-enum kind { TIME, NUMBER32, NUMBER8, SIZE, SIZE32, FLAG, LABEL, DETECTOR, MODE, RULE };
+enum kind { TIME, NUMBER32, NUMBER8, SIZE, SIZE32, FLAG, LABEL, DETECTOR, MODE, RULE, WATCH };
 
 struct key {
     const char *name;
@@ -28,6 +28,7 @@ struct key {
 /* Words that stand for the numbers of an enum, which is an int here. */
 static const char *const detectors[] = {"swim", "heartbeat"};
 static const char *const modes[] = {"push-pull", "push", "pull"};
+static const char *const watches[] = {"off", "on", "fast"};
 static const char *const rules[] = {"phi", "rounds"};
 _Static_assert(sizeof(enum bruit_detector) == sizeof(unsigned), "read and printed as one");
 
@@ -78,6 +79,8 @@ static const struct key keys[] = {
     BEAT_KEY(window, NUMBER32),
     BEAT_KEY(rounds, NUMBER32),
     KEY(retry_interval, TIME),
+    KEY(watch, WATCH),
+    KEY(watch_window, TIME),
 };
 #define KEYS (sizeof keys / sizeof keys[0])
 
@@ -121,6 +124,7 @@ static void read_value(struct br_words *w, struct bruit_config *config, const st
     case DETECTOR: *(unsigned *)at = (unsigned)(br_words_choice(w, "a detector", detectors, 2) % 2); break;
     case MODE: *(unsigned *)at = (unsigned)(br_words_choice(w, "a mode", modes, 3) % 3); break;
     case RULE: *(unsigned *)at = (unsigned)(br_words_choice(w, "a rule", rules, 2) % 2); break;
+    case WATCH: *(unsigned *)at = (unsigned)(br_words_choice(w, "off, on or fast", watches, 3) % 3); break;
     }
 }
 
@@ -146,7 +150,8 @@ void br_scenario_key_copy(struct bruit_config *to, const struct bruit_config *fr
                                    [LABEL] = sizeof to->label,
                                    [DETECTOR] = 4,
                                    [MODE] = 4,
-                                   [RULE] = 4};
+                                   [RULE] = 4,
+                                   [WATCH] = 4};
     const struct key *key = &keys[index];
     memcpy((char *)to + key->offset, (const char *)from + key->offset, sizes[key->kind]);
 }
@@ -206,6 +211,7 @@ bool br_scenario_key(const struct bruit_config *config, size_t index, const char
     case DETECTOR: (void)snprintf(value, value_size, "%s", detectors[*(const unsigned *)at]); break;
     case MODE: (void)snprintf(value, value_size, "%s", modes[*(const unsigned *)at]); break;
     case RULE: (void)snprintf(value, value_size, "%s", rules[*(const unsigned *)at]); break;
+    case WATCH: (void)snprintf(value, value_size, "%s", watches[*(const unsigned *)at]); break;
     }
     return true;
 }

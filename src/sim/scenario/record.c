@@ -178,6 +178,7 @@ void br_recorder_stopped(struct br_recorder *r, uint32_t node, const struct brui
 void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
 {
     uint32_t count = bruit_sim_count(sim);
+    bool watches = br_core_watches(&bruit_sim_engine(sim, r->node)->core);
     put_head(r, BR_RECORD_KNOWN, bruit_sim_clock(sim, r->node));
     put_u32(r, count);
     for (uint32_t i = 0; i < count; i++) {
@@ -190,6 +191,8 @@ void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
         put_bytes(r, alive.addr);
         put_bytes(r, alive.meta);
         put_bytes(r, alive.vsn);
+        if (watches)
+            put_u32(r, core->life);
     }
 }
 

@@ -7,7 +7,7 @@
  *     START      seed u64, bind_port u16, name, address, metadata, label: bytes; modules u32; keys: u8, bytes each;
  *                the other keys of the configuration: a text, one "name value" a line
  *     KNOWN      u32, and for each member: incarnation u32, port u16, carries u8, name, address, metadata,
- *                versions: bytes
+ *                versions: bytes; and life u32, if the recorded node watches
  *     CLOCKS     member u64, event u64: what the disk remembered
  *     INPUT      enum bruit_sim_input_type u8, and its parts (STORED: token u64, error u32; LOADED: three times bytes)
  *     META       bytes          KEY        enum br_secret_how u8, bytes         FORGET     bytes

@@ -211,7 +211,8 @@ static void start(struct replay *p, bruit_time now)
         p->mistake = "the engine does not take its configuration";
 }
 
-static bool meet(struct replay *p, uint32_t *record, uint32_t *incarnation, uint8_t *capabilities)
+static bool meet(struct replay *p, uint32_t *record, uint32_t *incarnation, uint8_t *capabilities,
+                 uint32_t *life)
 {
     struct br_reader *r = &p->reader;
     struct br_alive alive = {.incarnation = br_read_u32(r), .port = br_read_u16(r)};
@@ -220,6 +221,7 @@ static bool meet(struct replay *p, uint32_t *record, uint32_t *incarnation, uint
     alive.addr = get_bytes(r);
     alive.meta = get_bytes(r);
     alive.vsn = get_bytes(r);
+    *life = br_core_watches(&p->engine->core) ? br_read_u32(r) : *capabilities != 0 ? BR_TRAIT_LINKS : 0;
     if (r->failed || !br_alive_is_sane(&alive) || alive.vsn.size != BR_VSN_SIZE ||
         alive.meta.size > BRUIT_META_MAX)
         return false;
@@ -239,21 +241,20 @@ static void know(struct replay *p)
     uint32_t *records = calloc((size_t)count + 1, sizeof *records);
     uint32_t *incarnations = calloc((size_t)count + 1, sizeof *incarnations);
     uint8_t *capabilities = calloc((size_t)count + 1, 1);
-    bool ok = records != NULL && incarnations != NULL && capabilities != NULL;
-    while (ok && met < count && meet(p, &records[met], &incarnations[met], &capabilities[met]))
+    uint32_t *lives = calloc((size_t)count + 1, sizeof *lives);
+    bool ok = records != NULL && incarnations != NULL && capabilities != NULL && lives != NULL;
+    while (ok && met < count && meet(p, &records[met], &incarnations[met], &capabilities[met], &lives[met]))
         met++;
     if (!ok || met < count || br_engine_preload(p->engine, records, incarnations, capabilities, count) != 0)
         p->mistake = "the members known from the beginning cannot be read";
-    for (uint32_t i = 0; p->mistake == NULL && i < count;
-         i++) { /* no scenario watches, so the life follows */
-        uint32_t life = capabilities[i] != 0 ? BR_TRAIT_LINKS : 0;
-        br_engine_preload_lives(p->engine, &records[i], &life, 1);
-    }
+    else
+        br_engine_preload_lives(p->engine, records, lives, count);
     while (met > 0)
         br_roster_drop(p->engine->core.roster, records[--met]);
     free(records);
     free(incarnations);
     free(capabilities);
+    free(lives);
     struct bruit_event event;
     while (bruit_next_event(p->engine, &event))
         ; /* as sim/world/preload.c: it has been so for long */

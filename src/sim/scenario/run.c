@@ -37,6 +37,7 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
     [BR_CHECK_EVENTS] = &br_check_events,
     [BR_CHECK_REUNION] = &br_check_reunion,
     [BR_CHECK_SEPARATION] = &br_check_separation,
+    [BR_CHECK_CRASHES] = &br_check_crashes,
 };
 
 /* ------------------------------------------------------------------ findings */
@@ -105,8 +106,7 @@ bruit_time br_run_calm_since(const struct br_run *run)
 {
     bruit_time since = run->network_well_since;
     for (uint32_t i = 0; i < run->count && since != BRUIT_NEVER; i++)
-        if (run->nodes[i].well_since > since)
-            since = run->nodes[i].well_since;
+        since = br_time_max(since, br_time_max(run->nodes[i].well_since, run->nodes[i].proxy_dead_until));
     return since;
 }
 

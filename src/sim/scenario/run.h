@@ -40,6 +40,7 @@ struct br_run_node {
     bruit_time started;    /* this life */
     bruit_time stopped;    /* BRUIT_NEVER while it runs */
     bruit_time well_since; /* nothing is wrong with it since; BRUIT_NEVER while something is */
+    bruit_time proxy_dead_until; /* 0: its proxy never died; BRUIT_NEVER: it is dead */
     uint32_t troubles;     /* how many things are wrong with it */
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */

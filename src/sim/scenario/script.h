@@ -76,6 +76,7 @@ enum br_verb {
     BR_ACT_WIPE,
     BR_ACT_MEMORY,
     BR_ACT_BANDWIDTH,
+    BR_ACT_PROXY,
     BR_ACT_META,
     BR_ACT_KEY,
     BR_ACT_THROW,
@@ -129,6 +130,7 @@ struct br_statement {
     bool new_addresses;
     bool if_absent; /* PUT, whose `text` is the key (`size` bytes) and then the value */
     bool unplugs;   /* RULE: sends of `who` fail too */
+    bool freezes;   /* RULE: `who` are paused too */
     enum br_join_how join;
     enum br_secret_how key;
     struct bruit_sim_rule rule; /* RULE: all but its sets */
@@ -138,7 +140,7 @@ struct br_statement {
     bruit_time stall;
     int64_t jump; /* CLOCK */
     int32_t drift;
-    uint32_t number; /* state, change bits, record id, drop reason, parts of a million */
+    uint32_t number; /* state, change bits, record id, drop reason, parts of a million, proxy */
     uint64_t size;   /* bytes */
     uint8_t *text;   /* owned; `text_size` bytes */
     size_t text_size;

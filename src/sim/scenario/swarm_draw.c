@@ -68,6 +68,15 @@ static const struct choice engine_choices[] = {
     {"packet_size_max %u\n", {1152, 1400, 8000}, 3},       {"early_sync_budget %u\n", {0, 4096, 32768}, 3},
 };
 
+static void draw_watch(struct draw *d)
+{
+    if (one_in(d, 2))
+        return;
+    say(d, "watch %s\n", one_in(d, 6) ? "fast" : "on");
+    if (one_in(d, 6))
+        say(d, "watch_window %us\n", between(d, 1, 5));
+}
+
 static void draw_engine(struct draw *d)
 {
     static const char *const profiles[] = {"lan", "lan", "lan", "local", "local", "wan"};
@@ -88,6 +97,7 @@ static void draw_engine(struct draw *d)
             say(d, c->format, c->values[below(d, c->count)]);
 #pragma GCC diagnostic pop
         }
+    draw_watch(d);
     if (one_in(d, 4))
         say(d, "stream_pings %s\n", one_in(d, 2) ? "no" : "yes");
     if (one_in(d, 6))
@@ -263,9 +273,22 @@ static void draw_link(struct draw *d)
     say_for(d);
 }
 
+/* Each of these gives some of the signals of a crash, or hides them. */
+static void draw_false_signal(struct draw *d)
+{
+    switch (below(d, 5)) {
+    case 0: say(d, "proxy n%u\n", node(d)); return;
+    case 1: say(d, "proxy n%u dies", node(d)); break;
+    case 2: say(d, "freeze n%u", node(d)); break;
+    default: say(d, "cut refusing of n%u%s", node(d), one_in(d, 2) ? "" : " streams"); break;
+    }
+    say(d, " for %ums\n", one_in(d, 2) ? between(d, 50, 3000) : between(d, 3000, 30000));
+}
+
 static void draw_fault(struct draw *d)
 {
-    switch (below(d, 8)) {
+    switch (below(d, 9)) {
+    case 8: draw_false_signal(d); break;
     case 0:
     case 1:
     case 2: draw_process(d); break;
@@ -309,6 +332,7 @@ static void draw_two_clusters(struct draw *d, uint64_t seed)
     d->nodes = between(d, 3, 8);
     d->timeout = 500;
     say(d, "seed %" PRIu64 "\nnodes %u\n", seed, d->nodes);
+    draw_watch(d);
     draw_network(d);
     uint32_t border = between(d, 2, d->nodes - 1), now = 230000;
     say(d, "begin stopped\nretry_interval %us\n", 5 * between(d, 1, 6));

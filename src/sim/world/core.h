@@ -118,6 +118,7 @@ struct br_sim_node {
     bool is_told;   /* a callback of the program is running */
     bool is_moved;  /* its address is not the one its number says */
     bool is_doomed; /* killed from one of its own callbacks: when that returns */
+    uint8_t proxy;  /* enum bruit_sim_proxy */
     bruit_time due; /* when its engine wants its tick, in true time */
     bruit_time alarm;
     bruit_time busy_until; /* a slow CPU works on something; BRUIT_NEVER: it is idle */

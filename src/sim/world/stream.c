@@ -19,6 +19,7 @@
 #define RETRY_FIRST (200 * BRUIT_MILLISECOND)
 #define GIVE_UP (15 * BRUIT_SECOND)
 #define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
+#define PROXY_DIAL (20 * BRUIT_MILLISECOND) /* until a proxy has found that nobody listens behind it */
 
 /* ---- ends ---- */
 
@@ -58,6 +59,12 @@ static struct br_sim_line *line_new(struct br_sim_node *node, uint64_t number, u
 static void line_free(struct br_sim_node *node, struct br_sim_line *line)
 {
     *line = node->lines[--node->line_count];
+}
+
+/* Does this end speak with a proxy that runs? Rules then apply between the proxy and the peer. */
+static bool ends_at_proxy(const struct br_sim_node *node, const struct br_sim_line *line)
+{
+    return line->is_dialler && br_sim_node(node->sim, line->peer)->proxy == BRUIT_SIM_PROXY_RUNS;
 }
 
 /* ---- sending ---- */
@@ -177,6 +184,8 @@ void br_sim_stream_transmit(struct br_sim_node *node, struct br_sim_packet *pack
         return;
     }
     bool is_stuck = effect.block || effect.lose || node->addr.size == 0;
+    if (is_stuck && packet->kind == BR_SIM_CONNECT && ends_at_proxy(node, line))
+        tell_ourselves(node, line->number, BR_SIM_OPENED, 0, node->shard->now + 1);
     if (!is_stuck && !br_sim_chance(&node->rng, way->loss)) {
         let_go(node, line, packet, &effect);
     } else if (node->shard->now - packet->born >= GIVE_UP) {
@@ -246,45 +255,49 @@ void br_sim_stream_op(struct br_sim_node *node, const struct bruit_stream_op *op
 
 /* ---- what comes ---- */
 
+/* The kernel answers by itself, once. `delay` keeps the order of two answers. */
+static void answer_for_kernel(struct br_sim_node *node, const struct br_sim_packet *packet,
+                              enum br_sim_kind kind, int error, bruit_time delay)
+{
+    struct br_sim_line line = {.number = packet->line, .peer = packet->from};
+    struct br_sim_effect effect;
+    br_sim_effect_of(node, packet->from, BRUIT_SIM_STREAMS, &effect);
+    struct br_sim_packet *answer =
+        effect.block || effect.lose ? NULL : packet_of(node, &line, kind, (struct bruit_bytes){0});
+    if (answer == NULL)
+        return;
+    answer->error = error;
+    bruit_time latency =
+        br_sim_latency(node, packet->from, br_sim_way_of(node->sim, node->index, packet->from));
+    br_sim_launch(node, answer, packet->from,
+                  br_time_max(effect.clog, node->shard->now + latency + effect.delay) + delay);
+}
+
 /* The kernel answers a packet of a connection that is not there with a reset, unless that was one. */
 void br_sim_stream_refuse(struct br_sim_node *node, const struct br_sim_packet *packet)
 {
-    struct br_sim_line line = {.number = packet->line, .peer = packet->from};
     if (packet->kind == BR_SIM_END || packet->kind == BR_SIM_SENT || packet->from == node->index)
         return;
-    if (packet->kind == BR_SIM_CONNECT)
+    if (packet->kind != BR_SIM_CONNECT) {
+        answer_for_kernel(node, packet, BR_SIM_END, BRUIT_ERESET, 0);
+    } else if (node->proxy == BRUIT_SIM_PROXY_RUNS) {
+        answer_for_kernel(node, packet, BR_SIM_OPENED, 0, 0);
+        answer_for_kernel(node, packet, BR_SIM_END, 0, PROXY_DIAL);
+    } else {
         node->shard->stats.streams_refused++;
-    struct br_sim_packet *answer = packet_of(node, &line, BR_SIM_END, (struct bruit_bytes){0});
-    struct br_sim_effect effect = {0};
-    if (answer == NULL)
-        return;
-    answer->error = packet->kind == BR_SIM_CONNECT ? BRUIT_EREFUSED : BRUIT_ERESET;
-    const struct br_sim_way *way = br_sim_way_of(node->sim, node->index, packet->from);
-    if (node->sim->rules != NULL)
-        br_sim_effect_of(node, packet->from, BRUIT_SIM_STREAMS, &effect);
-    if (effect.block || effect.lose)
-        br_sim_packet_free(node->shard, answer);
-    else
-        br_sim_launch(node, answer, packet->from,
-                      br_time_max(effect.clog,
-                                  node->shard->now + br_sim_latency(node, packet->from, way) + effect.delay));
+        answer_for_kernel(node, packet, BR_SIM_END, BRUIT_EREFUSED, 0);
+    }
 }
 
 /* Only members that watch tell an open connection from a silent one, so other worlds are spared the packet. */
 void br_sim_stream_queue(struct br_sim_node *node, const struct br_sim_packet *packet)
 {
-    struct br_sim_line line = {.number = packet->line, .peer = packet->from};
-    struct br_sim_effect effect;
     if (packet->kind != BR_SIM_CONNECT || node->sim->config.engine.watch == BRUIT_WATCH_OFF)
         return;
-    br_sim_effect_of(node, packet->from, BRUIT_SIM_STREAMS, &effect);
-    struct br_sim_packet *answer =
-        effect.block || effect.lose ? NULL : packet_of(node, &line, BR_SIM_OPENED, (struct bruit_bytes){0});
-    bruit_time latency =
-        br_sim_latency(node, packet->from, br_sim_way_of(node->sim, node->index, packet->from));
-    if (answer != NULL)
-        br_sim_launch(node, answer, packet->from,
-                      br_time_max(effect.clog, node->shard->now + latency + effect.delay));
+    if (node->proxy == BRUIT_SIM_PROXY_DEAD)
+        br_sim_stream_refuse(node, packet);
+    else
+        answer_for_kernel(node, packet, BR_SIM_OPENED, 0, 0);
 }
 
 /* The probe and its answer may each be lost. Rules count in our own direction only: the peer probes the other. */
@@ -292,16 +305,20 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
 {
     struct br_sim_line *line = find_line(node, packet->line);
     struct br_sim_effect effect;
-    if (line == NULL || line->stream == 0 || line->is_probe_lost) {
-        if (line != NULL && line->stream != 0)
-            give_up(node, line, BRUIT_ETIMEOUT);
+    if (line == NULL || line->stream == 0) {
+        br_sim_packet_free(node->shard, packet);
+        return;
+    }
+    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    if (line->is_probe_lost || (effect.block && effect.refuse)) {
+        give_up(node, line, line->is_probe_lost ? BRUIT_ETIMEOUT : BRUIT_ERESET);
         br_sim_packet_free(node->shard, packet);
         return;
     }
     uint64_t loss = br_sim_way_of(node->sim, node->index, line->peer)->loss;
-    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
     bool is_unplugged = node->addr.size == 0 || br_sim_node(node->sim, line->peer)->addr.size == 0;
-    line->is_probe_lost = effect.block || effect.lose || is_unplugged || br_sim_chance(&node->rng, 2 * loss);
+    bool is_cut = (effect.block || effect.lose || is_unplugged) && !ends_at_proxy(node, line);
+    line->is_probe_lost = is_cut || br_sim_chance(&node->rng, 2 * loss);
     br_sim_launch(node, packet, node->index, node->shard->now + KEEPALIVE);
 }
 
@@ -310,6 +327,10 @@ static void accept_line(struct br_sim_node *node, const struct br_sim_packet *pa
     struct bruit_sim_input input = {.type = BRUIT_SIM_IN_ACCEPTED, .addr = packet->from_addr};
     uint32_t stream = 0;
     bruit_time now = br_sim_clock_show(&node->clock, node->shard->now);
+    if (node->proxy == BRUIT_SIM_PROXY_DEAD) {
+        br_sim_stream_refuse(node, packet);
+        return;
+    }
     if (bruit_stream_accepted(node->engine, &packet->from_addr, &stream, now) != 0)
         stream = 0;
     input.stream = stream;
@@ -364,26 +385,45 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
     }
 }
 
-void br_sim_streams_reset(struct br_sim_node *node)
+/* ---- processes that end ---- */
+
+static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line)
 {
     struct br_sim_effect effect;
+    if (line->peer == BRUIT_SIM_NOBODY)
+        return;
+    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    struct br_sim_packet *packet =
+        effect.block || effect.lose ? NULL : packet_of(node, line, BR_SIM_END, (struct bruit_bytes){0});
+    if (packet == NULL)
+        return;
+    node->shard->stats.streams_reset++;
+    packet->error = line->is_watched ? 0 : BRUIT_ERESET; /* only an idle connection has no unread bytes */
+    bruit_time at = node->shard->now +
+                    br_sim_latency(node, line->peer, br_sim_way_of(node->sim, node->index, line->peer));
+    br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));
+}
+
+void br_sim_streams_reset(struct br_sim_node *node)
+{
     for (const struct br_sim_packet *packet = node->inbox; packet != NULL; packet = packet->next)
         if (packet->kind == BR_SIM_CONNECT)
             br_sim_stream_refuse(node, packet);
-    for (uint32_t i = 0; i < node->line_count; i++) {
-        const struct br_sim_line *line = &node->lines[i];
-        if (line->peer == BRUIT_SIM_NOBODY)
-            continue;
-        br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
-        struct br_sim_packet *packet =
-            effect.block || effect.lose ? NULL : packet_of(node, line, BR_SIM_END, (struct bruit_bytes){0});
-        if (packet == NULL)
-            continue;
-        node->shard->stats.streams_reset++;
-        packet->error = line->is_watched ? 0 : BRUIT_ERESET; /* only an idle connection has no unread bytes */
-        bruit_time at = node->shard->now +
-                        br_sim_latency(node, line->peer, br_sim_way_of(node->sim, node->index, line->peer));
-        br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));
-    }
+    for (uint32_t i = 0; i < node->line_count; i++)
+        end_at_peer(node, &node->lines[i]);
     node->line_count = 0;
+}
+
+void bruit_sim_set_proxy(struct bruit_sim *sim, uint32_t index, enum bruit_sim_proxy proxy)
+{
+    struct br_sim_node *node = br_sim_node(sim, index);
+    bool dies = proxy == BRUIT_SIM_PROXY_DEAD && node->proxy != BRUIT_SIM_PROXY_DEAD;
+    node->proxy = (uint8_t)proxy;
+    for (uint32_t i = 0; dies && i < node->line_count; i++) {
+        const struct br_sim_line *line = &node->lines[i];
+        if (line->is_dialler)
+            continue;
+        end_at_peer(node, line);
+        tell_ourselves(node, line->number, BR_SIM_END, 0, node->shard->now + 1);
+    }
 }

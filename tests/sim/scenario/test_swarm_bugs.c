@@ -40,6 +40,7 @@ enum bug {
     KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
     JOINS_ONCE,          /* a member that has had company joins no seed */
     TRUSTS_ADDRESSES,    /* a reconnect syncs with any member at the address */
+    TAKES_RESET_FOR_FIN, /* any end of a watch link counts as closed by the kernel */
 };
 
 static enum bug bug;
@@ -173,6 +174,13 @@ int __wrap_br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, c
 {
     return bug == TRUSTS_ADDRESSES ? bruit_host_reconnect(host, addr)
                                    : __real_br_host_reconnect(host, name, addr);
+}
+
+void __real_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
+{
+    __real_br_watch_hint(w, slot, bug == TAKES_RESET_FOR_FIN ? BRUIT_EVIDENCE_CLOSED : evidence, why);
 }
 
 /* ------------------------------------------------------------------ finding and shrinking */
@@ -315,6 +323,12 @@ static void test_separation_finds_reconnects_that_trust_an_address(void **state)
     expect_found(TRUSTS_ADDRESSES, "separation");
 }
 
+static void test_crashes_finds_a_firewall_that_passes_for_a_crash(void **state)
+{
+    (void)state;
+    expect_found(TAKES_RESET_FOR_FIN, "crashes");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +345,7 @@ int main(void)
         cmocka_unit_test_teardown(test_events_finds_joins_that_later_changes_replace, mend),
         cmocka_unit_test_teardown(test_reunion_finds_a_member_that_joins_only_once, mend),
         cmocka_unit_test_teardown(test_separation_finds_reconnects_that_trust_an_address, mend),
+        cmocka_unit_test_teardown(test_crashes_finds_a_firewall_that_passes_for_a_crash, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

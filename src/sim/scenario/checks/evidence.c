@@ -5,6 +5,7 @@
  * ended, or another member said so). If the verdict was its own, it must also contain `suspicion_expired` (then or
  * before, because the message may come back to it) and `suspected`. And some engine must have recorded a failed probe
  * of this member. With heartbeats each engine decides alone, and `heart_silent` is the only evidence needed.
+ * With watching, an own verdict rests on an examination, a roll call, or the new life of the member instead.
  */
 #include "sim/scenario/checks/pairs.h"
 
@@ -19,6 +20,7 @@ struct cell {
     bool by_itself;    /* `declared` names the engine itself */
     bool is_suspected; /* in any life */
     bool is_expired;
+    bool is_examined;
 };
 
 struct evidence {
@@ -67,6 +69,16 @@ static bool is_same(struct bruit_bytes a, struct bruit_bytes b)
     return a.size == b.size && memcmp(a.data, b.data, a.size) == 0;
 }
 
+static void note_examined(struct br_run *run, struct evidence *evidence, uint32_t node,
+                          struct bruit_bytes name)
+{
+    struct cell *cell = cell_of(run, evidence, node, name);
+    if (cell == NULL)
+        return;
+    cell->is_examined = true;
+    evidence->is_probed[bruit_sim_named(run->sim, name)] = true;
+}
+
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
     struct evidence *evidence = state;
@@ -83,6 +95,19 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         uint32_t about = bruit_sim_named(run->sim, fields->node);
         if (about != BRUIT_SIM_NOBODY)
             evidence->is_probed[about] = true;
+    } else if (record->id == br_trace_id_examining) {
+        const struct br_trace_examining *fields = record->fields;
+        note_examined(run, evidence, node, fields->node);
+    } else if (record->id == br_trace_id_roll_call) {
+        const struct br_trace_roll_call *fields = record->fields;
+        for (uint32_t i = 0; i < run->count && 2 * fields->present < fields->total; i++)
+            note_examined(run, evidence, node, bruit_sim_name(run->sim, i));
+    } else if (record->id == br_trace_id_cause) {
+        const struct br_trace_cause *fields = record->fields;
+        uint32_t about = bruit_sim_named(run->sim, fields->node);
+        if (strcmp(fields->cause, "restarted") == 0 && about != BRUIT_SIM_NOBODY &&
+            (bruit_sim_starts(run->sim, about) > 1 || run->nodes[about].is_odd))
+            note_examined(run, evidence, node, fields->node);
     } else if (record->id == br_trace_id_suspected) {
         const struct br_trace_suspected *fields = record->fields;
         if ((cell = cell_of(run, evidence, node, fields->node)) != NULL)
@@ -109,9 +134,10 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     const struct cell *cell = br_pairs_make(evidence->cells, node, told->about);
     if (cell == NULL)
         return;
+    bool needs_suspicion = cell->by_itself && !cell->is_examined;
     const char *missing = cell->declared != now + 1                ? "who declared it"
-                          : cell->by_itself && !cell->is_expired   ? "that its suspicion ended"
-                          : cell->by_itself && !cell->is_suspected ? "that it was suspected"
+                          : needs_suspicion && !cell->is_expired   ? "that its suspicion ended"
+                          : needs_suspicion && !cell->is_suspected ? "that it was suspected"
                           : !evidence->is_probed[told->about] && !run->is_forgeable ? "whose probe failed"
                                                                                     : NULL;
     if (missing != NULL)

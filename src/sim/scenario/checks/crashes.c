@@ -1,0 +1,61 @@
+/*
+ * Crashes: no process that runs is called crashed, whatever the network does.
+ *
+ * Each verdict "crashed" about a node needs a process of that node which has ended, and the accuser must not mean the
+ * life that runs. One case cannot be told from a crash by any observer: the node's proxy has died, so its connections
+ * are closed and refused, and a second fault keeps the node from answering a ping.
+ */
+#include "sim/scenario/run.h"
+
+#include "base/time.h"
+
+#include <string.h>
+
+#define EVIDENCE_LASTS (2 * BRUIT_SECOND)
+
+static bool runs_as(const struct br_run *run, uint32_t node, uint32_t life)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    struct bruit_member self;
+    if (engine == NULL || bruit_member_get(engine, bruit_member_self(engine), &self) != 0)
+        return false;
+    return self.life == life || bruit_sim_starts(run->sim, node) == 1;
+}
+
+static bool is_recent(const struct br_run *run, bruit_time until)
+{
+    return until > br_time_since(EVIDENCE_LASTS, br_run_now(run));
+}
+
+static bool looks_crashed(const struct br_run *run, uint32_t node)
+{
+    bool has_second_fault = is_recent(run, run->network_well_since);
+    for (uint32_t i = 0; i < run->count; i++)
+        has_second_fault |= is_recent(run, run->nodes[i].well_since);
+    return is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault;
+}
+
+static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
+{
+    const struct br_trace_cause *fields = record->fields;
+    struct bruit_member member;
+    (void)state;
+    if (record->id != br_trace_id_cause || strcmp(fields->cause, "crashed") != 0 || run->is_forgeable ||
+        bruit_sim_named(run->sim, fields->from) != node)
+        return;
+    uint32_t about = bruit_sim_named(run->sim, fields->node);
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd ||
+        bruit_member_get(engine, bruit_sim_find(run->sim, node, about), &member) != 0 ||
+        !runs_as(run, about, member.life))
+        return;
+    if (!looks_crashed(run, about))
+        br_run_find(run, &br_check_crashes, "n%u has called n%u crashed, which runs", (unsigned)node,
+                    (unsigned)about);
+}
+
+const struct br_check br_check_crashes = {
+    .name = "crashes",
+    .sentence = "no process that runs is called crashed",
+    .on_trace = on_trace,
+};
