@@ -185,6 +185,10 @@ if(BRUIT_SIM)
     find_package(Threads REQUIRED)
     bruit_layer(sim FOLDERS sim/world LINK br-engine ${CMAKE_THREAD_LIBS_INIT})
 endif()
+if(BRUIT_UV OR BRUIT_SIM OR BRUIT_AGENT)
+    bruit_layer(text FOLDERS text LINK br-codec br-base)
+    target_compile_definitions(br-text PRIVATE _GNU_SOURCE=)
+endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_find(LIBUV libuv1-dev libuv)
     if(CMAKE_SYSTEM_NAME MATCHES "^(Linux|Darwin)$") # macOS and glibc before 2.34 keep res_search() there
@@ -193,12 +197,16 @@ if(BRUIT_UV OR BRUIT_AGENT)
     bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV ${BRUIT_RESOLVER})
     # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
     target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
-    bruit_layer(thread FOLDERS driver/thread LINK br-uv br-abi)
+    # SQLite, like OpenSSL, is loaded at run time.
+    bruit_layer(disk FOLDERS driver/disk LINK br-text br-engine ${CMAKE_DL_LIBS})
+    target_compile_definitions(br-disk PRIVATE _GNU_SOURCE=)
+    if(BRUIT_STATIC)
+        bruit_find(SQLITE libsqlite3-dev sqlite3)
+        set(BRUIT_LIBSQLITE ${SQLITE_LDFLAGS})
+        target_link_libraries(br-disk PUBLIC PkgConfig::SQLITE)
+    endif()
+    bruit_layer(thread FOLDERS driver/thread LINK br-uv br-disk br-abi)
     target_compile_definitions(br-thread PRIVATE _GNU_SOURCE=)
-endif()
-if(BRUIT_SIM OR BRUIT_AGENT)
-    bruit_layer(text FOLDERS text LINK br-codec br-base)
-    target_compile_definitions(br-text PRIVATE _GNU_SOURCE=)
 endif()
 
 # ------------------------------------------------------------------------------------- the libraries to be installed
@@ -277,8 +285,9 @@ if(BRUIT_OPENSSL)
         ${BRUIT_LIBCRYPTO} SHARED_ONLY_LINK br-base)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
-    bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread LINK bruit PkgConfig::LIBUV
-        ${BRUIT_RESOLVER} SHARED_ONLY_LINK br-abi br-codec br-base)
+    bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread disk text
+        LINK bruit PkgConfig::LIBUV ${BRUIT_RESOLVER} ${CMAKE_DL_LIBS} ${BRUIT_LIBSQLITE}
+        SHARED_ONLY_LINK br-abi br-codec br-base)
     target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()
 
@@ -313,11 +322,7 @@ endif()
 
 if(BRUIT_AGENT)
     bruit_find(JANSSON libjansson-dev jansson)
-    bruit_layer(agent FOLDERS agent LINK br-text br-uv br-engine br-cipher PkgConfig::JANSSON)
-    if(BRUIT_STATIC)
-        bruit_find(SQLITE libsqlite3-dev sqlite3)
-        target_link_libraries(br-agent PUBLIC PkgConfig::SQLITE)
-    endif()
+    bruit_layer(agent FOLDERS agent LINK br-text br-uv br-disk br-engine br-cipher PkgConfig::JANSSON)
     bruit_layer(cli FOLDERS cli LINK br-agent)
     add_executable(bruit src/cli/main.c)
     target_link_libraries(bruit PRIVATE bruit-flags br-cli)

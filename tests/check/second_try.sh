@@ -21,7 +21,7 @@ failure='none|0 passed, 1 failed|1'
 expect cli/good realtime 'exit 0' 'none|1 passed, 0 failed|0'
 expect cli/late realtime 'exit 1' 'cli/late|1 passed, 0 failed|0'
 expect engine/virtual unit 'exit 1' "$failure"
-expect agent/disk/sqlite realtime 'exit 1' "$failure"
+expect driver/disk/sqlite realtime 'exit 1' "$failure"
 expect cli/crash realtime 'kill -SEGV $$' "$failure"
 expect cli/caught realtime 'echo "Test failed with exception: Segmentation fault(11)"; exit 1' "$failure"
 expect cli/leak realtime 'echo "ERROR: LeakSanitizer: detected memory leaks"; exit 1' "$failure"

@@ -3,7 +3,7 @@
 
 #ifdef BR_HAS_CURL
 
-#include "agent/config/library.h"
+#include "driver/disk/library.h"
 
 struct br_curl br_curl;
 

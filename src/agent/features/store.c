@@ -1,11 +1,11 @@
 /*
- * The option -data-dir: keeps the state of the engine's modules over a restart (agent/disk/sqlite.h).
+ * The option -data-dir: keeps the state of the engine's modules over a restart (driver/disk/sqlite.h).
  *
  * A thread of the driver writes. It may use only the store, so it posts its log lines to the loop.
  */
 #include "agent/features/list.h"
 
-#include "agent/disk/sqlite.h"
+#include "driver/disk/load.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,6 @@ struct store {
     struct br_agent *agent;
     struct br_sqlite *sqlite; /* NULL without -data-dir */
     bool is_failing; /* the last batch failed; the disk's thread owns this until the driver has closed */
-    size_t loaded, unknown; /* records */
     struct br_job closing;
 };
 
@@ -62,34 +61,8 @@ static int prepare_store(struct br_agent *agent, struct br_engine_setup *setup)
     store->agent = agent;
     setup->uv.store = write_batch;
     setup->uv.store_context = store;
-    return br_sqlite_open(&store->sqlite, agent->options.data_dir, agent->why);
-}
-
-/* Loads one record into its module, or explains in agent->why why not. Records of unknown modules stay untouched. */
-static int load_record(void *context, struct bruit_bytes space, struct bruit_bytes key,
-                       struct bruit_bytes value)
-{
-    struct store *store = context;
-    const char *path = br_sqlite_path(store->sqlite);
-    char *why = store->agent->why;
-    if (!br_bytes_equal(space, br_bytes_text("kv"))) {
-        store->unknown++;
-        return 0;
-    }
-    int error = bruit_kv_load(store->agent->engine, key, value);
-    if (error == 0)
-        store->loaded++;
-    else if (error == BRUIT_EFORMAT)
-        (void)snprintf(why, BR_WHY_MAX,
-                       "the record \"%.200s\" in %.300s is damaged: move the file away, and the other "
-                       "members give back what they have",
-                       BR_ESCAPED(key), path);
-    else if (error == BRUIT_EFULL)
-        (void)snprintf(why, BR_WHY_MAX,
-                       "%.300s holds more than this agent may keep: raise -kv-memory", path);
-    else
-        (void)snprintf(why, BR_WHY_MAX, "%.300s: %s", path, bruit_strerror(error));
-    return error;
+    return br_sqlite_open(&store->sqlite, agent->options.data_dir,
+                          (struct br_sqlite_words){"-data-dir", "agent"}, agent->why);
 }
 
 /* Loads all stored records into the engine, before it runs. */
@@ -98,11 +71,15 @@ static int load_store(struct br_agent *agent)
     struct store *store = br_feature_state(agent, &br_feature_store);
     if (store->sqlite == NULL)
         return 0;
-    int error = br_sqlite_read(store->sqlite, load_record, store, agent->why);
+    struct br_disk_counts counts;
+    int error = br_disk_load(store->sqlite, agent->engine, &counts, agent->why);
+    if (error == BRUIT_EFULL)
+        (void)snprintf(agent->why, BR_WHY_MAX, "%.300s holds more than this agent may keep: raise -kv-memory",
+                       br_sqlite_path(store->sqlite));
     if (error == 0)
-        BR_LOG(agent, INFO, "loaded %zu records from %s", store->loaded, br_sqlite_path(store->sqlite));
-    if (error == 0 && store->unknown > 0)
-        BR_LOG(agent, WARN, "%zu records of unknown modules stay unread", store->unknown);
+        BR_LOG(agent, INFO, "loaded %zu records from %s", counts.loaded, br_sqlite_path(store->sqlite));
+    if (error == 0 && counts.unknown > 0)
+        BR_LOG(agent, WARN, "%zu records of unknown modules stay unread", counts.unknown);
     return error;
 }
 

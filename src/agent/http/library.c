@@ -1,7 +1,7 @@
 /* Loads libmicrohttpd; see library.h. */
 #include "agent/http/library.h"
 
-#include "agent/config/library.h"
+#include "driver/disk/library.h"
 #include "agent/config/why.h"
 
 #define FUNCTION(name)                              \

@@ -22,6 +22,7 @@ struct bruit_thread {
     uv_async_t stop;
     uv_timer_t wall_timer;
     struct bruit_uv *uv;
+    struct br_sqlite *disk;         /* NULL without options.data_dir */
     struct br_thread_call *waiting; /* a list */
     bool has_left;
     uint32_t join_flags;

@@ -129,13 +129,14 @@ struct write {
     struct bruit_bytes key;
     const struct bruit_bytes *value; /* NULL: a delete */
     struct bruit_kv_write how;
+    bool is_awaited;
     uint32_t request;
 };
 
 static int start_write(void *context, struct bruit_engine *engine, bruit_time now)
 {
     struct write *write = context;
-    uint32_t *request = write->how.ack > 1 ? &write->request : NULL;
+    uint32_t *request = write->is_awaited ? &write->request : NULL;
     int error = write->value == NULL
                     ? bruit_kv_delete(engine, write->key, &write->how, request, now)
                     : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
@@ -157,11 +158,12 @@ static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const 
     struct write write = {
         .key = key,
         .value = value,
-        .how = {.struct_size = sizeof write.how, .ack = ack, .ack_timeout = module_timeout(timeout)}};
+        .how = {.struct_size = sizeof write.how, .ack = ack, .ack_timeout = module_timeout(timeout)},
+        .is_awaited = ack > 1 || (thread->disk != NULL && !br_thread_is_current(thread))};
     struct br_thread_call call = {.start = start_write,
                                   .on_event = check_written,
                                   .context = &write,
-                                  .may_wait = ack > 1,
+                                  .may_wait = write.is_awaited,
                                   .timeout = write.how.ack_timeout + EVENT_GRACE};
     return br_thread_call_run(thread, &call);
 }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/serf.h"
+#include "driver/disk/load.h"
 #include "driver/thread/call.h"
 
 #include <signal.h>
@@ -97,6 +98,36 @@ static void configure_modules(struct bruit_engine *engine)
     (void)bruit_owner_configure(engine, bruit_owner_site_of_tags, NULL);
 }
 
+/* Runs on the driver's thread for the disk. The modules report a failure to the program. */
+static int write_to_disk(void *disk, const struct bruit_store_op *ops, size_t count)
+{
+    char why[BR_WHY_MAX];
+    return br_sqlite_write(disk, ops, count, why);
+}
+
+static int open_disk(struct bruit_thread *thread, const struct setup *setup)
+{
+    char why[BR_WHY_MAX];
+    if (setup->options.data_dir == NULL)
+        return 0;
+    int error = br_sqlite_open(&thread->disk, setup->options.data_dir,
+                               (struct br_sqlite_words){"data_dir", "member"}, why);
+    return error == 0 ? 0 : refuse_start(setup, error, why, "");
+}
+
+/* After an error it has begun to close the driver. */
+static int load_disk(struct bruit_thread *thread, const struct setup *setup)
+{
+    char why[BR_WHY_MAX];
+    struct br_disk_counts counts;
+    int error =
+        thread->disk == NULL ? 0 : br_disk_load(thread->disk, bruit_uv_engine(thread->uv), &counts, why);
+    if (error == 0)
+        return 0;
+    bruit_uv_close(thread->uv, NULL, NULL);
+    return refuse_start(setup, error, why, "");
+}
+
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
 {
     struct bruit_uv_options options;
@@ -107,6 +138,8 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
     options.env = &setup->env;
     options.on_event = br_thread_on_event;
     options.context = thread;
+    options.store = thread->disk == NULL ? NULL : write_to_disk;
+    options.store_context = thread->disk;
     if (setup->options.bind != NULL)
         error = resolve_bind(setup, &options.bind);
     if (error == 0)
@@ -154,7 +187,6 @@ static int spawn_thread(struct bruit_thread *thread)
         return status;
     }
     thread->stop.data = thread;
-    set_wall_time(thread->uv);
     /* Neither timers nor signal masks can fail with these arguments. */
     (void)uv_timer_init(&thread->loop, &thread->wall_timer);
     thread->wall_timer.data = thread->uv;
@@ -182,6 +214,10 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
     if (status != 0)
         return refuse_start(setup, BRUIT_EIO, "cannot create an event loop: ", uv_strerror(status));
     int error = open_driver(thread, setup);
+    if (error == 0) {
+        set_wall_time(thread->uv);
+        error = load_disk(thread, setup);
+    }
     if (error == 0)
         status = spawn_thread(thread);
     if (status != 0)
@@ -212,9 +248,12 @@ int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_threa
     thread->context = setup.options.context;
     thread->join_flags = setup.options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
     *out = thread; /* before the first callback, which may read the program's variable */
-    error = start_member(thread, &setup);
+    error = open_disk(thread, &setup);
+    if (error == 0)
+        error = start_member(thread, &setup);
     if (error != 0) {
         *out = NULL;
+        br_sqlite_close(thread->disk);
         free(thread);
     }
     return error;
@@ -229,6 +268,7 @@ void bruit_thread_free(struct bruit_thread *thread)
     int status = uv_thread_join(&thread->id);
     BR_ASSERT(status == 0);
     close_loop(&thread->loop);
+    br_sqlite_close(thread->disk);
     free(thread);
 }
 

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -334,6 +335,25 @@ static void test_a_standard_module_may_be_added_again(void **state)
     bruit_thread_free(member);
 }
 
+static void test_state_on_a_disk_outlives_its_member(void **state)
+{
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", file[64], why[300];
+    struct bruit_thread_options options = {.bind = ANY_PORT, .data_dir = mkdtemp(folder)};
+    struct bruit_thread *member, *second;
+    (void)state;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_put(member, KEY, bruit_text("500"), 1, PATIENCE), 0);
+    assert_int_equal(bruit_thread_start(&second, &options, why, sizeof why), BRUIT_EBUSY);
+    assert_non_null(strstr(why, "in use by another member"));
+    bruit_thread_free(member);
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
+    bruit_thread_free(member);
+    (void)snprintf(file, sizeof file, "%s/state.db", folder);
+    assert_int_equal(unlink(file), 0);
+    assert_int_equal(rmdir(folder), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +363,7 @@ int main(void)
         cmocka_unit_test(test_a_join_returns_with_the_state),
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
+        cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),

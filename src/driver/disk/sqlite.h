@@ -13,24 +13,31 @@
  * Reading returns exactly what was written, or an error. Missing records must not be ignored, because other members
  * would take them for deletes.
  *
- * The library is loaded when a store is opened, so other agents do not need it. Only one thread at a time may use a
+ * The library is loaded when a store is opened, so other members do not need it. Only one thread at a time may use a
  * store.
  */
-#ifndef BR_AGENT_DISK_SQLITE_H
-#define BR_AGENT_DISK_SQLITE_H
+#ifndef BR_DRIVER_DISK_SQLITE_H
+#define BR_DRIVER_DISK_SQLITE_H
 
-#include "text/flags.h"
+#include "text/value.h"
 
 #include <bruit/engine.h>
 
 struct br_sqlite;
 
+/* How error messages name things. Both texts are static. */
+struct br_sqlite_words {
+    const char *option; /* the setting of the directory, such as "-data-dir" */
+    const char *user;   /* what opens the store, such as "agent" */
+};
+
 /*
  * Opens `folder`/state.db; makes the file, and the folder (mode 0700) if only that last part of its path is missing.
  * Returns 0, or with one sentence in `why` that says what to do: BRUIT_ENOSYS without the library; BRUIT_EBUSY when
- * another agent has it; BRUIT_EFORMAT when it is no store of ours, a newer one's, or damaged; BRUIT_EIO for the rest.
+ * another member has it; BRUIT_EFORMAT when it is no store of ours, a newer one's, or damaged; BRUIT_EIO for the rest.
  */
-int br_sqlite_open(struct br_sqlite **out, const char *folder, char why[BR_WHY_MAX]);
+int br_sqlite_open(struct br_sqlite **out, const char *folder, struct br_sqlite_words words,
+                   char why[BR_WHY_MAX]);
 void br_sqlite_close(struct br_sqlite *store); /* NULL is fine */
 
 /* The file, for sentences. */

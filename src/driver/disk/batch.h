@@ -3,8 +3,8 @@
  *
  *     u8 1 for a delete or else 0, u8 size of the space, u16 size of the key, u32 size of the value, and these three
  */
-#ifndef BR_AGENT_DISK_BATCH_H
-#define BR_AGENT_DISK_BATCH_H
+#ifndef BR_DRIVER_DISK_BATCH_H
+#define BR_DRIVER_DISK_BATCH_H
 
 #include "text/blob.h"
 

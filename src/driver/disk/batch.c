@@ -1,5 +1,5 @@
 /* Rows of the log; see batch.h. */
-#include "agent/disk/batch.h"
+#include "driver/disk/batch.h"
 
 #include "base/check.h"
 

@@ -8,8 +8,12 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "agent/disk/sqlite.h"
 #include "base/bytes.h"
+#include "driver/disk/sqlite.h"
+
+/* The compiler refuses a declaration of ours that differs from the real one. */
+#include <sqlite3.h>
+#include "driver/disk/api.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -21,6 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+static const struct br_sqlite_words words = {"-data-dir", "agent"};
 static char folder[64];
 static char why[BR_WHY_MAX];
 
@@ -43,7 +48,7 @@ static int teardown(void **state)
 static struct br_sqlite *open_store(void)
 {
     struct br_sqlite *store;
-    if (br_sqlite_open(&store, folder, why) != 0)
+    if (br_sqlite_open(&store, folder, words, why) != 0)
         fail_msg("%s", why);
     return store;
 }
@@ -188,7 +193,7 @@ static void test_a_reader_may_refuse(void **state)
 static void write_until_killed(int pipe_fd)
 {
     struct br_sqlite *store;
-    if (br_sqlite_open(&store, folder, why) != 0)
+    if (br_sqlite_open(&store, folder, words, why) != 0)
         _exit(1);
     for (uint32_t n = 1;; n++) {
         char keys[BATCH][16];
@@ -300,7 +305,7 @@ static void expect_refusal(const char *path, int error, const char *first, const
 {
     struct br_sqlite *store;
     why[0] = 0;
-    assert_int_equal(br_sqlite_open(&store, path, why), error);
+    assert_int_equal(br_sqlite_open(&store, path, words, why), error);
     assert_null(store);
     if (strstr(why, first) == NULL || strstr(why, second) == NULL)
         fail_msg("\"%s\" does not say \"%s\" and \"%s\"", why, first, second);
@@ -396,7 +401,7 @@ static void test_makes_the_directory(void **state)
     char path[128];
     (void)state;
     (void)snprintf(path, sizeof path, "%s/new", folder);
-    assert_int_equal(br_sqlite_open(&store, path, why), 0);
+    assert_int_equal(br_sqlite_open(&store, path, words, why), 0);
     assert_int_equal(stat(path, &about), 0);
     assert_int_equal(about.st_mode & 0777, 0700);
     assert_int_equal(stat(br_sqlite_path(store), &about), 0);
@@ -426,7 +431,7 @@ static const char *read_damaged(void)
     static char text[65536];
     struct br_sqlite *store;
     text[0] = 0;
-    if (br_sqlite_open(&store, folder, why) != 0)
+    if (br_sqlite_open(&store, folder, words, why) != 0)
         return NULL;
     int error = br_sqlite_read(store, add_record, text, why);
     br_sqlite_close(store);

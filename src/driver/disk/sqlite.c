@@ -1,16 +1,19 @@
 /* The state on disk; see sqlite.h. The facts about SQLite are from its documentation of pragmas and WAL mode. */
-#include "agent/disk/sqlite.h"
+#include "driver/disk/sqlite.h"
 
-#include "agent/config/library.h"
-#include "agent/disk/batch.h"
 #include "base/bytes.h"
 #include "codec/crc32.h"
+#include "driver/disk/api.h"
+#include "driver/disk/batch.h"
+#include "driver/disk/folder.h"
+#include "driver/disk/library.h"
+
+#include <bruit/error.h>
 
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +35,7 @@
 #define DIRECT_SIZE_MIN 65536
 #define DIRECT_VALUE_MIN 1024
 
-/* The functions in use, without "sqlite3_". The library is loaded at run time, so only -data-dir needs it. */
+/* The functions in use, without "sqlite3_". The library is loaded at run time, so only a store needs it. */
 #define FUNCTIONS(X)                                                                               \
     X(open_v2)                                                                                     \
     X(close)                                                                                       \
@@ -41,6 +44,7 @@
         X(column_bytes) X(column_blob) X(errstr)
 
 struct br_sqlite {
+    struct br_sqlite_words words;
     void *handle;
 #define MEMBER(name) __typeof__(sqlite3_##name) *(name);
     FUNCTIONS(MEMBER)
@@ -54,14 +58,14 @@ struct br_sqlite {
 };
 
 static int load_library(struct br_sqlite *store, char *why);
-static int find_folder(const char *folder, char *why);
 static int open_file(struct br_sqlite *store, char *why);
 static bool is_in_place(const struct br_sqlite *store);
 static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count);
 
 /* ------------------------------------------------------------------ opening */
 
-int br_sqlite_open(struct br_sqlite **out, const char *folder, char why[BR_WHY_MAX])
+int br_sqlite_open(struct br_sqlite **out, const char *folder, struct br_sqlite_words words,
+                   char why[BR_WHY_MAX])
 {
     *out = NULL;
     struct br_sqlite *store = calloc(1, sizeof *store);
@@ -69,15 +73,17 @@ int br_sqlite_open(struct br_sqlite **out, const char *folder, char why[BR_WHY_M
         (void)snprintf(why, BR_WHY_MAX, "out of memory");
         return BRUIT_ENOMEM;
     }
+    store->words = words;
     int size = snprintf(store->path, sizeof store->path, "%s/state.db", folder);
     int error = BRUIT_EINVAL;
     if (size < 0 || (size_t)size >= sizeof store->path)
         (void)snprintf(why, BR_WHY_MAX,
-                       "the path of the data directory is too long: name a shorter one with -data-dir");
+                       "the path of the data directory is too long: name a shorter one with %s",
+                       words.option);
     else
         error = load_library(store, why);
     if (error == 0)
-        error = find_folder(folder, why);
+        error = br_folder_prepare(folder, words.option, why);
     if (error == 0)
         error = open_file(store, why);
     if (error != 0) {
@@ -137,75 +143,31 @@ static int load_library(struct br_sqlite *store, char *why)
         store->handle = NULL;
     }
     (void)snprintf(why, BR_WHY_MAX,
-                   "-data-dir needs SQLite's library, which was not found: install it (on Debian and Ubuntu: "
-                   "apt-get install libsqlite3-0), or run without -data-dir and keep the state in memory");
+                   "%s needs SQLite's library, which was not found: install it (on Debian and Ubuntu: "
+                   "apt-get install libsqlite3-0), or run without %s and keep the state in memory",
+                   store->words.option, store->words.option);
     return BRUIT_ENOSYS;
 }
 #endif
-
-/* ------------------------------------------------------------------ the folder */
-
-static int sync_path(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    int status = fsync(fd);
-    (void)close(fd);
-    return status;
-}
-
-/* Syncs the parent too, so that the new directory survives a crash. */
-static int sync_parent(const char *folder)
-{
-    char parent[PATH_MAX];
-    (void)snprintf(parent, sizeof parent, "%s/..", folder); /* cut: it cannot be opened, and that is told */
-    return sync_path(parent);
-}
-
-static int find_folder(const char *folder, char *why)
-{
-    if (mkdir(folder, 0700) == 0 ? sync_parent(folder) != 0 : errno != EEXIST) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "the data directory %.300s cannot be created: %s: create it for this user, or choose another with "
-            "-data-dir",
-            folder, strerror(errno));
-        return BRUIT_EIO;
-    }
-    struct stat about;
-    if (stat(folder, &about) == 0 && !S_ISDIR(about.st_mode)) {
-        (void)snprintf(why, BR_WHY_MAX, "%.300s is a file: -data-dir wants the name of a directory", folder);
-        return BRUIT_EIO;
-    }
-    if (access(folder, R_OK | W_OK | X_OK) == 0)
-        return 0;
-    (void)snprintf(
-        why, BR_WHY_MAX,
-        "the data directory %.300s cannot be written: %s: give it to this user, or name another with "
-        "-data-dir",
-        folder, strerror(errno));
-    return BRUIT_EIO;
-}
 
 /* ------------------------------------------------------------------ the file */
 
 /* What SQLite says, as a sentence of ours with what to do. */
 static int explain_error(const struct br_sqlite *store, int code, char *why)
 {
-    const char *path = store->path;
+    const char *path = store->path, *option = store->words.option, *user = store->words.user;
     switch (code & 0xff) { /* above are details */
     case SQLITE_BUSY:
         (void)snprintf(
             why, BR_WHY_MAX,
-            "%.300s is in use by another agent: end that one, or give each agent a data directory of its own",
-            path);
+            "%.300s is in use by another %s: end that one, or give each %s a data directory of its own", path,
+            user, user);
         return BRUIT_EBUSY;
     case SQLITE_NOTADB:
         (void)snprintf(
             why, BR_WHY_MAX,
-            "%.300s is not a state file of bruit: move it away, or choose another directory with -data-dir",
-            path);
+            "%.300s is not a state file of bruit: move it away, or choose another directory with %s", path,
+            option);
         return BRUIT_EFORMAT;
     case SQLITE_CORRUPT:
         (void)snprintf(why, BR_WHY_MAX,
@@ -220,9 +182,8 @@ static int explain_error(const struct br_sqlite *store, int code, char *why)
     case SQLITE_CANTOPEN:
         (void)snprintf(
             why, BR_WHY_MAX,
-            "%.300s cannot be written: give it and its directory to this user, or name another directory with "
-            "-data-dir",
-            path);
+            "%.300s cannot be written: give it and its directory to this user, or name another directory with %s",
+            path, option);
         return BRUIT_EIO;
     default:
         (void)snprintf(why, BR_WHY_MAX, "%.300s: %.100s: look at its disk", path, store->errstr(code));
@@ -267,8 +228,8 @@ static int check_owner(struct br_sqlite *store, int *format, char *why)
     (void)snprintf(
         why, BR_WHY_MAX,
         "%.300s has format %d, and this bruit knows 1 to %d: run the one that wrote it, or name another directory "
-        "with -data-dir",
-        store->path, *format, FORMAT);
+        "with %s",
+        store->path, *format, FORMAT, store->words.option);
     return BRUIT_EFORMAT;
 }
 
@@ -298,7 +259,7 @@ static int copy_database(struct br_sqlite *store, const char *path)
     if (code == SQLITE_OK)
         code = store->step(statement);
     (void)store->finalize(statement); /* says the same as the step */
-    return code != SQLITE_DONE ? code : sync_path(path) == 0 ? SQLITE_OK : SQLITE_IOERR;
+    return code != SQLITE_DONE ? code : br_folder_sync(path) == 0 ? SQLITE_OK : SQLITE_IOERR;
 }
 
 /*
@@ -313,7 +274,7 @@ static int migrate_file(struct br_sqlite *store)
     (void)snprintf(folder, sizeof folder, "%s", store->path);
     strrchr(folder, '/')[1] = 0;
     int code = copy_database(store, unfinished);
-    if (code == SQLITE_OK && (rename(unfinished, copy) != 0 || sync_path(folder) != 0))
+    if (code == SQLITE_OK && (rename(unfinished, copy) != 0 || br_folder_sync(folder) != 0))
         code = SQLITE_IOERR;
     if (code != SQLITE_OK) {
         (void)unlink(unfinished);
@@ -368,7 +329,7 @@ static int prepare_writes(struct br_sqlite *store)
 }
 
 /*
- * The order matters: exclusive locking before the first look, so that no other agent comes between; and the look
+ * The order matters: exclusive locking before the first look, so that no other process comes between; and the look
  * before anything is changed, so that somebody else's file stays as it is. A cache of 1 MiB, since we read once.
  */
 static int open_file(struct br_sqlite *store, char *why)
@@ -596,9 +557,9 @@ int br_sqlite_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     if (!is_in_place(store)) {
         (void)snprintf(
             why, BR_WHY_MAX,
-            "%.300s was moved away or deleted while this agent uses it: restart the agent, and the other "
+            "%.300s was moved away or deleted while this %s uses it: restart the %s, and the other "
             "members give back what they have",
-            store->path);
+            store->path, store->words.user, store->words.user);
         return BRUIT_EIO;
     }
     int code = write_transaction(store, ops, count);

@@ -1,6 +1,6 @@
 /* Finds the functions of a library that is loaded only when the configuration needs it. */
-#ifndef BR_AGENT_CONFIG_LIBRARY_H
-#define BR_AGENT_CONFIG_LIBRARY_H
+#ifndef BR_DRIVER_DISK_LIBRARY_H
+#define BR_DRIVER_DISK_LIBRARY_H
 
 #include <dlfcn.h>
 #include <stdbool.h>

@@ -1,0 +1,59 @@
+/* Loads the stored records; see load.h. */
+#include "driver/disk/load.h"
+
+#include "base/text.h"
+
+#include <bruit/error.h>
+#include <bruit/kv.h>
+
+#include <stdio.h>
+
+struct disk_load {
+    const char *path;
+    struct bruit_engine *engine;
+    struct br_disk_counts *counts;
+    char *why;
+};
+
+static void explain_damage(const struct disk_load *load, struct bruit_bytes key)
+{
+    char shown[200];
+    struct br_text text;
+    br_text_init(&text, shown, sizeof shown);
+    br_text_escaped(&text, key);
+    (void)br_text_end(&text); /* may be cut */
+    (void)snprintf(
+        load->why, BR_WHY_MAX,
+        "the record \"%s\" in %.300s is damaged: move the file away, and the other members give back "
+        "what they have",
+        shown, load->path);
+}
+
+static int load_record(void *context, struct bruit_bytes space, struct bruit_bytes key,
+                       struct bruit_bytes value)
+{
+    const struct disk_load *load = context;
+    if (!br_bytes_equal(space, br_bytes_text("kv"))) {
+        load->counts->unknown++;
+        return 0;
+    }
+    int error = bruit_kv_load(load->engine, key, value);
+    if (error == 0)
+        load->counts->loaded++;
+    else if (error == BRUIT_EFORMAT)
+        explain_damage(load, key);
+    else if (error == BRUIT_EFULL)
+        (void)snprintf(load->why, BR_WHY_MAX, "%.300s holds more than the limits of the store allow",
+                       load->path);
+    else
+        (void)snprintf(load->why, BR_WHY_MAX, "%.300s: %s", load->path, bruit_strerror(error));
+    return error;
+}
+
+int br_disk_load(struct br_sqlite *store, struct bruit_engine *engine, struct br_disk_counts *counts,
+                 char why[BR_WHY_MAX])
+{
+    *counts = (struct br_disk_counts){0};
+    return br_sqlite_read(store, load_record, &(struct disk_load){br_sqlite_path(store), engine, counts, why},
+                          why);
+}
