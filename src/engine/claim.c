@@ -14,6 +14,7 @@
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "engine/veto.h"
+#include "member/cause.h"
 #include "member/transition.h"
 
 /* ---- who belongs ---- */
@@ -521,13 +522,12 @@ static void set_cause(struct bruit_engine *engine, uint32_t slot, const struct b
     if (dead->cause != 0)
         core->view.cause[slot] = dead->cause;
     uint8_t cause = core->view.cause[slot];
-    if (br_cause_kind(cause) == BRUIT_CAUSE_NONE)
-        return;
-    uint32_t evidence = br_cause_evidence(cause);
-    BR_TRACE(&core->tracer, cause, .node = dead->node, .cause = bruit_cause_text(br_cause_kind(cause)),
-             .from = dead->from, .closed = evidence & BRUIT_EVIDENCE_CLOSED,
-             .refused = evidence & BRUIT_EVIDENCE_REFUSED, .no_port = evidence & BRUIT_EVIDENCE_NO_PORT,
-             .witnessed = evidence & BRUIT_EVIDENCE_WITNESSED);
+    enum bruit_cause kind = br_cause_kind(cause);
+    char text[BR_EVIDENCE_TEXT_MAX];
+    if (kind != BRUIT_CAUSE_NONE)
+        BR_TRACE(&core->tracer, cause, .node = dead->node, .cause = bruit_cause_text(kind),
+                 .from = dead->from,
+                 .evidence = br_bytes_string(br_evidence_format(kind, br_cause_evidence(cause), text)));
 }
 
 static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead,

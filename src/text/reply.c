@@ -139,3 +139,9 @@ struct br_replies br_replies_sort(struct br_replies list, const char *key, const
         qsort(list.items, list.count, sizeof list.items[0], compare_keys);
     return list;
 }
+
+struct br_replies br_reply_optional_list(struct br_reply reply, const char *key)
+{
+    return br_reply_type(reply, key) == BR_MP_INVALID ? (struct br_replies){.count = 0}
+                                                      : br_reply_list(reply, key);
+}

@@ -3,6 +3,7 @@
 
 #include "agent/doctor/diagnosis.h"
 #include "codec/addr.h"
+#include "member/cause.h"
 
 #include <stdlib.h>
 
@@ -41,6 +42,11 @@ static void write_member_state(struct br_json *json, const struct br_agent *agen
     bool is_suspect = entry->status == BRUIT_STATUS_ALIVE && member.state == BRUIT_SUSPECT;
     bruit_time now = br_agent_now(agent), age = now > member.since ? now - member.since : 0;
     br_json_string(json, "Status", is_suspect ? "suspect" : bruit_status_text(entry->status));
+    if (entry->status == BRUIT_STATUS_FAILED && entry->cause != BRUIT_CAUSE_NONE) {
+        char text[BR_EVIDENCE_TEXT_MAX];
+        br_json_string(json, "Cause", bruit_cause_text(entry->cause));
+        br_json_string(json, "Evidence", br_evidence_format(entry->cause, entry->evidence, text));
+    }
     br_json_uint(json, "Since", br_recorder_now() - age / BRUIT_MILLISECOND);
     br_json_uint(json, "Incarnation", member.incarnation);
     br_json_string(json, "Addr", format_address(entry, (char[BRUIT_ADDR_TEXT_MAX]){0}));
@@ -84,8 +90,8 @@ void br_api_serve_distances(struct br_http_request *request)
     }
 }
 
-/* Gives the diagnosis the members, and reports the failed ones. Returns false without memory. */
-static bool diagnose_members(struct br_diagnosis *diagnosis, const struct br_agent *agent)
+/* Returns false without memory. */
+static bool list_peers(struct br_diagnosis *diagnosis, const struct br_agent *agent)
 {
     struct bruit_status_member member;
     size_t count = 0, capacity = bruit_status_count(agent->engine);
@@ -99,14 +105,16 @@ static bool diagnose_members(struct br_diagnosis *diagnosis, const struct br_age
     br_diagnosis_set_peers(diagnosis, peers, count);
     diagnosis->self = br_diagnosis_find_peer(diagnosis, br_agent_self(agent).name);
     diagnosis->is_isolated = bruit_member_alive_count(agent->engine) <= 1;
-    if (diagnosis->self == NULL)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        if (br_doctor_peer_is(&peers[i], "failed"))
-            br_diagnosis_add_peer(diagnosis, BR_FAULT_FAILED, &peers[i]);
+    return diagnosis->self != NULL;
+}
+
+static void diagnose_failures(struct br_diagnosis *diagnosis)
+{
+    for (size_t i = 0; i < diagnosis->peer_count; i++)
+        if (br_doctor_peer_is(&diagnosis->peers[i], "failed"))
+            br_diagnosis_add_peer(diagnosis, BR_FAULT_FAILED, &diagnosis->peers[i]);
     if (diagnosis->is_isolated && diagnosis->findings[BR_FAULT_FAILED].count > 1)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_CUT_OFF, diagnosis->self);
-    return true;
 }
 
 /* Applies a rule to the answer of a command. Returns false without memory. */
@@ -128,11 +136,11 @@ void br_api_serve_doctor(struct br_http_request *request)
 {
     struct br_diagnosis diagnosis = {.peers = NULL};
     struct br_agent *agent = request->agent;
-    if (diagnose_members(&diagnosis, agent) &&
-        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_join) &&
+    if (list_peers(&diagnosis, agent) && diagnose_answer(&diagnosis, agent, "stats", br_diagnose_join) &&
         diagnose_answer(&diagnosis, agent, "stats", br_diagnose_network) &&
         diagnose_answer(&diagnosis, agent, "why", br_diagnose_history) &&
         diagnose_answer(&diagnosis, agent, "kv-stat", br_diagnose_store)) {
+        diagnose_failures(&diagnosis);
         br_json_object(&request->json, NULL);
         br_diagnosis_conclude(&diagnosis, &request->json);
     } else {

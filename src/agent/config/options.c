@@ -42,6 +42,10 @@ static const struct br_option table[] = {
     FLAG("broadcast-timeout", BR_FLAG_SIGNED_DURATION, broadcast_timeout, "5s", "5s", "broadcast_timeout",
          "How long a leave, a force-leave or a change of tags may wait until the others have been "
          "told."),
+    FLAG(
+        "coalesce-period", BR_FLAG_DURATION, coalesce_period, "3s", "3s", "coalesce_period",
+        "Handlers and RPC streams get events together: this long after the first, or a third of it after the "
+        "latest. With 0s they get each at once."),
     FLAG("config-dir", BR_FLAG_LIST, config_paths, "path", NULL, NULL,
          "The same as -config-file. Of a directory, all *.json files are read in the order of their "
          "names, and the *.hcl files that are not another program's."),
@@ -179,10 +183,9 @@ static const struct br_option table[] = {
         "watch", BR_FLAG_TEXT, watch, "on|fast|off", "on", "watch",
         "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "
         "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it."),
-    FLAG(
-        "watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
-        "How long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
-        "300ms with -watch=fast."),
+    FLAG("watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
+         "How long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
+         "300ms with -watch=fast."),
     KEY("check_deregister_interval_min", BR_FLAG_DURATION, check_deregister_interval_min, "1m",
         "A shorter deregister_critical_service_after counts as this long."),
     KEY("check_update_interval", BR_FLAG_DURATION, check_update_interval, "5m",

@@ -57,7 +57,7 @@ struct br_options {
     struct br_values node_meta, dns_service_ttl; /* name=value */
     int64_t dns_a_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
     const char *service_grace; /* a duration, or NULL */
-    bruit_time watch_window;
+    bruit_time watch_window, coalesce_period;
     bruit_time dns_node_ttl, dns_recursor_timeout, check_update_interval, check_deregister_interval_min;
     bool dns_only_passing, enable_script_checks, enable_local_script_checks;
 

@@ -63,7 +63,8 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 {
     BR_ASSERT(peer != NULL);
     if ((peer->faults & 1u << fault) == 0)
-        br_diagnosis_add(diagnosis, fault, "%.*s (%s)", BR_PRINT_BYTES(peer->name), peer->address);
+        br_diagnosis_add(diagnosis, fault, "%.*s (%s%s)", BR_PRINT_BYTES(peer->name), peer->address,
+                         fault == BR_FAULT_FAILED ? peer->cause : "");
     peer->faults |= 1u << fault;
 }
 
@@ -100,8 +101,8 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
  */
 static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
 {
-    static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_SILENT,
-                                             BR_FAULT_FAILED};
+    static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_MINORITY,
+                                             BR_FAULT_SILENT, BR_FAULT_FAILED};
     if (!diagnosis->is_isolated || !diagnosis->has_unreadable_input)
         return;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {
@@ -115,6 +116,8 @@ static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
     diagnose_missed_key_change(diagnosis);
+    if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
+        diagnosis->findings[BR_FAULT_MINORITY].count = 0;
     br_json_bool(json, "healthy", br_diagnosis_count(diagnosis) == 0);
     br_json_array(json, "findings");
     for (int i = 0; i < BR_FAULT_COUNT; i++) {

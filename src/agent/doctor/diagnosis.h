@@ -17,12 +17,14 @@ enum br_fault {
     BR_FAULT_ALONE,
     BR_FAULT_OWN_ADDRESS,
     BR_FAULT_CUT_OFF,
+    BR_FAULT_MINORITY,
     BR_FAULT_NO_UDP_HERE,
     BR_FAULT_ADDRESS,
     BR_FAULT_NO_UDP,
     BR_FAULT_SILENT,
     BR_FAULT_ONE_WAY_OUT,
     BR_FAULT_ONE_WAY_IN,
+    BR_FAULT_NO_LINK,
     BR_FAULT_MTU,
     BR_FAULT_NAMES,
     BR_FAULT_DISK,
@@ -49,6 +51,7 @@ extern const struct br_fault_text br_faults[BR_FAULT_COUNT];
 struct br_doctor_peer {
     struct bruit_bytes name, status; /* borrowed */
     char address[BRUIT_ADDR_TEXT_MAX];
+    char cause[160]; /* of its failure, with the evidence; or empty */
     uint32_t faults; /* one bit for each fault that was reported for it */
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;

@@ -44,6 +44,14 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_CUT_OFF] = {"cut-off", "no other member answers this agent at all",
                           "The network of this host is down or blocked, or all other agents are stopped.",
                           "Check the network of this host, and run `bruit doctor` on another one."},
+    [BR_FAULT_MINORITY] =
+        {"minority", "this agent is cut off from most of the cluster",
+         "The other members may be well. This agent answers with the instances that it reaches, or with an error.",
+         "Check the network between the two sides. If the others are gone for good, run `bruit force-leave NAME`."},
+    [BR_FAULT_NO_LINK] =
+        {"no-link", "it is alive, but TCP connections from this agent to it fail",
+         "This agent cannot watch it, so its crash may be known late. Syncs and large messages fail too.",
+         "Allow TCP as well as UDP on the gossip port, and check a proxy in front of it."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
          "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; "

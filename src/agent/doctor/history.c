@@ -8,6 +8,9 @@
 
 #include <bruit/stats.h>
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define CONFLICT_MS 60000
 #define STRANGER_MS 130000
 #define FAILURE_MS 180000
@@ -46,10 +49,40 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STARVED, peer);
 }
 
+static void note_causes(struct br_diagnosis *diagnosis, struct br_replies failures)
+{
+    for (size_t i = 0; i < failures.count; i++) {
+        struct br_reply failure = failures.items[i];
+        struct br_doctor_peer *peer = br_diagnosis_find_peer(diagnosis, br_reply_text(failure, "Name"));
+        struct bruit_bytes cause = br_reply_text(failure, "Cause"),
+                           evidence = br_reply_text(failure, "Evidence");
+        if (peer != NULL && cause.size > 0)
+            (void)snprintf(peer->cause, sizeof peer->cause, "; %.*s: %.*s", BR_PRINT_BYTES(cause),
+                           BR_PRINT_BYTES(evidence));
+    }
+}
+
+static void diagnose_watching(struct br_diagnosis *diagnosis, struct br_reply why)
+{
+    struct br_replies unwatched = br_reply_optional_list(why, "Unwatched");
+    struct br_reply reach = br_reply_field(why, "Reach");
+    for (size_t i = 0; i < unwatched.count; i++) {
+        struct br_doctor_peer *peer =
+            br_diagnosis_find_peer(diagnosis, br_reply_text(unwatched.items[i], "Name"));
+        if (peer != NULL)
+            br_diagnosis_add_peer(diagnosis, BR_FAULT_NO_LINK, peer);
+    }
+    if (br_reply_bool(reach, "CutOff"))
+        br_diagnosis_add(diagnosis, BR_FAULT_MINORITY, "%" PRIu64 " of %" PRIu64 " members are within reach",
+                         br_reply_uint(reach, "Reached"), br_reply_uint(reach, "Total"));
+}
+
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why)
 {
     struct br_replies lines = br_reply_list(why, "Lines");
     uint64_t now_ms = br_reply_uint(why, "Now"), last_stall_ms = 0;
     for (size_t i = 0; i < lines.count; i++)
         evaluate_line(diagnosis, lines.items[i], now_ms, &last_stall_ms);
+    note_causes(diagnosis, br_reply_optional_list(why, "Failures"));
+    diagnose_watching(diagnosis, why);
 }

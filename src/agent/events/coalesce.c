@@ -8,6 +8,8 @@
  *                             address or other tags is no repetition
  *     update                  unless the member has left or failed in this window
  *     reap                    unless the member has joined again
+ *
+ * A join does not hide the end of an earlier process: that failure is delivered at once, and the join follows.
  */
 #include "agent/events/coalesce.h"
 
@@ -39,12 +41,15 @@ void br_coalesce_window_extend(struct br_coalesce_window *window, bruit_time now
 {
     if (window->deadline == BRUIT_NEVER)
         window->opened = now;
-    window->deadline = br_time_min(window->opened + BR_COALESCE_PERIOD, now + BR_COALESCE_QUIET);
+    window->deadline =
+        br_time_min(br_time_add(window->opened, window->period), br_time_add(now, window->period / 3));
 }
 
-void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_deliver_fn deliver, void *context)
+void br_coalescer_init(struct br_coalescer *c, uint64_t seed, bruit_time period, br_deliver_fn deliver,
+                       void *context)
 {
-    *c = (struct br_coalescer){.deliver = deliver, .context = context, .window.deadline = BRUIT_NEVER};
+    *c = (struct br_coalescer){
+        .deliver = deliver, .context = context, .window = {.period = period, .deadline = BRUIT_NEVER}};
     br_alloc_init(&c->alloc, NULL, 0);
     br_table_init(&c->table, &c->alloc);
     br_store_u64(c->hash_key, seed);
@@ -109,10 +114,19 @@ static void remove_entry(struct br_coalescer *c, uint32_t index)
     c->entries[index] = c->entries[--c->count];
 }
 
+static bool has_pending_crash(const struct br_coalesce_entry *entry)
+{
+    return entry != NULL &&
+           (entry->changes & (BRUIT_MEMBER_FAILED | BRUIT_MEMBER_REAP)) == BRUIT_MEMBER_FAILED &&
+           (entry->pending->cause == BRUIT_CAUSE_CRASHED || entry->pending->cause == BRUIT_CAUSE_RESTARTED);
+}
+
 int br_coalescer_add(struct br_coalescer *c, enum bruit_status_change change,
                      const struct bruit_status_member *member, bruit_time now)
 {
     struct br_coalesce_entry *entry = find_or_add_entry(c, member->name);
+    if (change == BRUIT_MEMBER_JOIN && has_pending_crash(entry))
+        br_coalescer_flush(c);
     struct bruit_status_member *copy = entry == NULL ? NULL : malloc(sizeof *copy + member->meta.size);
     if (copy == NULL)
         return BRUIT_ENOMEM;

@@ -1,8 +1,8 @@
 /*
  * Coalesces events before streams and handlers receive them (docs/internals/wire/serf.md section 11).
  *
- * Events are collected until 3 s after the first or 1 s after the latest. There is no clock and no timer here: the
- * caller passes the time, and flushes at the deadline. Member events and user events have a coalescer each.
+ * Events are collected for a period after the first, or a third of it after the latest. There is no clock and no timer
+ * here: the caller passes the time, and flushes at the deadline. Member events and user events have a coalescer each.
  */
 #ifndef BR_AGENT_EVENTS_COALESCE_H
 #define BR_AGENT_EVENTS_COALESCE_H
@@ -10,15 +10,12 @@
 #include "agent/core/event.h"
 #include "base/table.h"
 
-/* Serf's agent has these two built in. */
-#define BR_COALESCE_PERIOD (3 * BRUIT_SECOND)
-#define BR_COALESCE_QUIET (1 * BRUIT_SECOND)
-
 /* Maximum number of pending user events. One more flushes them early. */
 #define BR_COALESCE_USER_MAX 256
 
 /* The time in which a coalescer collects events. */
 struct br_coalesce_window {
+    bruit_time period;
     bruit_time opened;
     bruit_time deadline; /* when the flush is due; BRUIT_NEVER while no event is pending */
 };
@@ -39,7 +36,8 @@ struct br_coalescer {
 };
 
 /* `seed` keys the hash table, because peers choose the names. */
-void br_coalescer_init(struct br_coalescer *c, uint64_t seed, br_deliver_fn deliver, void *context);
+void br_coalescer_init(struct br_coalescer *c, uint64_t seed, bruit_time period, br_deliver_fn deliver,
+                       void *context);
 
 /* Frees the coalescer and drops its pending events. */
 void br_coalescer_fini(struct br_coalescer *c);
@@ -60,7 +58,8 @@ struct br_user_coalescer {
     uint32_t count;
 };
 
-void br_user_coalescer_init(struct br_user_coalescer *c, br_deliver_fn deliver, void *context);
+void br_user_coalescer_init(struct br_user_coalescer *c, bruit_time period, br_deliver_fn deliver,
+                            void *context);
 
 /* Adds a copy of `event`. Returns 0, or BRUIT_ENOMEM: the caller should then deliver the event itself. */
 int br_user_coalescer_add(struct br_user_coalescer *c, const struct bruit_user_event *event, bruit_time now);

@@ -6,9 +6,11 @@
 
 #include <stdlib.h>
 
-void br_user_coalescer_init(struct br_user_coalescer *c, br_deliver_fn deliver, void *context)
+void br_user_coalescer_init(struct br_user_coalescer *c, bruit_time period, br_deliver_fn deliver,
+                            void *context)
 {
-    *c = (struct br_user_coalescer){.deliver = deliver, .context = context, .window.deadline = BRUIT_NEVER};
+    *c = (struct br_user_coalescer){
+        .deliver = deliver, .context = context, .window = {.period = period, .deadline = BRUIT_NEVER}};
 }
 
 /* Copies an event with its name and payload into one allocation. Returns NULL without memory. */

@@ -74,7 +74,8 @@ static void route_event(struct br_agent *agent, const struct bruit_event *event)
         deliver_event(agent, BR_QUERY_EVENT(&query));
     }
     if (events->members.pending_count > 0 || events->users.count > 0)
-        br_agent_ensure_timer(agent, &events->flush_timer, on_flush_timer, BR_COALESCE_QUIET);
+        br_agent_ensure_timer(agent, &events->flush_timer, on_flush_timer,
+                              agent->options.coalesce_period / 3);
 }
 
 /* Answers the throttled senders once no event is held, or after their time: the engine sends a held event in any
@@ -119,8 +120,8 @@ static int open_events(struct br_agent *agent)
 {
     struct events *events = br_feature_state(agent, &br_feature_events);
     struct bruit_event_options options;
-    br_coalescer_init(&events->members, uv_hrtime(), deliver_event, agent);
-    br_user_coalescer_init(&events->users, deliver_event, agent);
+    br_coalescer_init(&events->members, uv_hrtime(), agent->options.coalesce_period, deliver_event, agent);
+    br_user_coalescer_init(&events->users, agent->options.coalesce_period, deliver_event, agent);
     bruit_event_options_default(&options);
     options.size_limit = br_clamp_size_limit(agent->options.user_event_size_limit);
     (void)bruit_event_configure(agent->engine, &options); /* the options have been checked */

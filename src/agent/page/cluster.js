@@ -3,7 +3,7 @@ import { cached, fetchJson, follow, outdate } from "./agent.js";
 
 /** @typedef {{ID: string, Name: string, Health: string}} Instance */
 /** @typedef {{Name: string, Status: string, Addr: string, Since: number, Incarnation: number,
- *             Tags: Record<string, string>, Services: Instance[]}} Member */
+ *             Cause?: string, Evidence?: string, Tags: Record<string, string>, Services: Instance[]}} Member */
 /** @typedef {{About: string, Kind: string, Text: string, Time: number}} Line */
 /** @typedef {{time: number, state: string, member?: string, title: string, detail?: string, line?: Line}} Entry */
 /** @typedef {{name: string, states: string[], health: string}} Service */
@@ -31,6 +31,15 @@ const KINDS = {
   suspicion_expired: ["failed", "did not refute in time"],
   heart_silent: ["failed", "sends no heartbeat"],
   declared: ["failed", "was declared dead"],
+  examining: ["suspect", "is examined"],
+  evidence: ["suspect", "shows a sign of failure"],
+  witness: ["suspect", "was examined by a witness"],
+  examined: ["note", "was examined"],
+  cause: ["failed", "was judged by the evidence"],
+  roll_call: ["warning", "called the roll"],
+  cut_off: ["failed", "is cut off"],
+  cut_ended: ["alive", "is no longer cut off"],
+  patience: ["warning", "asks its watchers for more time"],
   gone: ["left", "said goodbye"],
   reborn: ["alive", "restarted"],
   stalled: ["warning", "was stalled"],

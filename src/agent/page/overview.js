@@ -7,7 +7,7 @@ import { badge, card, heading, legend, link, note, number, plural, roundTrip, se
   from "./parts.js";
 
 /** @import {Member} from "./cluster.js" */
-/** @typedef {{who: string, what: string, means: string, do: string}} Finding */
+/** @typedef {{id: string, who: string, what: string, means: string, do: string}} Finding */
 
 const SHOWN = 6;
 
@@ -17,7 +17,7 @@ const findings = () => cached("bruit/doctor", Math.max(500, 4 * cluster.members.
 /** The most urgent fact, as a state and a sentence. */
 export function verdict() {
   const members = [...cluster.members.values()];
-  const hasFindings = findings()?.length; /* in every view, because this request also reveals a frozen agent */
+  const found = findings() ?? []; /* in every view, because this request also reveals a frozen agent */
   const [failed, suspect, alive] = ["failed", "suspect", "alive"]
     .map((state) => members.filter((member) => member.Status === state).map((member) => member.Name));
   const [down, degraded] = ["critical", "warning"]
@@ -29,10 +29,11 @@ export function verdict() {
     failed.length && `${subject(failed, "member", "has", "have")} failed`,
     down.length && `${subject(down, "service")} down`,
   ].filter(Boolean);
+  if (found.some(({ id }) => id === "minority")) return ["failed", "This agent is cut off from most members"];
   if (urgent.length) return ["failed", urgent.join(", and ")];
   if (suspect.length) return ["suspect", `${subject(suspect, "member")} under suspicion`];
   if (degraded.length) return ["warning", `${subject(degraded, "service")} degraded`];
-  if (hasFindings) return ["warning", "The doctor has found a fault"];
+  if (found.length) return ["warning", "The doctor has found a fault"];
   return alive.length > 1 ? ["alive", `All ${number(alive.length)} members are well`] : ["note", "This agent is alone"];
 }
 

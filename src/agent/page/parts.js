@@ -88,7 +88,7 @@ export function memberTable(members) {
   members.sort((a, b) => compareStates(a.Status, b.Status) || compareNames(a.Name, b.Name));
   return table(["Member", "State", "Address", "Round trip", "Services", "Tags"], members, (member) => [
     link("members", member.Name),
-    badge(member.Status),
+    badge(member.Status, member.Cause ? `failed: ${member.Cause}` : member.Status),
     h("code", "", member.Addr),
     member.Name === cluster.Self ? "this agent" : roundTrip(distanceOf(member)),
     legend(member.Services.map((instance) => instance.Health)),

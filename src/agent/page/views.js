@@ -40,6 +40,7 @@ function memberView(name) {
   const checks = cached(`health/node/${encodeURIComponent(name)}`).data ?? [];
   const checksOf = (id = "") => checkList(checks.filter((check) => check.ServiceID === id));
   const facts = {
+    ...(member.Cause && { Cause: member.Cause, Evidence: member.Evidence }),
     Address: h("code", "", member.Addr),
     "Round trip": name === cluster.Self ? "this agent" : roundTrip(distances()(member)),
     Incarnation: member.Incarnation || "–",

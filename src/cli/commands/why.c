@@ -27,6 +27,23 @@ static void write_history_line(struct br_cli *cli, struct br_reply line)
     br_json_close(&cli->json);
 }
 
+static void write_status(struct br_cli *cli, const char *name, struct br_reply reply)
+{
+    struct bruit_bytes status = br_reply_text(reply, "Status");
+    struct br_replies failures = br_reply_optional_list(reply, "Failures");
+    br_cli_line(cli, "%s is %.*s%s.", name, BR_PRINT_BYTES(status),
+                status.size == 0 ? "not a member any more" : "");
+    br_json_string(&cli->json, "name", name);
+    br_json_text(&cli->json, "status", status);
+    if (failures.count == 0 || br_reply_is(failures.items[0], "Cause", ""))
+        return;
+    struct bruit_bytes cause = br_reply_text(failures.items[0], "Cause");
+    struct bruit_bytes evidence = br_reply_text(failures.items[0], "Evidence");
+    br_cli_line(cli, "Cause: %.*s. Evidence: %.*s.", BR_PRINT_BYTES(cause), BR_PRINT_BYTES(evidence));
+    br_json_text(&cli->json, "cause", cause);
+    br_json_text(&cli->json, "evidence", evidence);
+}
+
 static int show_member_history(struct br_cli *cli)
 {
     const char *name = cli->word_count == 1 ? cli->words[0] : "";
@@ -43,10 +60,7 @@ static int show_member_history(struct br_cli *cli)
     if (name[0] != 0) {
         if (status.size == 0 && lines.count == 0)
             return br_cli_error(cli, "The agent knows of no member \"%s\": `bruit members` lists them", name);
-        br_cli_line(cli, "%s is %.*s%s.", name, BR_PRINT_BYTES(status),
-                    status.size == 0 ? "not a member any more" : "");
-        br_json_string(&cli->json, "name", name);
-        br_json_text(&cli->json, "status", status);
+        write_status(cli, name, reply);
     }
     br_json_array(&cli->json, "lines");
     for (size_t i = 0; i < lines.count; i++)

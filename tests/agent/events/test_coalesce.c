@@ -36,7 +36,7 @@ static int setup(void **state)
 {
     (void)state;
     delivered[0] = 0;
-    br_coalescer_init(&coalescer, 1, on_delivered, NULL);
+    br_coalescer_init(&coalescer, 1, 3 * BRUIT_SECOND, on_delivered, NULL);
     return 0;
 }
 
@@ -243,6 +243,27 @@ static void test_without_memory_members_are_delivered_one_by_one(void **state)
     assert_string_equal(events, "failed: a; failed: b; ");
 }
 
+static void test_a_join_does_not_hide_a_crash(void **state)
+{
+    struct bruit_status_member crashed = {.name = br_bytes_string("a"), .cause = BRUIT_CAUSE_CRASHED};
+    (void)state;
+    add(BRUIT_MEMBER_JOIN, "a", "", 0);
+    assert_string_equal(flush(), "join: a; ");
+    assert_int_equal(br_coalescer_add(&coalescer, BRUIT_MEMBER_FAILED, &crashed, BRUIT_SECOND), 0);
+    add(BRUIT_MEMBER_JOIN, "a", "", BRUIT_SECOND);
+    assert_string_equal(delivered, "join: a; failed: a; ");
+    assert_string_equal(flush(), "join: a; ");
+}
+
+static void test_without_a_period_events_are_due_at_once(void **state)
+{
+    (void)state;
+    br_coalescer_fini(&coalescer);
+    br_coalescer_init(&coalescer, 1, 0, on_delivered, NULL);
+    add(BRUIT_MEMBER_FAILED, "a", "", BRUIT_SECOND);
+    assert_int_equal(coalescer.window.deadline, BRUIT_SECOND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +281,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_without_memory_members_are_delivered_one_by_one, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_join_does_not_hide_a_crash, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_without_a_period_events_are_due_at_once, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

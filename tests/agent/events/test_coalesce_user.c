@@ -31,7 +31,7 @@ static struct br_user_coalescer start(void)
 {
     struct br_user_coalescer c;
     delivered[0] = 0;
-    br_user_coalescer_init(&c, on_delivered, NULL);
+    br_user_coalescer_init(&c, 3 * BRUIT_SECOND, on_delivered, NULL);
     return c;
 }
 
