@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include <string.h>
 
@@ -185,19 +184,18 @@ int br_uv_error(int status)
 {
     switch (status) {
     case 0: return 0;
-    case UV_EOF: return 0;
-    case UV_ECONNREFUSED: return BRUIT_EREFUSED;
-    case UV_ENETUNREACH:
-    case UV_EHOSTUNREACH:
-    case UV_EADDRNOTAVAIL:
-    case UV_EAFNOSUPPORT: return BRUIT_EUNREACHABLE;
-    case UV_ECONNRESET:
-    case UV_ECONNABORTED:
-    case UV_EPIPE: return BRUIT_ERESET;
-    case UV_ETIMEDOUT: return BRUIT_ETIMEOUT;
-    case UV_EMSGSIZE: return BRUIT_ETOOBIG;
-    case UV_ENOMEM: return BRUIT_ENOMEM;
-    case UV_EADDRINUSE: return BRUIT_EEXIST;
+    case -ECONNREFUSED: return BRUIT_EREFUSED;
+    case -ENETUNREACH:
+    case -EHOSTUNREACH:
+    case -EADDRNOTAVAIL:
+    case -EAFNOSUPPORT: return BRUIT_EUNREACHABLE;
+    case -ECONNRESET:
+    case -ECONNABORTED:
+    case -EPIPE: return BRUIT_ERESET;
+    case -ETIMEDOUT: return BRUIT_ETIMEOUT;
+    case -EMSGSIZE: return BRUIT_ETOOBIG;
+    case -ENOMEM: return BRUIT_ENOMEM;
+    case -EADDRINUSE: return BRUIT_EEXIST;
     default: return BRUIT_EIO;
     }
 }

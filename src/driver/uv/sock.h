@@ -1,5 +1,5 @@
 /*
- * Opens sockets, and converts addresses and errors of the socket API and of libuv to bruit's.
+ * Opens sockets, and converts their addresses and errors to bruit's. The Go package compiles this file without libuv.
  *
  * An IPv4 address has its mapped form in an IPv6 socket, and always 4 bytes in bruit, so that the engine sees one
  * form of each source.
@@ -46,7 +46,7 @@ void br_socket_keep_alive(int fd);
 /* Prepares the socket of a link: see `is_link` and `is_watched` of struct bruit_stream_op. */
 void br_socket_make_link(int fd, bool is_watched);
 
-/* libuv's status (or a negative errno, which on POSIX is the same) as one of ours. */
+/* A negative errno, which on POSIX is also libuv's status, as one of ours. */
 int br_uv_error(int status);
 
 #endif

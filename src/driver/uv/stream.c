@@ -123,7 +123,7 @@ static void end(struct br_uv_stream *stream, int error)
 /* The engine knows nothing of memory trouble in its driver. */
 static int stream_error(int status)
 {
-    int error = br_uv_error(status);
+    int error = status == UV_EOF ? 0 : br_uv_error(status);
     return error == BRUIT_ENOMEM || error == BRUIT_EEXIST || error == BRUIT_ETOOBIG ? BRUIT_EIO : error;
 }
 
