@@ -54,6 +54,10 @@ void br_hosts_user_message(struct bruit_engine *engine, struct bruit_bytes messa
     engine->core.counters.user_in++;
     engine->core.counters.user_bytes_in += message.size;
     if (owner == 0) {
+        for (size_t i = 0; i < engine->host_count; i++)
+            if (engine->hosts[i].hooks.on_unclaimed != NULL &&
+                engine->hosts[i].hooks.on_unclaimed(engine->hosts[i].state, message, from))
+                return;
         br_core_drop(&engine->core, BRUIT_DROP_UNCLAIMED_MESSAGE);
         return;
     }
@@ -175,7 +179,7 @@ int br_host_key(struct bruit_host *host, enum br_key_change change, struct bruit
 
 /* ---- services ---- */
 
-#define HOOKS_SIZE_0_3 (offsetof(struct bruit_hooks, on_non_peer) + sizeof(void (*)(void)))
+#define HOOKS_SIZE_0_3 (offsetof(struct bruit_hooks, on_delivered) + sizeof(void (*)(void)))
 
 int bruit_host_hooks(struct bruit_host *host, const struct bruit_hooks *given)
 {
@@ -397,6 +401,14 @@ int bruit_host_send_stream(struct bruit_host *host, const struct bruit_addr *to,
     if (message.size > BRUIT_STREAM_MESSAGE_MAX)
         return BRUIT_ETOOBIG;
     return br_stream_user(host->engine, to, message);
+}
+
+int bruit_host_deliver(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message,
+                       uint64_t number)
+{
+    if (message.size > BRUIT_LINK_MESSAGE_MAX)
+        return BRUIT_ETOOBIG;
+    return br_stream_deliver(host->engine, to, message, host, number);
 }
 
 bool bruit_host_is_peer(const struct bruit_host *host, bruit_node node)

@@ -128,6 +128,9 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_watch_dial_ended(&engine->watch, stream->index, stream->seq, error, stream->has_opened);
         br_engine_watch_settle(engine);
     }
+    if (stream->sender != NULL && stream->sender->hooks.on_delivered != NULL)
+        stream->sender->hooks.on_delivered(stream->sender->state, stream->delivery,
+                                           stream->has_opened ? error : BRUIT_EUNREACHABLE);
     if (error == 0 && stream->purpose == BR_STREAM_PING)
         br_path_doubt(&engine->path, stream->index);
     if (error != 0 && stream->purpose == BR_STREAM_PING)
@@ -197,7 +200,7 @@ int bruit_stream_sent(struct bruit_engine *engine, uint32_t number, bruit_time n
     stream->is_chunk_out = false;
     if (stream->out_sent < stream->out.bytes.size)
         return 0;
-    if (stream->stage == BR_STREAM_ASKING && stream->purpose == BR_STREAM_USER)
+    if (stream->stage == BR_STREAM_ASKING && stream->purpose == BR_STREAM_USER && stream->sender == NULL)
         br_stream_end(engine, stream, 0);
     if (stream->stage == BR_STREAM_ASKING)
         br_stream_enter(engine, stream, BR_STREAM_READING);
@@ -281,6 +284,10 @@ int bruit_recv_stream(struct bruit_engine *engine, uint32_t number, struct bruit
     engine->core.stats.stream_bytes_in += bytes.size;
     if (stream == NULL || (stream->stage != BR_STREAM_READING && stream->stage != BR_STREAM_ASKING))
         return 0; /* bytes after the message mean nothing */
+    if (stream->sender != NULL && bytes.size > 0) { /* memberlist answers a user message only to refuse it */
+        br_stream_end(engine, stream, BRUIT_ERESET);
+        return 0;
+    }
     int status = append(engine, stream, bytes);
     if (status == BRUIT_ETOOBIG)
         br_stream_drop(engine, stream, BRUIT_DROP_STREAM_TOO_BIG, status);
@@ -303,7 +310,9 @@ int bruit_stream_closed(struct bruit_engine *engine, uint32_t number, int error,
         return 0;
     if (stream->stage == BR_STREAM_READING && stream->purpose == BR_STREAM_THEIRS && stream->in_size > 0)
         br_core_drop(&engine->core, BRUIT_DROP_STREAM_TRUNCATED);
-    br_stream_end(engine, stream, error == 0 ? BRUIT_ERESET : error);
+    bool is_delivered =
+        stream->sender != NULL && stream->has_opened && stream->out_sent == stream->out.bytes.size;
+    br_stream_end(engine, stream, error == 0 && !is_delivered ? BRUIT_ERESET : error);
     stream_free(engine, stream);
     return 0;
 }
@@ -391,6 +400,12 @@ static bool may_send(const struct br_streams *streams, const struct bruit_addr *
 
 int br_stream_user(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
 {
+    return br_stream_deliver(engine, to, message, NULL, 0);
+}
+
+int br_stream_deliver(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message,
+                      const struct bruit_host *sender, uint64_t number)
+{
     struct bruit_addr plain = br_addr_unmapped(to);
     if (!may_send(&engine->streams, &plain))
         return BRUIT_EFULL;
@@ -401,6 +416,8 @@ int br_stream_user(struct bruit_engine *engine, const struct bruit_addr *to, str
         return BRUIT_ENOMEM;
     }
     stream->user = copy;
+    stream->sender = sender;
+    stream->delivery = number;
     engine->streams.users++;
     return 0;
 }

@@ -2,7 +2,7 @@
  * Streams: one request and at most one answer each (docs/internals/wire/memberlist.md section 5).
  *
  *     we dial      opening -> asking (our message goes out) -> reading (the answer) -> closed
- *                  a module's message has no answer:        -> closed
+ *                  a module's message has no answer:        -> closed, or reading until they close
  *     they dial    reading (their message) -> answering (ours goes out) -> closed
  *
  * Timer: one deadline for each stream, stream_timeout after it entered its stage; the ping of a probe ends with the
@@ -56,6 +56,8 @@ struct br_stream {
     struct br_buf *user; /* USER: the message, until it is written into a frame */
     struct br_buf *sums; /* SYNC: theirs, for the second stream of a partial sync; or NULL */
     uint32_t sum_count;  /* SYNC: 0 unless it is partial; then `index` is the partner's slot */
+    const struct bruit_host *sender; /* USER: the module that waits for the other side to close; or NULL */
+    uint64_t delivery;               /* its number for the message */
     struct br_frame out;
     size_t out_sent;
     uint32_t number;  /* 0: it has become a link */
@@ -81,6 +83,7 @@ struct br_streams {
 };
 
 struct bruit_engine;
+struct bruit_host;
 
 void br_streams_fini(struct bruit_engine *engine);
 /* A number that no stream and no link has. */
@@ -99,6 +102,9 @@ int br_stream_ping(struct bruit_engine *engine, uint32_t slot, uint32_t seq, bru
 
 /* A module's message, copied: 0, BRUIT_ENOMEM, or BRUIT_EFULL. */
 int br_stream_user(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message);
+/* The same, and on_delivered() of `sender` follows, unless that is NULL. */
+int br_stream_deliver(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message,
+                      const struct bruit_host *sender, uint64_t number);
 
 bruit_time br_streams_deadline(const struct bruit_engine *engine);
 void br_streams_tick(struct bruit_engine *engine);

@@ -174,6 +174,8 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     BR_ASSERT(number != 0);
     uint32_t slot = br_view_find_text(&links->core->view, hello->from);
     enum br_link_refusal refusal = judge_hello(links, slot, hello);
+    if (refusal == BR_LINK_FULL && hello->purpose == BR_LINK_DATA && br_links_close_idle(links, false))
+        refusal = BR_LINK_WELCOME;
     bool is_welcome = refusal == BR_LINK_WELCOME;
     struct br_link *link =
         is_welcome ? br_link_new(links, slot, hello->purpose) : br_link_new(links, 0, BR_LINK_DATA);

@@ -3,7 +3,8 @@
  *
  * A *watch link* is idle; its end is a hint for the failure detector. A *data link* carries the messages of modules,
  * each in a channel of its own. Two members have at most one link of each purpose. Whoever *wants* one dials it, and
- * dials again after a pause if it ends. A link that neither side wants is closed.
+ * dials again after a pause if it ends. A link that neither side wants is closed, at once if another
+ * needs its place.
  *
  *     we dial     OWED -> OPENING -> GREETING -> CONFIRMING -> UP -> CLOSING -> CLOSED
  *     they dial                                  CONFIRMING -> UP -> CLOSING -> CLOSED
@@ -88,6 +89,7 @@ struct br_link {
     bool owes_want;
     bool owes_bye;
     bool says_restart;
+    bool says_idle;
     bool has_failed; /* a record could not be written */
 };
 

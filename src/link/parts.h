@@ -16,7 +16,9 @@ void br_link_confirm(struct br_links *links, struct br_link *link);
 void br_link_review(struct br_links *links, struct br_link *link);
 /* We close it: says bye if the other side can read one, and tells the listener. */
 void br_link_close(struct br_links *links, struct br_link *link, enum br_link_end end, int error);
-/* The same for what the other side did wrong, which is counted. */
+/* Closes the data link of this direction that has been idle for longest. False if each is wanted or busy. */
+bool br_links_close_idle(struct br_links *links, bool is_dialled);
+/* The same as br_link_close() for what the other side did wrong, which is counted. */
 void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop reason);
 /* Adds bytes to `in`: 0, or BRUIT_ENOMEM. */
 int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);

@@ -228,6 +228,26 @@ void br_link_close(struct br_links *links, struct br_link *link, enum br_link_en
     end_link(links, link, link->stage >= BR_LINK_CONFIRMING ? BR_LINK_CLOSING : BR_LINK_CLOSED, end, error);
 }
 
+static void close_as_idle(struct br_links *links, struct br_link *link)
+{
+    link->says_idle = link->purpose == BR_LINK_DATA;
+    br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
+}
+
+bool br_links_close_idle(struct br_links *links, bool is_dialled)
+{
+    struct br_link *oldest = NULL;
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct br_link *link = links->items[i];
+        if (link->stage == BR_LINK_UP && link->purpose == BR_LINK_DATA && link->is_dialled == is_dialled &&
+            is_needless(links, link) && (oldest == NULL || link->deadline < oldest->deadline))
+            oldest = link;
+    }
+    if (oldest != NULL)
+        close_as_idle(links, oldest);
+    return oldest != NULL;
+}
+
 void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop reason)
 {
     links->listener->drop(links->context, &link->peer, reason);
@@ -469,10 +489,24 @@ static void expire_link(struct br_links *links, struct br_link *link)
     } else if (link->has_failed) {
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
     } else if (link->stage == BR_LINK_UP) {
-        br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
+        close_as_idle(links, link);
     } else {
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ETIMEOUT);
     }
+}
+
+/* Without this, a module that talks to many members in turn would fill the table with idle links. */
+static void make_room_to_dial(struct br_links *links)
+{
+    uint32_t needed = 0;
+    for (uint32_t i = 0; i < links->want_count; i++)
+        needed += links->wants[i].purpose == BR_LINK_DATA && links->wants[i].dial_at <= links->core->now;
+    for (uint32_t i = 0; i < links->count; i++) {
+        const struct br_link *link = links->items[i];
+        needed += link->purpose == BR_LINK_DATA && link->is_dialled && link->slot != 0;
+    }
+    while (needed > BRUIT_LINKS_MAX && br_links_close_idle(links, true))
+        needed--;
 }
 
 void br_links_tick(struct br_links *links)
@@ -483,6 +517,7 @@ void br_links_tick(struct br_links *links)
     for (uint32_t i = 0; i < links->count; i++)
         if (links->items[i]->deadline <= now)
             expire_link(links, links->items[i]);
+    make_room_to_dial(links);
     for (uint32_t i = 0; i < links->want_count; i++)
         if (links->wants[i].dial_at <= now)
             dial_link(links, &links->wants[i]);

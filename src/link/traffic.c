@@ -18,6 +18,8 @@
 /* A want, a bye, and a credit for each channel. */
 #define CONTROL_SIZE_MAX (2 * (BR_LINK_HEAD_SIZE + 1) + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
 
+enum { BYE_RESTART = 1, BYE_IDLE = 2 };
+
 static bool has_channel(const struct br_link *link, unsigned channel)
 {
     return link->common >> channel & 1;
@@ -121,9 +123,8 @@ void br_link_tell_writable(struct br_links *links, struct br_link *link)
     }
 }
 
-static void write_flag(struct br_writer *w, enum br_link_frame_type type, bool flag)
+static void write_flag(struct br_writer *w, enum br_link_frame_type type, uint8_t byte)
 {
-    uint8_t byte = flag;
     br_link_frame_write(w, &(struct br_link_frame){.type = (uint8_t)type, .payload = br_bytes(&byte, 1)});
 }
 
@@ -220,7 +221,7 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
     struct br_writer w;
     br_writer_init(&w, link->out.memory.data + lead, size);
     if (link->stage == BR_LINK_CLOSING) {
-        write_flag(&w, BR_LINK_BYE, link->says_restart);
+        write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
         link->owes_bye = false;
     } else {
         write_control(links, link, &w);
@@ -286,19 +287,21 @@ static void take_credit(struct br_links *links, struct br_link *link, unsigned n
     links->may_owe = true;
 }
 
-static void take_bye(struct br_links *links, struct br_link *link, bool restarts)
+static void take_bye(struct br_links *links, struct br_link *link, uint8_t reason)
 {
-    br_link_close(links, link, restarts ? BR_LINK_END_RESTART : BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
+    /* A want goes before the messages that it is for, so a side that found the link idle has read none of them. */
+    br_link_close(links, link, reason == BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_ORDERLY,
+                  reason == BYE_IDLE ? 0 : BRUIT_ECLOSED);
     link->owes_bye = false;
 }
 
 static void take_link_frame(struct br_links *links, struct br_link *link, const struct br_link_frame *frame)
 {
-    bool flag = frame->payload.size > 0 && frame->payload.data[0] == 1;
+    uint8_t flag = frame->payload.size > 0 ? frame->payload.data[0] : 0;
     if (frame->type == BR_LINK_BYE) {
         take_bye(links, link, flag);
     } else if (frame->type == BR_LINK_WANT) {
-        link->they_want = flag;
+        link->they_want = flag == 1;
         if (link->stage == BR_LINK_CONFIRMING)
             br_link_confirm(links, link);
     } else if (frame->type > BR_LINK_BYE) {

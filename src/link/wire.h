@@ -63,7 +63,7 @@ enum br_link_frame_type {
     BR_LINK_LAST,   /* its last part */
     BR_LINK_CREDIT, /* u32: the receiver may send that many more bytes on the channel */
     BR_LINK_WANT,   /* u8: whether the sender needs the link. The first frame of each side */
-    BR_LINK_BYE,    /* u8: 1 if the sender is about to restart. The sender closes the link on purpose */
+    BR_LINK_BYE,    /* u8: 1 before a restart, 2 for an idle link. The sender closes the link on purpose */
 };
 
 struct br_link_frame {
