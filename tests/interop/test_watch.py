@@ -131,7 +131,8 @@ def test_an_agent_that_rejects_only_connections_stays_alive(lab):
 @interop(ours_only=True, needs_serf=False, long=True)
 def test_a_flushed_nat_table_fails_nobody(lab):
     network = Network()
-    add_rules(network.router, "chain out { type nat hook postrouting priority 100; meta l4proto tcp masquerade random; }")
+    add_rules(network.router, """chain out { type nat hook postrouting priority 100;
+              meta l4proto tcp masquerade random; }""")
     cluster_with_one_apart(lab, network)
     since = now()
     run_in(network.router, "conntrack", "--flush", check=True)

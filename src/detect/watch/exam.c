@@ -270,14 +270,19 @@ static bool have_all_reported(const struct br_watch *w, const struct br_exam *ex
     return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
 }
 
+/* A member that can send and not receive calls the roll too, and will not judge itself. */
+static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
+{
+    return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
+}
+
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
 {
     if (br_call_is_cut_off(w))
         return false;
     if (w->roll.stage == BR_CALL_MAJORITY)
         return exam->roll == w->roll.number;
-    return w->roll.stage == BR_CALL_IDLE && w->core->now >= w->roll.deferred_until &&
-           have_all_reported(w, exam);
+    return w->roll.stage == BR_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam);
 }
 
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)

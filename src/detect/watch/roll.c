@@ -136,6 +136,7 @@ void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
             return;
         br_call_stop(w);
     }
+    roll->caller = core->now >= roll->deferred_until || roll->caller == caller ? caller : 0;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
     if (is_minority && !br_call_is_cut_off(w))
         br_call_begin(w, true);

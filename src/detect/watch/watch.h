@@ -67,6 +67,7 @@ struct br_roll_call {
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
     uint8_t *marks;            /* by slot: roll.c */
     uint32_t mark_capacity;
+    uint32_t caller; /* the member that we defer to; 0 if there are several */
     uint32_t number;
     uint32_t passes;
     uint32_t cursor;      /* the slot at which this pass goes on */
