@@ -26,6 +26,8 @@ static const struct {
     [BR_DETECT_MEMBERLIST] = {"memberlist", "all three: memberlist"},
     [BR_DETECT_BRUIT] = {"bruit", "bruit"},
     [BR_DETECT_HEARTBEAT] = {"heartbeat", "heartbeats"},
+    [BR_DETECT_WATCH] = {"watch", "bruit, watching"},
+    [BR_DETECT_FAST] = {"fast", "bruit, watching fast"},
 };
 
 const char *br_detect_name(enum br_detect_variant variant)
@@ -41,12 +43,12 @@ const char *br_detect_text(enum br_detect_variant variant)
 void br_detect_become(struct br_detect_config *config, enum br_detect_variant variant)
 {
     struct bruit_config *engine = &config->engine;
-    config->eager = variant == BR_DETECT_BRUIT;
-    if (variant == BR_DETECT_HEARTBEAT) {
+    config->eager = variant >= BR_DETECT_BRUIT;
+    if (variant == BR_DETECT_HEARTBEAT)
         engine->detector = BRUIT_DETECTOR_HEARTBEAT;
-        config->eager = true;
-    }
-    if (variant == BR_DETECT_BRUIT || variant == BR_DETECT_HEARTBEAT)
+    if (variant == BR_DETECT_WATCH || variant == BR_DETECT_FAST)
+        engine->watch = variant == BR_DETECT_FAST ? BRUIT_WATCH_FAST : BRUIT_WATCH_ON;
+    if (variant >= BR_DETECT_BRUIT)
         return;
     bool is_whole = variant == BR_DETECT_MEMBERLIST;
     engine->stall_guard = false;

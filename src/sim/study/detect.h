@@ -37,6 +37,7 @@ struct br_detect_config {
     struct br_detect_fault partition; /* all of them together, cut off from the others */
     bool holds_messages; /* the partition delays all messages of its nodes until it ends, and loses none */
     bool skips_crash;    /* the trial ends after `watch` */
+    bool is_host_dead;   /* the whole host falls silent; otherwise only the process ends */
     bruit_time watch;
     bool in_step;
     struct bruit_config engine; /* as in bruit_sim_config */
@@ -51,8 +52,10 @@ enum br_detect_variant {
     BR_DETECT_SUSPICION,  /* SWIM and suspicion that starts long and is shortened by who agrees */
     BR_DETECT_BUDDY,      /* SWIM and pings that tell the suspect */
     BR_DETECT_MEMBERLIST, /* all three parts of Lifeguard, and nothing else: memberlist's own parameters */
-    BR_DETECT_BRUIT,      /* all that, the stall guard, eager gossip and early syncs: as shipped */
+    BR_DETECT_BRUIT,      /* all that, the stall guard, eager gossip and early syncs */
     BR_DETECT_HEARTBEAT,  /* no SWIM at all: heartbeats by gossip, judged by phi or by rounds */
+    BR_DETECT_WATCH,      /* bruit with BRUIT_WATCH_ON, as the agent runs it */
+    BR_DETECT_FAST,       /* bruit with BRUIT_WATCH_FAST */
     BR_DETECT_VARIANTS,
 };
 

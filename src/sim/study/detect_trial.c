@@ -330,6 +330,8 @@ static void let_it_happen(struct play *play)
     play->counts_false = true;
     watch_calm(play);
     if (!config->skips_crash) {
+        if (config->is_host_dead && bruit_sim_partition(sim, &play->victim, 1, NULL) != 0)
+            play->is_out_of_memory = true;
         bruit_sim_kill(sim, play->victim);
         play->crash = bruit_sim_now(sim);
         (void)bruit_sim_wait(sim, is_known_to_all, play, br_detect_patience(config), LOOK_EVERY);

@@ -32,6 +32,8 @@ static const struct br_flag flags[] = {
     {"partition-for", BR_FLAG_TIME, AT(detect.partition.length), "T", NULL,
      "How long each time. Default: 10s."},
     {"partition-every", BR_FLAG_TIME, AT(detect.partition.every), "T", NULL, "How often. Default: 1m."},
+    {"dead-host", BR_FLAG_SWITCH, AT(detect.is_host_dead), NULL, NULL,
+     "The whole host falls silent. Otherwise the process ends, and its kernel answers."},
     {.name = "Lifeguard's experiment (lists run one case for each combination)", .kind = BR_FLAG_HEADING},
     {"lifeguard", BR_FLAG_SWITCH, AT(lifeguard), NULL, NULL,
      "Instead of a crash, count false deaths while the messages of slow members are delayed. "
@@ -42,7 +44,8 @@ static const struct br_flag flags[] = {
     {"gap", BR_FLAG_TEXT, AT(gap_text), "T", NULL, "How long messages flow in between. Default: 1s."},
     {.name = "The engine", .kind = BR_FLAG_HEADING},
     {"only", BR_FLAG_TEXT, AT(only), "NAMES", NULL,
-     "Some of swim, health, suspicion, buddy, memberlist, bruit and heartbeat, with commas. Default: the first six."},
+     "Some of swim, health, suspicion, buddy, memberlist, bruit, watch, fast and heartbeat, with commas. "
+     "Default: the first seven."},
     {"probe-interval", BR_FLAG_TIME, AT(detect.engine.probe_interval), "T", NULL, "Default: 1s."},
     {"probe-timeout", BR_FLAG_TIME, AT(detect.engine.probe_timeout), "T", NULL, "Default: 500ms."},
     {"indirect-checks", BR_FLAG_COUNT, AT(indirect_checks), "K", NULL, "Default: 3."},
@@ -51,6 +54,8 @@ static const struct br_flag flags[] = {
     {"gossip-interval", BR_FLAG_TIME, AT(detect.engine.gossip_interval), "T", NULL, "Default: 200ms."},
     {"gossip-nodes", BR_FLAG_COUNT, AT(gossip_nodes), "K", NULL, "Default: 3."},
     {"retransmit-mult", BR_FLAG_COUNT, AT(retransmit_mult), "M", NULL, "Default: 4."},
+    {"watch-window", BR_FLAG_TIME, AT(detect.engine.watch_window), "T", NULL,
+     "Default: 2s; with fast 300ms."},
     {.name = "The engine with heartbeats (--only heartbeat)", .kind = BR_FLAG_HEADING},
     {"heartbeat-interval", BR_FLAG_TIME, AT(detect.engine.heartbeat.interval), "T", NULL, "Default: 1s."},
     {"fan-out", BR_FLAG_COUNT, AT(fan_out), "K", NULL, "How many members each round goes to. Default: 2."},
@@ -98,7 +103,7 @@ static const struct br_tool_usage usage = {
 static bool take_variants(struct br_detect_options *options)
 {
     const char *names[BR_DETECT_VARIANTS];
-    unsigned wanted = (1u << BR_DETECT_HEARTBEAT) - 1;
+    unsigned wanted = ((1u << BR_DETECT_HEARTBEAT) - 1) | 1u << BR_DETECT_WATCH;
     for (int i = 0; i < BR_DETECT_VARIANTS; i++)
         names[i] = br_detect_name((enum br_detect_variant)i);
     if (options->only != NULL)

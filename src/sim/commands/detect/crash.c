@@ -68,6 +68,8 @@ static void set_configuration(struct br_report *report, const struct br_detect_o
         br_report_set(report, "network", "0.5 to 1 ms one way");
         br_tool_set_list(report, "loss", &options->loss, 100, "%");
     }
+    if (detect->is_host_dead)
+        br_report_set(report, "crash", "the whole host falls silent");
     if (detect->jitter > 0)
         br_report_set(report, "jitter", "log-normal, median %g s", seconds(detect->jitter));
     set_fault(report, "paused", &detect->pause);
@@ -99,10 +101,10 @@ static struct br_sheet *make_sheet(struct br_report *report)
         br_report_sheet(report, "detection", "A crash is known after, in seconds; and what it costs");
     br_sheet_column(sheet, "variant", "what", -1);
     br_sheet_column(sheet, "trials", "trials", 0);
-    br_sheet_column(sheet, "first_p50", "first p50", 2);
-    br_sheet_column(sheet, "first_p99", "p99", 2);
-    br_sheet_column(sheet, "all_p50", "all p50", 2);
-    br_sheet_column(sheet, "all_p99", "p99", 2);
+    br_sheet_column(sheet, "first_p50", "first p50", 3);
+    br_sheet_column(sheet, "first_p99", "p99", 3);
+    br_sheet_column(sheet, "all_p50", "all p50", 3);
+    br_sheet_column(sheet, "all_p99", "p99", 3);
     br_sheet_column(sheet, "missed", "missed", 0);
     br_sheet_column(sheet, "packets", "packets/s", 2);
     br_sheet_column(sheet, "bytes", "bytes/s", 0);
@@ -250,7 +252,7 @@ static void add_theory(struct br_sheet *sheet, const struct crash_case *c,
                        const struct br_detect_result *result)
 {
     const struct bruit_config *engine = &c->config.engine;
-    bool probes = c->variant != BR_DETECT_HEARTBEAT;
+    bool probes = c->variant <= BR_DETECT_BRUIT;
     double period = probes ? seconds(engine->probe_interval) : NAN;
     bruit_time suspicion =
         br_num_suspicion_timeout(engine->suspicion_mult, c->config.nodes, engine->probe_interval);
