@@ -1,0 +1,40 @@
+/* The entry points of <bruit/topic.h> that take growing structs; see convert.h. */
+#include "abi/convert.h"
+
+#include <bruit/topic.h>
+
+/* New in 0.3. The plain symbols keep the sizes of that release. */
+#define BR_SIZE_0_1_topic_feed BR_SIZE_UP_TO(topic_feed, is_refused, uint64_t)
+#define BR_SIZE_0_1_topic_info BR_SIZE_UP_TO(topic_info, is_checked, uint64_t)
+#define BR_SIZE_0_1_topic_message BR_SIZE_UP_TO(topic_message, gap, uint64_t)
+#define BR_SIZE_0_1_topic_options BR_SIZE_UP_TO(topic_options, feeds_max, uint64_t)
+#define BR_SIZE_0_1_topic_stats BR_SIZE_UP_TO(topic_stats, neighbours_due, uint64_t)
+
+BR_ABI_DEFAULTS(topic_options_default, topic_options, options, (struct bruit_topic_options * options),
+                (options))
+
+BR_ABI_PUBLIC(int, topic_configure, (struct bruit_engine * engine, const struct bruit_topic_options *options))
+{
+    struct bruit_topic_options native;
+    bruit_topic_options_default(&native);
+    return bruit_topic_configure(engine, BR_ABI_IMPORT(topic_options, &native, options));
+}
+
+BR_ABI_OUTPUT(bool, topic_next, topic_message, out,
+              (struct bruit_engine * engine, uint64_t *cursor, struct bruit_bytes prefix,
+               struct bruit_topic_message *out),
+              (engine, cursor, prefix, out))
+
+BR_ABI_OUTPUT(bool, topic_next_unchecked, topic_message, out,
+              (struct bruit_engine * engine, struct bruit_topic_message *out), (engine, out))
+
+BR_ABI_OUTPUT(bool, topic_feed_get, topic_feed, out,
+              (const struct bruit_engine *engine, size_t index, struct bruit_topic_feed *out),
+              (engine, index, out))
+
+BR_ABI_OUTPUT(bool, topic_get, topic_info, out,
+              (const struct bruit_engine *engine, size_t index, struct bruit_topic_info *out),
+              (engine, index, out))
+
+BR_ABI_OUTPUT(int, topic_stats_get, topic_stats, out,
+              (const struct bruit_engine *engine, struct bruit_topic_stats *out), (engine, out))

@@ -1,0 +1,284 @@
+/*
+ * The table of feeds, with their topics and publishers.
+ *
+ * Up to feeds_max feeds are *admitted*: we take their messages. The table also lists feeds that have ended, are idle
+ * or were refused, because their heads prevent duplicates and tell neighbours exactly what they have missed. A feed is
+ * *forgotten* after an hour of silence, or sooner if the table is full. The time of its last message then moves the
+ * *horizon*, behind which we take no message, as it might be a duplicate.
+ */
+#include "base/check.h"
+#include "base/text.h"
+#include "module/topic/state.h"
+
+#include <bruit/trace.h>
+
+#define FEED_IDLE_MAX (3600 * BR_TOPIC_SECOND)
+#define FEED_FORGET_INTERVAL (60 * BR_TOPIC_SECOND)
+/* A search for room walks the table, so one that fails is not repeated at once. */
+#define FEED_SWEEP_PAUSE (100 * BR_TOPIC_MS)
+#define FEED_TRACE_PAUSE (10 * BR_TOPIC_SECOND)
+
+static uint32_t feed_table_max(const struct br_topic *t)
+{
+    return 2 * t->stats.feeds_max + 1024;
+}
+
+struct br_topic_feed *br_topic_feed_find(const struct br_topic *t, uint64_t id)
+{
+    uint8_t key[8];
+    br_store_u64(key, id);
+    return br_topic_index_find(&t->feeds, br_bytes(key, sizeof key));
+}
+
+void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born)
+{
+    struct br_topic_publisher *publisher = feed->publisher;
+    feed->born = br_topic_later(feed->born, born);
+    if (born >= publisher->born) {
+        publisher->born = born;
+        publisher->life = feed->life;
+    }
+}
+
+bool br_topic_feed_is_ended(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    const struct bruit_engine *engine = bruit_host_engine(t->host);
+    struct bruit_member member;
+    if (feed->is_own)
+        return false;
+    return feed->life != feed->publisher->life ||
+           bruit_member_get(engine, bruit_member_find(engine, feed->publisher->item.key), &member) != 0 ||
+           member.is_self || member.state == BRUIT_DEAD || member.state == BRUIT_LEFT;
+}
+
+/* ---- forgetting ---- */
+
+static uint64_t forgotten_mark(uint64_t id, uint64_t head)
+{
+    return id + head;
+}
+
+void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born)
+{
+    if (br_ring_is_full(&t->forgotten))
+        br_ring_pop(&t->forgotten);
+    uint64_t *mark = br_ring_push(&t->forgotten);
+    if (mark != NULL) /* without the mark, we may report a gap too many */
+        *mark = forgotten_mark(id, head);
+    if (t->has_horizon && born <= t->horizon)
+        return;
+    t->has_horizon = true;
+    t->horizon = born;
+    t->horizon_feed = id;
+    t->horizon_head = head;
+}
+
+bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head)
+{
+    const struct br_topic_feed *feed = br_topic_feed_find(t, id);
+    for (uint32_t i = 0; i < t->forgotten.count; i++)
+        if (*(const uint64_t *)br_ring_at(&t->forgotten, i) == forgotten_mark(id, head))
+            return true;
+    return feed != NULL && feed->head >= head;
+}
+
+bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born)
+{
+    return t->has_horizon && born <= t->horizon + br_topic_slack(t, t->horizon);
+}
+
+static bool is_feed_at_rest(const struct br_topic_feed *feed)
+{
+    return feed->partial == NULL && feed->waiting.count == 0 && feed->goal == 0;
+}
+
+static void forget_idle_feeds(struct br_topic *t, int64_t idle)
+{
+    for (uint32_t i = t->feeds.count; i > 0; i--) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i - 1);
+        if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - feed->born < idle)
+            continue;
+        br_topic_note_forgotten(t, feed->id, feed->head, feed->born);
+        br_topic_feed_free(t, feed);
+    }
+}
+
+void br_topic_feeds_forget(struct br_topic *t)
+{
+    forget_idle_feeds(t, FEED_IDLE_MAX);
+    if (t->feeds.count > 0)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_FORGET, br_topic_now(t) + FEED_FORGET_INTERVAL);
+    else
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+}
+
+/* ---- admitting ---- */
+
+static void retire_feeds(struct br_topic *t, bool only_ended)
+{
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (!feed->is_admitted)
+            continue;
+        if (only_ended ? br_topic_feed_is_ended(t, feed) : feed->kept.count == 0 && is_feed_at_rest(feed)) {
+            feed->is_admitted = false;
+            t->stats.feeds_in_use--;
+        }
+    }
+}
+
+static bool has_feed_room(const struct br_topic *t)
+{
+    return t->stats.feeds_in_use < t->stats.feeds_max;
+}
+
+/* A feed that was just refused waits for the pause. A new one does not, unless the table is large. */
+static bool may_sweep(const struct br_topic *t, bool is_new)
+{
+    return br_topic_now(t) >= t->swept_at + FEED_SWEEP_PAUSE || (is_new && t->feeds.count <= 256);
+}
+
+bool br_topic_feed_admit(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (feed->is_admitted)
+        return true;
+    if (!has_feed_room(t) && may_sweep(t, !feed->is_refused)) {
+        retire_feeds(t, true);
+        if (!has_feed_room(t))
+            retire_feeds(t, false);
+        if (!has_feed_room(t))
+            t->swept_at = br_topic_now(t);
+    }
+    bool was_refused = feed->is_refused;
+    feed->is_admitted = has_feed_room(t);
+    feed->is_refused = !feed->is_admitted;
+    t->stats.feeds_in_use += feed->is_admitted;
+    if (feed->is_refused && !was_refused)
+        br_topic_note_refusal(t, feed->subject->item.key, feed->publisher->item.key);
+    return feed->is_admitted;
+}
+
+void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct bruit_bytes publisher)
+{
+    char line[512];
+    struct br_text text;
+    if (t->stats.feeds_refused++ > 0 && br_topic_now(t) < t->refusal_traced_at + FEED_TRACE_PAUSE)
+        return;
+    t->refusal_traced_at = br_topic_now(t);
+    br_text_init(&text, line, sizeof line);
+    br_text_string(&text, "No room for another feed: feeds_max is ");
+    br_text_u64(&text, t->stats.feeds_max);
+    br_text_string(&text, ". Raise it, or use fewer topics. Refused: topic ");
+    br_text_escaped(&text, topic);
+    br_text_string(&text, " of ");
+    br_text_escaped(&text, publisher);
+    (void)br_text_end(&text); /* long names are cut */
+    bruit_host_trace(t->host, BRUIT_TRACE_WARN, line);
+}
+
+/* ---- making and freeing ---- */
+
+static struct br_topic_subject *obtain_subject(struct br_topic *t, struct bruit_bytes name)
+{
+    struct br_topic_subject *subject = br_topic_index_find(&t->subjects, name);
+    if (subject == NULL && (subject = br_topic_index_add(&t->subjects, name, sizeof *subject)) != NULL) {
+        br_list_init(&subject->feeds);
+        subject->is_checked = br_topic_is_checked(t, name);
+    }
+    return subject;
+}
+
+static struct br_topic_publisher *obtain_publisher(struct br_topic *t, struct bruit_bytes name)
+{
+    struct br_topic_publisher *publisher = br_topic_index_find(&t->publishers, name);
+    if (publisher == NULL &&
+        (publisher = br_topic_index_add(&t->publishers, name, sizeof *publisher)) != NULL)
+        publisher->born = INT64_MIN;
+    return publisher;
+}
+
+static void free_unused_names(struct br_topic *t, struct br_topic_subject *subject,
+                              struct br_topic_publisher *publisher)
+{
+    if (subject != NULL && br_list_is_empty(&subject->feeds))
+        br_topic_index_remove(&t->subjects, &subject->item, sizeof *subject);
+    if (publisher != NULL && publisher->feeds == 0)
+        br_topic_index_remove(&t->publishers, &publisher->item, sizeof *publisher);
+}
+
+static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t born)
+{
+    feed->born = born;
+    feed->lost_born = feed->bulk_at = -BR_TOPIC_AGE_MAX;
+    feed->parent = BR_TOPIC_NO_PARENT;
+    br_ring_init(&feed->kept, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
+    br_ring_init(&feed->waiting, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
+    br_list_init(&feed->in_changed);
+    br_list_init(&feed->in_watched);
+    for (size_t i = 0; i < BR_TOPIC_PEERS_MAX; i++)
+        br_list_init(&feed->edges[i].turn);
+    br_list_push_back(&feed->subject->feeds, &feed->in_subject);
+    feed->publisher->feeds++;
+    br_topic_feed_touch(feed, born);
+}
+
+int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, int64_t born,
+                      struct br_topic_feed **out)
+{
+    int64_t now = br_topic_now(t);
+    uint8_t key[8];
+    if (t->feeds.count >= feed_table_max(t) && may_sweep(t, true)) {
+        /* Twice the slack keeps the horizon away from the messages that neighbours still keep. */
+        forget_idle_feeds(t, t->keep_time + 2 * br_topic_slack(t, now - t->keep_time));
+        if (t->feeds.count >= feed_table_max(t))
+            t->swept_at = now;
+    }
+    if (t->feeds.count >= feed_table_max(t)) {
+        br_topic_note_refusal(t, names->topic, names->publisher);
+        return BRUIT_EBUSY;
+    }
+    br_store_u64(key, names->feed);
+    struct br_topic_subject *subject = obtain_subject(t, names->topic);
+    struct br_topic_publisher *publisher = obtain_publisher(t, names->publisher);
+    struct br_topic_feed *feed = NULL;
+    if (subject != NULL && publisher != NULL)
+        feed = br_topic_index_add(&t->feeds, br_bytes(key, sizeof key), sizeof *feed);
+    if (feed == NULL) {
+        free_unused_names(t, subject, publisher);
+        return BRUIT_ENOMEM;
+    }
+    feed->id = names->feed;
+    feed->life = names->life;
+    feed->subject = subject;
+    feed->publisher = publisher;
+    init_feed(t, feed, born);
+    br_topic_set_timer(t, BR_TOPIC_TIMER_FORGET, now + FEED_FORGET_INTERVAL);
+    if (t->feeds.count == 1)
+        br_topic_choose_neighbours(t);
+    *out = feed;
+    return 0;
+}
+
+void br_topic_feed_free(struct br_topic *t, struct br_topic_feed *feed)
+{
+    struct br_topic_subject *subject = feed->subject;
+    struct br_topic_publisher *publisher = feed->publisher;
+    BR_ASSERT(feed->entries == 0);
+    br_topic_drop_pending(t, feed);
+    br_topic_confirm(t, feed);
+    br_ring_fini(&feed->kept);
+    br_ring_fini(&feed->waiting);
+    br_list_remove(&feed->in_changed);
+    br_list_remove(&feed->in_watched);
+    br_list_remove(&feed->in_subject);
+    for (size_t i = 0; i < BR_TOPIC_PEERS_MAX; i++)
+        br_list_remove(&feed->edges[i].turn);
+    if (subject->own == feed)
+        subject->own = NULL;
+    if (feed->evicted > t->evicted_blind)
+        t->evicted_blind = feed->evicted;
+    t->stats.feeds_in_use -= feed->is_admitted;
+    publisher->feeds--;
+    br_topic_index_remove(&t->feeds, &feed->item, sizeof *feed);
+    free_unused_names(t, subject, publisher);
+}

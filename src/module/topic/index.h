@@ -1,0 +1,32 @@
+/* A set of objects that are found by a key, or by their place in a list. Feeds, topics and publishers each have one. */
+#ifndef BR_MODULE_TOPIC_INDEX_H
+#define BR_MODULE_TOPIC_INDEX_H
+
+#include "base/table.h"
+
+/* The first field of such an object, which also holds the bytes of the key. */
+struct br_topic_item {
+    struct bruit_bytes key;
+    uint32_t place;
+};
+
+struct br_topic_index {
+    struct br_topic_item **items; /* removing one moves the last into its place */
+    uint32_t count;
+    uint32_t capacity;
+    struct br_table table;
+    uint8_t secret[16]; /* keys come from the network */
+};
+
+void br_topic_index_init(struct br_topic_index *index, struct br_alloc *alloc, uint64_t secret);
+/* The index must be empty. */
+void br_topic_index_fini(struct br_topic_index *index);
+
+/* The object with this key, or NULL. */
+void *br_topic_index_find(const struct br_topic_index *index, struct bruit_bytes key);
+/* Allocates a zeroed object of `size` bytes with a copy of `key`, and adds it; NULL without memory. */
+void *br_topic_index_add(struct br_topic_index *index, struct bruit_bytes key, size_t size);
+/* Removes and frees an object of `size` bytes. */
+void br_topic_index_remove(struct br_topic_index *index, struct br_topic_item *item, size_t size);
+
+#endif

@@ -1,0 +1,315 @@
+/*
+ * The log: the kept messages and gaps of all feeds, in the order in which readers get them. An entry's cursor is its
+ * place in that order. The oldest entries leave when the log is too large or they are too old, whether or not readers
+ * and neighbours have had them. So a slow reader costs nothing, and learns of its loss from its cursor.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* A message that comes late still stays this long, for our readers. */
+#define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)
+/* The publisher waits this long for neighbours that take nothing. */
+#define TOPIC_BACKLOG_PATIENCE (900 * BR_TOPIC_MS)
+/* The same on every machine, so that simulations agree: an entry's head, and its places in two rings. */
+#define TOPIC_ENTRY_COST 80
+
+static size_t entry_cost(uint32_t size)
+{
+    return TOPIC_ENTRY_COST + (size_t)size;
+}
+
+/* ---- pending entries ---- */
+
+struct br_topic_entry *br_topic_entry_new(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
+{
+    if (br_ring_reserve(&t->log, t->pending + 1) != 0 ||
+        (feed != NULL && br_ring_reserve(&feed->kept, feed->waiting.count + 1) != 0))
+        return NULL;
+    struct br_topic_entry *entry = br_alloc_resize(&t->alloc, NULL, 0, sizeof *entry + size);
+    if (entry == NULL)
+        return NULL;
+    int64_t now = br_topic_now(t);
+    *entry = (struct br_topic_entry){.feed = feed, .size = size, .born = now, .arrived = now};
+    if (feed != NULL)
+        entry->number = feed->head + feed->waiting.count + 1;
+    t->pending++;
+    t->pending_bytes += entry_cost(size);
+    return entry;
+}
+
+static void end_pending(struct br_topic *t, const struct br_topic_entry *entry)
+{
+    BR_ASSERT(t->pending > 0);
+    t->pending--;
+    t->pending_bytes -= entry_cost(entry->size);
+}
+
+void br_topic_entry_free(struct br_topic *t, struct br_topic_entry *entry)
+{
+    end_pending(t, entry);
+    br_alloc_free(&t->alloc, entry, sizeof *entry + entry->size);
+}
+
+struct br_topic_entry *br_topic_entry_ignore(struct br_topic *t, struct br_topic_entry *entry)
+{
+    entry->gap = BRUIT_GAP_IGNORED;
+    entry->lost = 1;
+    struct br_topic_entry *small =
+        br_alloc_resize(&t->alloc, entry, sizeof *entry + entry->size, sizeof *entry);
+    if (small == NULL)
+        return entry;
+    t->pending_bytes -= small->size;
+    small->size = 0;
+    return small;
+}
+
+bool br_topic_has_room(const struct br_topic *t, uint32_t size)
+{
+    return t->pending == 0 || t->pending_bytes + entry_cost(size) <= t->keep_bytes;
+}
+
+/* ---- back-pressure ---- */
+
+static size_t backlog_limit(const struct br_topic *t)
+{
+    return t->keep_bytes / 2 < BRUIT_TOPIC_BACKLOG_MAX ? t->keep_bytes / 2 : BRUIT_TOPIC_BACKLOG_MAX;
+}
+
+static void leave_backlog(struct br_topic *t, struct br_topic_entry *entry)
+{
+    if (!entry->is_untaken || entry->cursor <= t->written_off)
+        return;
+    entry->is_untaken = false;
+    t->stats.backlog_bytes -= entry_cost(entry->size);
+    if (t->stats.backlog_bytes <= backlog_limit(t) / 2)
+        br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE);
+}
+
+void br_topic_taken(struct br_topic *t, struct br_topic_entry *entry, bool is_last)
+{
+    if (entry->is_untaken)
+        t->backlog_moved_at = br_topic_now(t);
+    if (is_last)
+        leave_backlog(t, entry);
+}
+
+static bool has_any_peer(const struct br_topic *t)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (t->peers[i].node != 0)
+            return true;
+    return false;
+}
+
+bool br_topic_holds_back(struct br_topic *t)
+{
+    int64_t patience_ends = t->backlog_moved_at + TOPIC_BACKLOG_PATIENCE;
+    if (t->stats.backlog_bytes >= backlog_limit(t) && has_any_peer(t) && br_topic_now(t) < patience_ends) {
+        br_topic_arm(t, BRUIT_EVENT_TOPIC_WRITABLE);
+        br_topic_set_timer(t, BR_TOPIC_TIMER_BACKLOG, patience_ends);
+        return true;
+    }
+    if (t->stats.backlog_bytes >= backlog_limit(t)) {
+        t->written_off = t->evicted + t->log.count;
+        t->stats.backlog_bytes = 0;
+    }
+    br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE);
+    return false;
+}
+
+/* ---- the log ---- */
+
+static void evict_oldest(struct br_topic *t)
+{
+    struct br_topic_entry *entry = br_topic_entry_at(&t->log, 0);
+    struct br_topic_feed *feed = entry->feed;
+    br_ring_pop(&t->log);
+    t->evicted = entry->cursor;
+    t->stats.kept_bytes -= entry_cost(entry->size);
+    leave_backlog(t, entry);
+    if (feed == NULL) {
+        t->evicted_blind = entry->cursor;
+    } else {
+        feed->evicted = entry->cursor;
+        feed->entries--;
+    }
+    if (feed != NULL && br_topic_entry_at(&feed->kept, 0) == entry) {
+        br_ring_pop(&feed->kept);
+        feed->lost_born = br_topic_later(feed->lost_born, entry->born);
+        if (feed->partial == NULL && feed->waiting.count == 0) /* otherwise its room is reserved */
+            br_ring_trim(&feed->kept, 0);
+    }
+    br_alloc_free(&t->alloc, entry, sizeof *entry + entry->size);
+}
+
+/* Rounded up to a quarter of a second, so that a busy log does not need a timer for each message. */
+static int64_t expiry_of(const struct br_topic *t, const struct br_topic_entry *entry)
+{
+    int64_t stay = t->keep_time < TOPIC_STAY_MIN ? t->keep_time : TOPIC_STAY_MIN, step = 250 * BR_TOPIC_MS;
+    return (br_topic_later(entry->born + t->keep_time, entry->arrived + stay) / step + 1) * step;
+}
+
+static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
+{
+    end_pending(t, entry);
+    *(struct br_topic_entry **)br_ring_push(&t->log) = entry;
+    entry->cursor = t->evicted + t->log.count;
+    entry->arrived = br_topic_now(t);
+    t->stats.kept_bytes += entry_cost(entry->size);
+    t->stats.gaps += entry->gap != BRUIT_GAP_NONE;
+    t->stats.lost += entry->lost;
+    if (entry->feed != NULL) {
+        entry->feed->entries++;
+        entry->feed->has_readers = true;
+        entry->feed->subject->lost += entry->lost;
+    }
+    if (t->log.count == 1)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_EXPIRE, expiry_of(t, entry));
+    while (t->log.count > 1 && t->stats.kept_bytes > t->keep_bytes)
+        evict_oldest(t);
+    br_topic_emit(t, BRUIT_EVENT_TOPIC);
+}
+
+static void count_delivery(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
+{
+    int64_t now = br_topic_now(t);
+    feed->subject->messages++;
+    feed->subject->bytes += size;
+    br_topic_meter_add(&feed->meter, now, size);
+    if (!feed->is_own) {
+        t->stats.received++;
+        t->stats.received_bytes += size;
+        return;
+    }
+    t->stats.published++;
+    t->stats.published_bytes += size;
+    if (t->stats.backlog_bytes == 0)
+        t->backlog_moved_at = now;
+    t->stats.backlog_bytes += entry_cost(size);
+}
+
+void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry)
+{
+    struct br_topic_feed *feed = entry->feed;
+    BR_ASSERT(entry->number == feed->head + 1);
+    feed->head++;
+    *(struct br_topic_entry **)br_ring_push(&feed->kept) = entry;
+    entry->is_untaken = feed->is_own;
+    if (entry->gap == BRUIT_GAP_NONE)
+        count_delivery(t, feed, entry->size);
+    append_entry(t, entry);
+    br_topic_spread(t, feed);
+}
+
+bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost)
+{
+    struct br_topic_entry *entry = br_topic_entry_new(t, feed, 0);
+    if (entry == NULL)
+        return false;
+    entry->gap = (uint8_t)gap;
+    entry->lost = lost;
+    append_entry(t, entry);
+    return true;
+}
+
+void br_topic_log_expire(struct br_topic *t)
+{
+    const struct br_topic_entry *oldest;
+    while ((oldest = br_topic_entry_at(&t->log, 0)) != NULL && expiry_of(t, oldest) <= br_topic_now(t))
+        evict_oldest(t);
+    if (oldest != NULL)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_EXPIRE, expiry_of(t, oldest));
+    else if (t->pending == 0)
+        br_ring_trim(&t->log, 0);
+}
+
+void br_topic_log_fini(struct br_topic *t)
+{
+    t->events_armed = 0;
+    while (t->log.count > 0)
+        evict_oldest(t);
+    br_ring_fini(&t->log);
+}
+
+/* ---- reading ---- */
+
+void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
+                       struct bruit_topic_message *out)
+{
+    *out = (struct bruit_topic_message){.cursor = entry->cursor,
+                                        .number = entry->number,
+                                        .lost = entry->lost,
+                                        .age = (bruit_time)(br_topic_now(t) - entry->born),
+                                        .gap = (enum bruit_gap)entry->gap};
+    if (entry->gap == BRUIT_GAP_NONE)
+        out->payload = br_bytes(entry->data, entry->size);
+    if (entry->feed != NULL) {
+        out->topic = entry->feed->subject->item.key;
+        out->publisher = entry->feed->publisher->item.key;
+        out->feed = entry->feed->id;
+    }
+}
+
+uint64_t bruit_topic_newest(struct bruit_engine *engine)
+{
+    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    if (t == NULL)
+        return 0;
+    br_topic_arm(t, BRUIT_EVENT_TOPIC);
+    return t->evicted + t->log.count;
+}
+
+/* The reader of a quiet topic has missed nothing if only other topics have pushed its cursor out of the log. */
+static bool has_overrun(const struct br_topic *t, uint64_t cursor, struct bruit_bytes prefix)
+{
+    if (cursor == 0)
+        return false;
+    if (cursor < t->origin || cursor > t->evicted + t->log.count || cursor < t->evicted_blind)
+        return true;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        const struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (feed->evicted > cursor && br_topic_has_prefix(feed->subject->item.key, prefix))
+            return true;
+    }
+    return false;
+}
+
+bool bruit_topic_next(struct bruit_engine *engine, uint64_t *cursor, struct bruit_bytes prefix,
+                      struct bruit_topic_message *out)
+{
+    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    if (t == NULL)
+        return false;
+    br_topic_arm(t, BRUIT_EVENT_TOPIC);
+    if (*cursor < t->evicted || *cursor > t->evicted + t->log.count) {
+        bool has_missed = has_overrun(t, *cursor, prefix);
+        *cursor = t->evicted;
+        if (has_missed) {
+            t->stats.overruns++;
+            *out = (struct bruit_topic_message){.cursor = *cursor, .gap = BRUIT_GAP_OVERRUN};
+            return true;
+        }
+    }
+    for (const struct br_topic_entry *entry;
+         (entry = br_topic_entry_at(&t->log, (uint32_t)(*cursor - t->evicted))) != NULL;) {
+        ++*cursor;
+        if (entry->feed == NULL || br_topic_has_prefix(entry->feed->subject->item.key, prefix)) {
+            br_topic_describe(t, entry, out);
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *bruit_gap_text(enum bruit_gap gap)
+{
+    switch (gap) {
+    case BRUIT_GAP_NONE: break;
+    case BRUIT_GAP_EXPIRED: return "expired";
+    case BRUIT_GAP_REFUSED: return "refused";
+    case BRUIT_GAP_IGNORED: return "ignored";
+    case BRUIT_GAP_OVERRUN: return "overrun";
+    case BRUIT_GAP_UNKNOWN: return "unknown";
+    }
+    return "";
+}

@@ -1,0 +1,176 @@
+/* The frames about feeds that come from neighbours. We take a piece from any neighbour, if it is the next one. */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* ---- have ---- */
+
+static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                           const struct br_topic_have *have)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    bool is_new_child = have->mode == BR_TOPIC_PUSH && edge->mode != BR_TOPIC_PUSH;
+    edge->from = have->from;
+    if (is_new_child && br_topic_is_crowded(t, feed)) {
+        edge->mode = BR_TOPIC_NEXT;
+        edge->owes_have = edge->owes_decline = true;
+    } else {
+        edge->mode = (uint8_t)have->mode;
+    }
+    br_topic_wake(t, feed, peer);
+}
+
+static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                            const struct br_topic_have *have)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    int64_t now = br_topic_now(t);
+    if (have->offer > br_topic_got(feed) && !feed->is_own)
+        br_topic_feed_touch(feed, now - have->age);
+    edge->offer = have->offer;
+    edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
+    edge->lost_born = now - have->lost_age;
+    edge->has_failed = have->declines;
+    if (have->asks)
+        take_topic_ask(t, feed, peer, have);
+    else if (edge->from < have->offer)
+        edge->from = have->offer;
+    if (have->declines && feed->parent == peer)
+        br_topic_orphan(t, feed);
+    if (have->offer >= br_topic_offer(feed))
+        br_topic_confirm(t, feed);
+    br_topic_review(t, feed);
+}
+
+/* ---- piece ---- */
+
+/* Makes the partial message. If that is not possible now, the feed is held, or the message is given up. */
+static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const struct br_topic_piece *piece)
+{
+    int64_t born = br_topic_now(t) - piece->age;
+    bool needs_verdict = feed->subject->is_checked && !piece->is_ignored;
+    bool waits = needs_verdict || feed->waiting.count > 0;
+    if (br_topic_is_beyond_horizon(t, born)) {
+        if (!br_topic_skip(t, feed, piece->number, born, BRUIT_GAP_EXPIRED))
+            br_topic_hold(t, feed, 0);
+        return false;
+    }
+    br_topic_feed_touch(feed, born);
+    if (!br_topic_feed_admit(t, feed))
+        return false;
+    if (((waits || piece->size > BR_TOPIC_PIECE_SIZE) && !br_topic_has_room(t, piece->size)) ||
+        (waits && !br_topic_reserve_verdict(t, feed)) ||
+        (feed->partial = br_topic_entry_new(t, feed, piece->size)) == NULL) {
+        br_topic_hold(t, feed, piece->size);
+        return false;
+    }
+    feed->partial->born = born;
+    feed->partial->needs_verdict = needs_verdict;
+    if (!waits)
+        br_topic_begin_message(t, feed, piece->size);
+    return true;
+}
+
+static bool is_next_piece(const struct br_topic_feed *feed, const struct br_topic_edge *edge,
+                          const struct br_topic_piece *piece)
+{
+    if (feed->is_own || piece->number != feed->head + feed->waiting.count + 1)
+        return false;
+    if (piece->is_ignored) /* it also replaces the pieces that an earlier parent has sent */
+        return true;
+    return piece->index == feed->pieces && (feed->partial == NULL || feed->partial->size == piece->size) &&
+           !(edge->is_spoiled && feed->rejected == piece->number);
+}
+
+static void add_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                            const struct br_topic_piece *piece)
+{
+    struct br_topic_entry *entry = feed->partial;
+    feed->progress_at = br_topic_now(t);
+    if (piece->bytes.size > 0)
+        memcpy(entry->data + (size_t)piece->index * BR_TOPIC_PIECE_SIZE, piece->bytes.data,
+               piece->bytes.size);
+    if (!piece->is_ignored && ++feed->pieces < br_topic_piece_count(entry->size)) {
+        br_topic_spread(t, feed);
+        return;
+    }
+    feed->partial = NULL;
+    feed->pieces = 0;
+    entry->source = t->peers[peer].node;
+    entry->needs_verdict &= !piece->is_ignored;
+    br_topic_complete(t, piece->is_ignored ? br_topic_entry_ignore(t, entry) : entry);
+}
+
+static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                             const struct br_topic_piece *piece)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    uint64_t start = br_topic_position(piece->number - 1, 0), end = br_topic_piece_end(piece);
+    t->peers[peer].piece_at = br_topic_now(t);
+    if (edge->offer == 0 || edge->floor > start) {
+        edge->floor = start;
+        edge->lost_born = br_topic_now(t) - piece->age;
+    }
+    edge->offer = end > edge->offer ? end : edge->offer;
+    edge->from = end > edge->from ? end : edge->from;
+    edge->has_failed = false;
+    if (edge->mode == BR_TOPIC_NEXT) /* the neighbour has found a parent */
+        edge->mode = BR_TOPIC_QUIET;
+    if (end >= br_topic_offer(feed))
+        br_topic_confirm(t, feed);
+
+    bool is_next = is_next_piece(feed, edge, piece);
+    t->stats.duplicates += !is_next;
+    if (is_next && (feed->partial != NULL || begin_partial(t, feed, piece))) {
+        if (feed->parent == BR_TOPIC_NO_PARENT)
+            br_topic_adopt(t, feed, peer);
+        add_topic_piece(t, feed, peer, piece);
+    }
+    br_topic_review(t, feed);
+}
+
+/* ---- feeds that we do not know ---- */
+
+static struct br_topic_feed *meet_feed(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)
+{
+    struct br_topic_feed *feed = NULL;
+    int64_t now = br_topic_now(t);
+    if (!frame->has_names) { /* we have forgotten it, or had no room */
+        struct br_topic_frame what = {.type = BR_TOPIC_WHAT, .feed = frame->feed};
+        if (br_topic_send(t, t->peers[peer].node, &what) != 0)
+            br_topic_raise_notice(t, now);
+        return NULL;
+    }
+    bool is_have = frame->type == BR_TOPIC_HAVE;
+    int64_t born = now - (is_have ? frame->have.age : frame->piece.age);
+    if (br_topic_is_beyond_horizon(t, born)) {
+        uint64_t head = is_have ? br_topic_messages_at(frame->have.offer) : frame->piece.number;
+        br_topic_note_forgotten(t, frame->feed, head, t->horizon);
+    } else if (br_topic_feed_new(t, frame, born, &feed) != 0) {
+        br_topic_raise_notice(t, born);
+    }
+    return feed;
+}
+
+void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)
+{
+    BR_ASSERT(t->peers[peer].is_open);
+    struct br_topic_feed *feed = br_topic_feed_find(t, frame->feed);
+    if (feed == NULL && frame->type != BR_TOPIC_WHAT)
+        feed = meet_feed(t, peer, frame);
+    if (feed == NULL)
+        return;
+    struct br_topic_edge *edge = &feed->edges[peer];
+    edge->is_named = frame->type != BR_TOPIC_WHAT;
+    if (frame->type == BR_TOPIC_HAVE) {
+        take_topic_have(t, feed, peer, &frame->have);
+    } else if (frame->type == BR_TOPIC_PIECE) {
+        take_topic_piece(t, feed, peer, &frame->piece);
+    } else {
+        edge->mode = BR_TOPIC_QUIET;
+        edge->offer = edge->floor = edge->from = 0;
+        edge->owes_have = true;
+        br_topic_wake(t, feed, peer);
+        if (feed->parent == peer)
+            br_topic_orphan(t, feed);
+    }
+}

@@ -1,0 +1,225 @@
+/*
+ * The choice of neighbours. The members that take links stand on four rings: three in the order of a hash of their
+ * names, and one in the order of their addresses, because near addresses are often near machines. Each member wants
+ * the next one on both sides of each ring. So the graph is connected without any negotiation.
+ *
+ * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, we also want the
+ * member behind it. A member without feeds wants nobody.
+ */
+#include "base/array.h"
+#include "base/check.h"
+#include "module/topic/state.h"
+
+#define RINGS_WANTED_MAX (BR_TOPIC_SIDES + 4)
+/* Members change in bursts, and a new search looks at all of them. */
+#define RINGS_DELAY (10 * BR_TOPIC_MS)
+#define RINGS_RETRY BR_TOPIC_SECOND
+/* How long a member that has forgotten all its feeds greets a new neighbour, which may have missed them. */
+#define RINGS_GREETING_TIME (10 * BRUIT_SECOND)
+
+/* SplitMix64's finalizer. Part of the wire, as FNV-1a below is: members must agree on the rings. */
+static uint64_t ring_mix(uint64_t x)
+{
+    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+    return x ^ x >> 31;
+}
+
+static void ring_keys_of(const struct bruit_member *member, uint64_t *keys)
+{
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+    const struct bruit_addr *addr = &member->addr;
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (size_t i = 0; i < member->name.size; i++)
+        hash = (hash ^ member->name.data[i]) * UINT64_C(0x100000001b3);
+    for (uint64_t ring = 1; ring < BR_TOPIC_SIDES / 2; ring++)
+        keys[ring] = ring_mix(hash + ring * UINT64_C(0x9e3779b97f4a7c15));
+    bool is_mapped = addr->size == 16 && memcmp(addr->ip, mapped, sizeof mapped) == 0;
+    if (addr->size == 4 || is_mapped)
+        keys[0] = (uint64_t)br_load_u32(addr->ip + (is_mapped ? 12 : 0)) << 32 | (uint64_t)addr->port << 16;
+    else /* the site and the subnet */
+        keys[0] = br_load_u64(addr->ip) << 16;
+    keys[0] |= keys[1] & 0xffff;
+}
+
+/* ---- the nearest members ---- */
+
+static bool insert_near(struct br_topic_near *near, uint64_t distance, bruit_node node)
+{
+    unsigned at = BR_TOPIC_NEAR;
+    for (; at > 0 && (near[at - 1].node == 0 || near[at - 1].distance > distance); at--)
+        if (at < BR_TOPIC_NEAR)
+            near[at] = near[at - 1];
+    if (at < BR_TOPIC_NEAR)
+        near[at] = (struct br_topic_near){distance, node};
+    return at < BR_TOPIC_NEAR;
+}
+
+static bool stands_on_rings(const struct br_topic *t, bruit_node node)
+{
+    return bruit_host_can_link(t->host, node) && !(node < t->lacks_capacity && t->lacks[node]);
+}
+
+/* Returns whether the member is among the nearest. */
+static bool consider_member(struct br_topic *t, bruit_node node)
+{
+    struct bruit_member member;
+    uint64_t keys[BR_TOPIC_SIDES / 2];
+    bool is_near = false;
+    if (!stands_on_rings(t, node) || bruit_member_get(bruit_host_engine(t->host), node, &member) != 0)
+        return false;
+    ring_keys_of(&member, keys);
+    for (size_t ring = 0; ring < BR_TOPIC_SIDES / 2; ring++) {
+        is_near |= insert_near(t->near[2 * ring], keys[ring] - t->own_keys[ring], node);
+        is_near |= insert_near(t->near[2 * ring + 1], t->own_keys[ring] - keys[ring], node);
+    }
+    return is_near;
+}
+
+static void search_rings(struct br_topic *t)
+{
+    const struct bruit_engine *engine = bruit_host_engine(t->host);
+    struct bruit_member self;
+    int status = bruit_member_get(engine, bruit_member_self(engine), &self);
+    BR_ASSERT(status == 0);
+    ring_keys_of(&self, t->own_keys);
+    memset(t->near, 0, sizeof t->near);
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        (void)consider_member(t, node);
+    t->has_rings = true;
+    t->are_rings_stale = false;
+}
+
+static bool is_among_nearest(const struct br_topic *t, bruit_node node)
+{
+    for (size_t side = 0; side < BR_TOPIC_SIDES; side++)
+        for (size_t rank = 0; rank < BR_TOPIC_NEAR; rank++)
+            if (t->near[side][rank].node == node)
+                return true;
+    return false;
+}
+
+static void place_member(struct br_topic *t, bruit_node node)
+{
+    if (!t->has_rings)
+        return;
+    t->are_rings_stale |= is_among_nearest(t, node);
+    if (t->are_rings_stale || consider_member(t, node))
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_DELAY);
+}
+
+void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes)
+{
+    /* A member that restarts unnoticed, perhaps with the module now, causes BRUIT_CHANGE_PEER or an update. */
+    if (!(changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED | BRUIT_CHANGE_PEER | BRUIT_CHANGE_FAILED |
+                     BRUIT_CHANGE_LEFT | BRUIT_CHANGE_FORGOTTEN)))
+        return;
+    if (node < t->lacks_capacity)
+        t->lacks[node] = false;
+    place_member(t, node);
+}
+
+void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks)
+{
+    uint8_t *marks = lacks ? br_array_reserve(&t->alloc, t->lacks, &t->lacks_capacity, node + 1, 1) : NULL;
+    if (marks != NULL) /* without memory, we dial the member again */
+        t->lacks = marks;
+    if (node >= t->lacks_capacity || t->lacks[node] == lacks)
+        return;
+    t->lacks[node] = lacks;
+    place_member(t, node);
+}
+
+/* ---- wants ---- */
+
+struct ring_wants {
+    bruit_node nodes[RINGS_WANTED_MAX];
+    unsigned count;
+};
+
+static bool is_in_wants(const struct ring_wants *wants, bruit_node node)
+{
+    for (unsigned i = 0; i < wants->count; i++)
+        if (wants->nodes[i] == node)
+            return true;
+    return false;
+}
+
+static bool needs_session(struct br_topic *t, bruit_node node)
+{
+    struct bruit_member member;
+    if (t->feeds.count > 0)
+        return true;
+    int64_t until = t->awake_until;
+    if (t->has_horizon && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0)
+        until = br_topic_later(until, (int64_t)(member.since + RINGS_GREETING_TIME - t->started));
+    if (until <= br_topic_now(t))
+        return false;
+    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, until);
+    return true;
+}
+
+static struct ring_wants list_ring_wants(struct br_topic *t)
+{
+    struct ring_wants wants = {0};
+    bool is_served[BR_TOPIC_SIDES] = {0};
+    for (size_t rank = 0; rank < BR_TOPIC_NEAR; rank++)
+        for (size_t side = 0; side < BR_TOPIC_SIDES && wants.count < RINGS_WANTED_MAX; side++) {
+            bruit_node node = t->near[side][rank].node;
+            if (is_served[side] || node == 0)
+                continue;
+            const struct br_topic_peer *peer = br_topic_peer_find(t, node);
+            is_served[side] = peer == NULL || !peer->has_failed;
+            if (!is_in_wants(&wants, node) && needs_session(t, node))
+                wants.nodes[wants.count++] = node;
+        }
+    return wants;
+}
+
+/* The engine ends its wish when a member fails, so each call renews it. */
+static bool want_neighbour(struct br_topic *t, bruit_node node)
+{
+    struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    int status = bruit_host_link_open(t->host, node);
+    if (status == BRUIT_ENOENT) {
+        br_topic_set_lacks(t, node, true);
+        return false;
+    }
+    if (peer == NULL && (status != 0 || (peer = br_topic_peer_new(t, node)) == NULL)) {
+        bruit_host_link_close(t->host, node);
+        return false;
+    }
+    peer->owes_hello |= !peer->we_want;
+    peer->we_want = true;
+    if (peer->greet_at > br_topic_now(t)) {
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, peer->greet_at);
+    } else if (peer->greet_at != 0) {
+        peer->greet_at = 0;
+        peer->owes_hello = true;
+    }
+    return status == 0;
+}
+
+static void release_neighbour(struct br_topic *t, struct br_topic_peer *peer)
+{
+    bruit_host_link_close(t->host, peer->node);
+    peer->we_want = false;
+    peer->owes_hello = true;
+    if (!peer->is_up)
+        br_topic_peer_reset(t, peer);
+}
+
+void br_topic_choose_neighbours(struct br_topic *t)
+{
+    if (t->is_leaving) /* we can open no link any more, so we keep those that we have */
+        return;
+    if (!t->has_rings || t->are_rings_stale)
+        search_rings(t);
+    struct ring_wants wants = list_ring_wants(t);
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (t->peers[i].we_want && !is_in_wants(&wants, t->peers[i].node))
+            release_neighbour(t, &t->peers[i]);
+    for (unsigned i = 0; i < wants.count; i++)
+        if (!want_neighbour(t, wants.nodes[i]))
+            br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_RETRY);
+}

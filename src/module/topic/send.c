@@ -1,0 +1,259 @@
+/*
+ * What we send to neighbours. The edges that may owe a frame wait in their neighbour's list, and take turns frame by
+ * frame, so a large message delays another feed by one piece. An edge changes only after the link has taken its frame.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* A message of this size is its own announcement to a neighbour without a parent, which saves a round trip. */
+#define SEND_UNASKED_MAX 1024
+/* Quiet neighbours hear of our position after half to all of this time. The first of two spares the other. */
+#define SEND_ANNOUNCE_DELAY (250 * BR_TOPIC_MS)
+/*
+ * Each child costs the whole message on our uplink, while each level of the tree costs only a piece. So for a large
+ * message a member first takes few children, and the others find their parent further down. The limit soon ends, or
+ * slow children would hold up the rest. A run of large messages keeps the tree that the first has made.
+ */
+#define SEND_BULK_SIZE 262144
+#define SEND_BULK_CHILDREN 2
+#define SEND_BULK_TIME (750 * BR_TOPIC_MS)
+#define SEND_BULK_RUN (2 * BR_TOPIC_SECOND)
+
+void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    struct br_list *turn = &feed->edges[peer].turn;
+    if (t->peers[peer].is_open && br_list_is_empty(turn))
+        br_list_push_back(&t->peers[peer].turns, turn);
+}
+
+static void plan_announcement(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (br_list_is_empty(&feed->in_changed))
+        br_list_push_back(&t->changed, &feed->in_changed);
+    if (t->timers[BR_TOPIC_TIMER_ANNOUNCE] == BR_TOPIC_NEVER)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_ANNOUNCE,
+                           br_topic_now(t) + SEND_ANNOUNCE_DELAY -
+                               (int64_t)bruit_host_random_below(t->host, SEND_ANNOUNCE_DELAY / 2));
+}
+
+void br_topic_spread(struct br_topic *t, struct br_topic_feed *feed)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (feed->edges[i].mode != BR_TOPIC_QUIET)
+            br_topic_wake(t, feed, i);
+    plan_announcement(t, feed);
+}
+
+/* ---- large messages ---- */
+
+bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    unsigned busy = 0;
+    if (br_topic_now(t) >= feed->bulk_until)
+        return false;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        busy += feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from < feed->bulk_end;
+    return busy >= SEND_BULK_CHILDREN;
+}
+
+void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
+{
+    int64_t now = br_topic_now(t);
+    if (size < SEND_BULK_SIZE)
+        return;
+    bool is_in_run = now < feed->bulk_at + SEND_BULK_RUN;
+    feed->bulk_at = now;
+    if (is_in_run)
+        return;
+    feed->bulk_until = now + SEND_BULK_TIME;
+    feed->bulk_end = br_topic_position(feed->head + 1, 0);
+    for (uint8_t i = 0, children = 0; i < t->peer_end; i++) {
+        struct br_topic_edge *edge = &feed->edges[i];
+        if (edge->mode != BR_TOPIC_PUSH || edge->from >= feed->bulk_end || ++children <= SEND_BULK_CHILDREN)
+            continue;
+        edge->mode = BR_TOPIC_NEXT;
+        edge->owes_have = edge->owes_decline = true;
+        br_topic_wake(t, feed, i);
+    }
+}
+
+/* ---- announcements ---- */
+
+void br_topic_announce(struct br_topic *t)
+{
+    BR_LIST_EACH_SAFE(link, &t->changed)
+    {
+        struct br_topic_feed *feed = BR_LIST_OF(link, struct br_topic_feed, in_changed);
+        uint64_t offer = br_topic_offer(feed);
+        if (br_topic_is_crowded(t, feed)) {
+            plan_announcement(t, feed);
+            continue;
+        }
+        br_list_remove(link);
+        for (uint8_t i = 0; i < t->peer_end; i++) {
+            struct br_topic_edge *edge = &feed->edges[i];
+            if (!t->peers[i].is_open || edge->mode == BR_TOPIC_PUSH || edge->offer >= offer)
+                continue;
+            edge->owes_have |= edge->told < offer;
+            br_topic_wake(t, feed, i);
+        }
+    }
+}
+
+/* ---- frames ---- */
+
+int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame)
+{
+    uint8_t buffer[BR_TOPIC_FRAME_MAX];
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_topic_frame_encode(&w, frame);
+    int status = bruit_host_link_send(t->host, node, br_writer_bytes(&w));
+    if (status == 0)
+        t->stats.bytes_out += br_writer_size(&w);
+    return status;
+}
+
+static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                           struct br_topic_frame *frame)
+{
+    frame->feed = feed->id;
+    frame->has_names = !feed->edges[peer].is_named;
+    frame->life = feed->life;
+    frame->publisher = feed->publisher->item.key;
+    frame->topic = feed->subject->item.key;
+    int status = br_topic_send(t, t->peers[peer].node, frame);
+    feed->edges[peer].is_named |= status == 0;
+    return status;
+}
+
+/* A leaving publisher asks from just before its head, so that a neighbour answers as soon as it has all. */
+static void choose_ask(const struct br_topic_feed *feed, uint8_t peer, struct br_topic_have *have)
+{
+    bool seeks =
+        feed->parent == BR_TOPIC_NO_PARENT && !feed->is_own && !feed->is_refused && feed->held_until == 0;
+    have->mode = feed->parent == peer            ? BR_TOPIC_PUSH
+                 : seeks || feed->is_unconfirmed ? BR_TOPIC_NEXT
+                                                 : BR_TOPIC_QUIET;
+    have->from = br_topic_got(feed) - feed->is_unconfirmed;
+}
+
+static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    int64_t now = br_topic_now(t);
+    struct br_topic_frame frame = {.type = BR_TOPIC_HAVE,
+                                   .have = {.offer = br_topic_offer(feed),
+                                            .kept = feed->kept.count,
+                                            .age = now - feed->born,
+                                            .lost_age = now - feed->lost_born,
+                                            .declines = edge->mode != BR_TOPIC_PUSH &&
+                                                        (edge->owes_decline || br_topic_is_crowded(t, feed)),
+                                            .asks = edge->owes_ask || !edge->is_named}};
+    choose_ask(feed, peer, &frame.have);
+    int status = send_about_feed(t, feed, peer, &frame);
+    if (status != 0)
+        return status;
+    edge->owes_have = edge->owes_ask = edge->owes_decline = false;
+    edge->told = frame.have.declines ? 0 : frame.have.offer;
+    if (frame.have.declines)
+        plan_announcement(t, feed);
+    else if (edge->mode == BR_TOPIC_NEXT && frame.have.offer > edge->from)
+        edge->mode = BR_TOPIC_QUIET;
+    return 0;
+}
+
+/* Sends the piece behind edge->from, which lies between our floor and our offer. */
+static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    uint64_t before = br_topic_messages_at(edge->from);
+    struct br_topic_entry *entry =
+        before == feed->head
+            ? feed->partial
+            : br_topic_entry_at(&feed->kept, feed->kept.count - (uint32_t)(feed->head - before));
+    BR_ASSERT(entry != NULL && entry->number == before + 1);
+    struct br_topic_piece piece = {.number = entry->number,
+                                   .age = br_topic_now(t) - entry->born,
+                                   .is_ignored = entry->gap != BRUIT_GAP_NONE};
+    if (!piece.is_ignored) {
+        uint32_t index = (uint32_t)(edge->from % BR_TOPIC_POSITION_STEP);
+        piece.size = entry->size;
+        piece.index = index < br_topic_piece_count(entry->size) ? index : 0;
+        piece.bytes = br_bytes(entry->data + (size_t)piece.index * BR_TOPIC_PIECE_SIZE,
+                               br_topic_piece_size(entry->size, piece.index));
+    }
+    int status =
+        send_about_feed(t, feed, peer, &(struct br_topic_frame){.type = BR_TOPIC_PIECE, .piece = piece});
+    if (status != 0)
+        return status;
+    edge->from = edge->told = br_topic_piece_end(&piece);
+    br_topic_taken(t, entry, edge->from == br_topic_position(entry->number, 0));
+    if (edge->mode == BR_TOPIC_NEXT)
+        edge->mode = BR_TOPIC_QUIET;
+    else if (edge->from == feed->bulk_end) /* there is room for another child */
+        br_topic_spread(t, feed);
+    return 0;
+}
+
+static bool is_own_announcement(const struct br_topic_feed *feed, const struct br_topic_edge *edge)
+{
+    return feed->kept.count > 0 && edge->from == br_topic_position(feed->head - 1, 0) &&
+           br_topic_offer(feed) == br_topic_position(feed->head, 0) &&
+           br_topic_entry_at(&feed->kept, feed->kept.count - 1)->size <= SEND_UNASKED_MAX;
+}
+
+static bool owes_frame(const struct br_topic *t, const struct br_topic_feed *feed,
+                       const struct br_topic_edge *edge)
+{
+    if (edge->owes_have || edge->owes_ask)
+        return true;
+    return edge->mode != BR_TOPIC_QUIET && edge->from < br_topic_offer(feed) &&
+           (edge->mode == BR_TOPIC_PUSH || !br_topic_is_crowded(t, feed));
+}
+
+static int send_owed_frame(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    struct br_topic_edge *edge = &feed->edges[peer];
+    bool is_outrun = edge->mode == BR_TOPIC_PUSH && edge->from < br_topic_floor(feed);
+    if (!edge->owes_have && !edge->owes_ask && !is_outrun &&
+        (edge->mode == BR_TOPIC_PUSH || is_own_announcement(feed, edge)))
+        return send_topic_piece(t, feed, peer);
+    int status = send_topic_have(t, feed, peer);
+    if (status == 0 && is_outrun)
+        edge->from = br_topic_floor(feed);
+    return status;
+}
+
+static int flush_peer(struct br_topic *t, uint8_t index)
+{
+    struct br_topic_peer *peer = &t->peers[index];
+    int status = peer->owes_hello ? br_topic_send_hello(t, peer) : 0;
+    for (struct br_list *turn; status == 0 && (turn = br_list_pop_front(&peer->turns)) != NULL;) {
+        struct br_topic_edge *edge = BR_LIST_OF(turn, struct br_topic_edge, turn);
+        struct br_topic_feed *feed = BR_LIST_OF(edge - index, struct br_topic_feed, edges);
+        if (!owes_frame(t, feed, edge))
+            continue;
+        status = send_owed_frame(t, feed, index);
+        br_topic_wake(t, feed, index);
+    }
+    return status;
+}
+
+/* A frame to one neighbour can make one due to another, hence the outer loop. */
+void br_topic_flush(struct br_topic *t)
+{
+    for (bool has_sent = true; has_sent;) {
+        has_sent = false;
+        for (uint8_t i = 0; i < t->peer_end; i++) {
+            struct br_topic_peer *peer = &t->peers[i];
+            if (!peer->is_up || peer->is_blocked || (!peer->owes_hello && br_list_is_empty(&peer->turns)))
+                continue;
+            int status = flush_peer(t, i);
+            has_sent = true;
+            peer->is_blocked = status != 0;
+            if (status != 0 && status != BRUIT_EFULL)
+                br_topic_set_timer(t, BR_TOPIC_TIMER_RETRY, br_topic_now(t) + 100 * BR_TOPIC_MS);
+        }
+    }
+}

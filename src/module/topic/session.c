@@ -1,0 +1,207 @@
+/*
+ * Sessions. Other modules open links too, so two members exchange feeds only while one of them wants the other as a
+ * neighbour. Each side sends a hello when it begins a session and when its wish changes. After the other side's hello
+ * it announces all its feeds, which is the whole reconciliation.
+ *
+ * A hello also carries the losses that no feed can tell of. A *notice* is a time: messages that were born before it may
+ * be missing. It spreads to all members, and each reports BRUIT_GAP_UNKNOWN.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* Members that choose us cannot take the slots of those that we choose. */
+#define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
+/* A member without feeds keeps its sessions this long, to pass a notice on. */
+#define SESSION_NOTICE_TIME (10 * BR_TOPIC_SECOND)
+/* After this time we greet a member again that had no room. */
+#define SESSION_FULL_PAUSE (5 * BR_TOPIC_SECOND)
+
+struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node node)
+{
+    for (uint8_t i = 0; i < t->peer_end && node != 0; i++)
+        if (t->peers[i].node == node)
+            return &t->peers[i];
+    return NULL;
+}
+
+struct br_topic_peer *br_topic_peer_new(struct br_topic *t, bruit_node node)
+{
+    uint8_t i = 0;
+    while (i < t->peer_end && t->peers[i].node != 0)
+        i++;
+    if (t->peers == NULL)
+        t->peers = br_alloc_array(&t->alloc, BR_TOPIC_PEERS_MAX, sizeof *t->peers);
+    if (t->peers == NULL || i == BR_TOPIC_PEERS_MAX)
+        return NULL;
+    if (i == t->peer_end)
+        t->peer_end++;
+    t->peers[i] = (struct br_topic_peer){
+        .node = node, .is_up = bruit_host_link_is_up(t->host, node), .owes_hello = true};
+    br_list_init(&t->peers[i].turns);
+    return &t->peers[i];
+}
+
+static void close_session(struct br_topic *t, struct br_topic_peer *peer)
+{
+    uint8_t index = (uint8_t)(peer - t->peers);
+    if (!peer->is_open)
+        return;
+    peer->is_open = false;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        struct br_topic_edge *edge = &feed->edges[index];
+        br_list_remove(&edge->turn);
+        *edge = (struct br_topic_edge){0};
+        br_list_init(&edge->turn);
+        if (feed->parent == index)
+            br_topic_orphan(t, feed);
+        br_topic_review(t, feed);
+    }
+}
+
+static void open_session(struct br_topic *t, struct br_topic_peer *peer)
+{
+    uint8_t index = (uint8_t)(peer - t->peers);
+    peer->is_open = true;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        BR_ASSERT(!feed->edges[index].is_named);
+        /* A feed's first small message announces itself; see send.c. */
+        feed->edges[index].owes_ask = feed->head != 1 || feed->is_unconfirmed;
+        br_topic_wake(t, feed, index);
+        if (feed->head == 1)
+            br_topic_spread(t, feed);
+    }
+    if (peer->has_failed)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+    peer->has_failed = false;
+}
+
+void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer)
+{
+    close_session(t, peer);
+    peer->they_want = peer->has_greeted = peer->is_blocked = false;
+    peer->owes_hello = true;
+    if (!peer->we_want) {
+        peer->node = 0;
+        peer->is_up = false;
+    }
+}
+
+/* ---- notices ---- */
+
+/* The report waits for the slack, so that it also covers the later notices that we take for echoes of this one. */
+void br_topic_raise_notice(struct br_topic *t, int64_t time)
+{
+    if (t->has_notice && time <= t->notice + br_topic_slack(t, t->notice))
+        return;
+    if (t->owes_notice_gap)
+        br_topic_report_notice(t);
+    t->has_notice = true;
+    t->notice = time;
+    if (br_topic_is_before_start(t, time))
+        return;
+    t->owes_notice_gap = true;
+    t->timers[BR_TOPIC_TIMER_NOTICE] = BR_TOPIC_NEVER;
+    br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
+    t->awake_until = br_topic_now(t) + SESSION_NOTICE_TIME;
+    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        t->peers[i].owes_hello |= t->peers[i].is_open;
+}
+
+void br_topic_report_notice(struct br_topic *t)
+{
+    if (t->owes_notice_gap && br_topic_log_gap(t, NULL, BRUIT_GAP_UNKNOWN, 0))
+        t->owes_notice_gap = false;
+    if (t->owes_notice_gap)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, br_topic_now(t) + BR_TOPIC_SECOND);
+}
+
+/*
+ * A neighbour has forgotten a feed that we never knew, so we were apart for long. Of two members that have forgotten
+ * feeds, the one with the older horizon notices that.
+ */
+static void compare_horizons(struct br_topic *t, const struct br_topic_hello *hello)
+{
+    int64_t born = br_topic_now(t) - hello->forgotten_age;
+    if ((t->has_horizon && t->horizon > born + br_topic_slack(t, born)) ||
+        br_topic_has_known(t, hello->forgotten_feed, hello->forgotten_head))
+        return;
+    br_topic_note_forgotten(t, hello->forgotten_feed, hello->forgotten_head, born);
+    if (!br_topic_is_before_start(t, born))
+        br_topic_raise_notice(t, born);
+}
+
+/* ---- hellos ---- */
+
+static struct br_topic_peer *admit_guest(struct br_topic *t, bruit_node node)
+{
+    unsigned guests = 0;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        guests += t->peers[i].node != 0 && !t->peers[i].we_want;
+    struct br_topic_peer *peer = guests < SESSION_GUESTS_MAX ? br_topic_peer_new(t, node) : NULL;
+    if (peer != NULL)
+        return peer;
+    bruit_host_drop(t->host, BRUIT_DROP_LINK_REFUSED);
+    /* If the refusal is lost too, the member still has its other neighbours. */
+    (void)br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello.is_full = true});
+    return NULL;
+}
+
+static void take_session_refusal(struct br_topic *t, struct br_topic_peer *peer)
+{
+    br_topic_peer_reset(t, peer);
+    peer->owes_hello = false;
+    peer->has_failed = true;
+    peer->greet_at = br_topic_now(t) + SESSION_FULL_PAUSE;
+    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+}
+
+void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_topic_hello *hello)
+{
+    struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    if (peer == NULL && hello->wants && !hello->is_full)
+        peer = admit_guest(t, node);
+    if (peer == NULL)
+        return;
+    if (hello->is_full) {
+        take_session_refusal(t, peer);
+        return;
+    }
+    if (hello->has_forgotten)
+        compare_horizons(t, hello);
+    if (hello->has_notice)
+        br_topic_raise_notice(t, br_topic_now(t) - hello->notice_age);
+    /* The other side has begun anew, and waits for a hello. So does one that we have not greeted. */
+    peer->owes_hello |= (hello->is_first && peer->is_open) || !peer->has_greeted;
+    if (hello->is_first)
+        close_session(t, peer);
+    peer->they_want = hello->wants;
+    if (!peer->we_want && !peer->they_want && !peer->owes_hello)
+        br_topic_peer_reset(t, peer);
+    else if (!peer->is_open)
+        open_session(t, peer);
+}
+
+int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
+{
+    int64_t now = br_topic_now(t);
+    struct br_topic_frame frame = {.type = BR_TOPIC_HELLO,
+                                   .hello = {.is_first = !peer->has_greeted,
+                                             .wants = peer->we_want,
+                                             .has_forgotten = t->has_horizon,
+                                             .forgotten_age = now - t->horizon,
+                                             .forgotten_feed = t->horizon_feed,
+                                             .forgotten_head = t->horizon_head,
+                                             .has_notice = t->has_notice,
+                                             .notice_age = now - t->notice}};
+    int status = br_topic_send(t, peer->node, &frame);
+    if (status != 0)
+        return status;
+    peer->has_greeted = true;
+    peer->owes_hello = false;
+    if (!peer->we_want && !peer->they_want)
+        br_topic_peer_reset(t, peer);
+    return 0;
+}

@@ -1,0 +1,422 @@
+/*
+ * The state of the topic module (docs/internals/decisions/0025-topics.md). The module uses only the public headers and
+ * the containers of base/.
+ *
+ * Members stand on four rings, and have a *session* with their neighbours on each. A *feed* numbers its messages, and
+ * a member takes only the next piece, which removes duplicates, keeps the order and reveals gaps. For each feed one
+ * neighbour is the *parent* and pushes pieces; the others announce how far they are. Nothing is queued for a
+ * neighbour: an *edge* holds its position in the kept messages, and frames are written when its link has room.
+ *
+ *     rings.c    chooses neighbours          session.c  hellos, and losses that have no feed
+ *     feed.c     admits and forgets feeds    log.c      kept messages, cursors, back-pressure
+ *     receive.c  haves and pieces            verdict.c  messages that wait for the program
+ *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
+ *     module.c   hooks, timers, publishing   report.c   lists and counters
+ *
+ * Times are signed, and count from the start of this engine: a message may be older than that.
+ */
+#ifndef BR_MODULE_TOPIC_STATE_H
+#define BR_MODULE_TOPIC_STATE_H
+
+#include "base/list.h"
+#include "base/ring.h"
+#include "module/topic/index.h"
+#include "module/topic/wire.h"
+
+#define BR_TOPIC_MS INT64_C(1000000)
+#define BR_TOPIC_SECOND (1000 * BR_TOPIC_MS)
+#define BR_TOPIC_NEVER INT64_MAX
+
+#define BR_TOPIC_SIDES 8 /* two on each ring */
+#define BR_TOPIC_NEAR 3  /* candidates on each side: the neighbour, and two for detours */
+/* Eight neighbours; the rest is for detours, and for members whose view differs from ours. */
+#define BR_TOPIC_PEERS_MAX 24
+#define BR_TOPIC_NO_PARENT UINT8_MAX
+
+/* A message or a gap. The log owns it; before that, its feed does. */
+struct br_topic_entry {
+    struct br_topic_feed *feed; /* NULL for BRUIT_GAP_UNKNOWN */
+    uint64_t number;
+    uint64_t lost;
+    uint64_t cursor; /* while it waits for a verdict: the ticket */
+    int64_t born;
+    int64_t arrived;
+    uint32_t size;
+    bruit_node source; /* the neighbour that sent its last piece */
+    uint8_t gap;       /* enum bruit_gap */
+    uint8_t verdict;   /* enum bruit_topic_verdict */
+    bool needs_verdict;
+    bool is_untaken; /* ours, and not yet sent to any neighbour */
+    uint8_t data[];
+};
+
+/* A topic. */
+struct br_topic_subject {
+    struct br_topic_item item; /* the key is the name */
+    struct br_list feeds;
+    struct br_topic_feed *own;
+    uint64_t messages;
+    uint64_t bytes;
+    uint64_t lost;
+    bool is_checked;
+};
+
+struct br_topic_publisher {
+    struct br_topic_item item; /* the key is the name */
+    uint64_t life;             /* the one that published last */
+    int64_t born;              /* of that message */
+    uint32_t feeds;
+};
+
+/* One feed and one neighbour. */
+struct br_topic_edge {
+    struct br_list turn; /* in the neighbour's `turns`, while we may owe it a frame */
+    uint64_t offer;      /* the position that the neighbour has */
+    uint64_t floor;      /* the position from which it keeps messages */
+    int64_t lost_born;   /* of the message before that */
+    uint64_t from;       /* PUSH: the position that we have sent. NEXT: that of its ask */
+    uint64_t told;       /* the position that we have announced */
+    uint8_t mode;        /* enum br_topic_mode: what it has asked of us */
+    bool is_named;       /* it knows the feed's names */
+    bool owes_have;
+    bool owes_ask;
+    bool owes_decline;
+    bool has_failed; /* it was slow or has declined, and has been silent since: no candidate for parent */
+    bool is_spoiled; /* it sent the message that the program has rejected */
+};
+
+/* Counts in two periods, from which a sliding mean follows. */
+struct br_topic_meter {
+    int64_t period;
+    uint64_t messages[2]; /* this period, and the one before */
+    uint64_t bytes[2];
+};
+
+struct br_topic_feed {
+    struct br_topic_item item; /* the key is the ID, big-endian */
+    uint64_t id;
+    uint64_t life;
+    struct br_topic_subject *subject;
+    struct br_topic_publisher *publisher;
+    struct br_list in_subject;
+
+    uint64_t head;                  /* messages that readers have got or missed */
+    struct br_ring kept;            /* struct br_topic_entry *: the messages up to `head`, without holes */
+    struct br_ring waiting;         /* the same: whole messages behind `head`; the first lacks a verdict */
+    struct br_topic_entry *partial; /* the message behind those, or NULL */
+    uint32_t pieces;                /* that it has */
+    uint32_t entries;               /* in the log */
+    uint64_t evicted;               /* the cursor of the newest one that has left the log */
+    int64_t born;                   /* of the newest message that we know of */
+    int64_t lost_born;              /* of the newest one that is not kept */
+    struct br_topic_meter meter;
+
+    struct br_list in_changed; /* neighbours may not know our position */
+    struct br_list in_watched; /* we are behind, or have a partial message */
+    int64_t due;               /* of the next review */
+    int64_t behind_since;
+    int64_t wait_since; /* since when we wait for `goal` from this parent */
+    uint64_t goal;      /* a position that a neighbour has announced; 0 if we are not behind */
+    int64_t progress_at;
+    int64_t held_until; /* we take no parent before this time */
+    uint32_t room_due;  /* nor before a message of this size fits; 0: any */
+    uint8_t parent;     /* index of a peer, or BR_TOPIC_NO_PARENT */
+    uint8_t switches;   /* of parents, since we last reached a goal */
+    int64_t bulk_at;    /* when the last large message began */
+    int64_t bulk_until; /* the number of children is limited until this time */
+    uint64_t bulk_end;  /* and while they are before this position */
+    uint64_t rejected;  /* the number of a message that the program has rejected */
+    uint64_t rejected_hash;
+
+    bool is_own;
+    bool is_admitted; /* it counts towards feeds_max */
+    bool is_refused;
+    bool has_readers;    /* readers have had a message or a gap of it */
+    bool is_unconfirmed; /* we leave, and no neighbour has shown that it has all */
+    struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];
+};
+
+/* A member with which we have or want a session. */
+struct br_topic_peer {
+    bruit_node node;      /* 0: the slot is free */
+    struct br_list turns; /* of edges */
+    int64_t piece_at;     /* when a piece of any feed last came */
+    int64_t greet_at;     /* when we try again after it had no room; 0: never */
+    bool we_want;
+    bool they_want;
+    bool is_up;       /* the link */
+    bool has_greeted; /* our first hello is sent */
+    bool is_open;     /* theirs has come */
+    bool owes_hello;
+    bool is_blocked; /* the link is full */
+    bool has_failed; /* it cannot be reached, or has no room */
+};
+
+struct br_topic_near {
+    uint64_t distance;
+    bruit_node node; /* 0: none */
+};
+
+enum br_topic_timer {
+    BR_TOPIC_TIMER_RINGS,
+    BR_TOPIC_TIMER_REVIEW,
+    BR_TOPIC_TIMER_ANNOUNCE,
+    BR_TOPIC_TIMER_EXPIRE,
+    BR_TOPIC_TIMER_FORGET,
+    BR_TOPIC_TIMER_BACKLOG,
+    BR_TOPIC_TIMER_NOTICE,
+    BR_TOPIC_TIMER_RETRY, /* of what failed for lack of memory */
+    BR_TOPIC_TIMERS,
+};
+
+struct br_topic_prefix {
+    uint8_t size;
+    uint8_t data[BRUIT_TOPIC_NAME_MAX];
+};
+
+struct br_topic {
+    struct bruit_host *host;
+    struct br_alloc alloc; /* draws on bruit_host_resize() */
+    bruit_time started;
+    uint64_t life;
+    int64_t keep_time;
+    size_t keep_bytes;
+    int64_t timers[BR_TOPIC_TIMERS];
+    int64_t deadline;               /* no timer is earlier */
+    struct bruit_topic_stats stats; /* also holds feeds_max, feeds_in_use, kept_bytes and backlog_bytes */
+    uint8_t events_armed;           /* by bit, from BRUIT_EVENT_TOPIC on: the program waits for the event */
+    uint8_t events_owed;
+    bool is_leaving;
+    uint32_t unconfirmed; /* feeds */
+
+    /* log.c */
+    struct br_ring log;     /* struct br_topic_entry * */
+    uint64_t origin;        /* the cursor before our first entry */
+    uint64_t evicted;       /* the cursor before the oldest entry */
+    uint64_t evicted_blind; /* the newest such cursor that no feed remembers */
+    size_t pending_bytes;   /* of entries that are not in the log yet */
+    uint32_t pending;       /* their number; the log has room for them */
+    int64_t short_at;       /* when a message last found no room among them */
+    uint64_t written_off;   /* messages up to this cursor are no backlog */
+    int64_t backlog_moved_at;
+
+    /* verdict.c */
+    struct br_ring tickets; /* struct br_topic_entry *, or NULL once it is judged */
+    uint64_t ticket_first;
+    uint64_t ticket_next; /* the first one that the program has not seen */
+    struct br_topic_prefix *checks;
+    uint32_t check_count;
+    uint32_t check_capacity;
+
+    /* feed.c */
+    struct br_topic_index feeds;
+    struct br_topic_index subjects;
+    struct br_topic_index publishers;
+    int64_t swept_at; /* when a search for room last found none */
+    int64_t refusal_traced_at;
+    struct br_ring forgotten; /* uint64_t: marks of the feeds that we forgot last */
+    bool has_horizon;
+    int64_t horizon; /* when the newest message of any forgotten feed was born */
+    uint64_t horizon_feed;
+    uint64_t horizon_head;
+
+    /* tree.c, send.c */
+    struct br_list changed;
+    struct br_list watched;
+
+    /* session.c */
+    struct br_topic_peer *peers; /* BR_TOPIC_PEERS_MAX, from the first session on */
+    uint8_t peer_end;            /* no slot from here on has been used */
+    bool has_notice;
+    bool owes_notice_gap;
+    int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */
+
+    /* rings.c */
+    struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
+    uint64_t own_keys[BR_TOPIC_SIDES / 2];
+    bool has_rings;
+    bool are_rings_stale;
+    int64_t awake_until; /* we keep our sessions until then, even without feeds */
+    uint8_t *lacks;      /* by node: it has links, but not this module */
+    uint32_t lacks_capacity;
+};
+
+static inline int64_t br_topic_now(const struct br_topic *t)
+{
+    return (int64_t)(bruit_host_now(t->host) - t->started);
+}
+
+static inline int64_t br_topic_later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* The entry at `index` of a ring of entries; NULL past the end. */
+static inline struct br_topic_entry *br_topic_entry_at(const struct br_ring *ring, uint32_t index)
+{
+    struct br_topic_entry *const *slot = (struct br_topic_entry *const *)br_ring_at(ring, index);
+    return slot == NULL ? NULL : *slot;
+}
+
+static inline struct br_topic_feed *br_topic_feed_at(const struct br_topic *t, uint32_t place)
+{
+    return (struct br_topic_feed *)t->feeds.items[place];
+}
+
+/* The position up to which we have a feed. */
+static inline uint64_t br_topic_got(const struct br_topic_feed *feed)
+{
+    return br_topic_position(feed->head + feed->waiting.count, feed->pieces);
+}
+
+/* The positions between which we can send it. */
+static inline uint64_t br_topic_floor(const struct br_topic_feed *feed)
+{
+    return br_topic_position(feed->head - feed->kept.count, 0);
+}
+
+static inline uint64_t br_topic_offer(const struct br_topic_feed *feed)
+{
+    bool passes = feed->partial != NULL && feed->waiting.count == 0 && !feed->partial->needs_verdict;
+    return br_topic_position(feed->head, passes ? feed->pieces : 0);
+}
+
+static inline bool br_topic_has_prefix(struct bruit_bytes name, struct bruit_bytes prefix)
+{
+    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
+}
+
+/* How far two members' estimates of one time may differ: ages lack the time on the wire, and clocks drift. */
+static inline int64_t br_topic_slack(const struct br_topic *t, int64_t time)
+{
+    return BR_TOPIC_SECOND + (br_topic_now(t) - time) / 256;
+}
+
+/* Was this surely before our start? Then we owe readers no gap for it. */
+static inline bool br_topic_is_before_start(const struct br_topic *t, int64_t time)
+{
+    return time < -br_topic_now(t) / 8;
+}
+
+/* ---- module.c ---- */
+
+/* Makes a timer run at `time`, but not in the past, unless it is set to run earlier. */
+void br_topic_set_timer(struct br_topic *t, enum br_topic_timer timer, int64_t time);
+/* Emits one of our events if the program waits for it. */
+void br_topic_emit(struct br_topic *t, uint32_t event);
+void br_topic_arm(struct br_topic *t, uint32_t event);
+/* While we leave: a neighbour has all of this feed. */
+void br_topic_confirm(struct br_topic *t, struct br_topic_feed *feed);
+
+/* ---- log.c ---- */
+
+/* A pending entry for the next message of `feed`, with room in the log and the feed; NULL without memory. */
+struct br_topic_entry *br_topic_entry_new(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
+void br_topic_entry_free(struct br_topic *t, struct br_topic_entry *entry);
+/* Replaces a pending message by BRUIT_GAP_IGNORED. Returns the entry, which may have moved. */
+struct br_topic_entry *br_topic_entry_ignore(struct br_topic *t, struct br_topic_entry *entry);
+bool br_topic_has_room(const struct br_topic *t, uint32_t size);
+/* Moves the pending entry behind the head of its feed into the log. */
+void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry);
+/* Adds a gap of `lost` messages behind the head of `feed`, which may be NULL. False without memory. */
+bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost);
+void br_topic_log_expire(struct br_topic *t);
+void br_topic_log_fini(struct br_topic *t);
+void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
+                       struct bruit_topic_message *out);
+/* Must our publisher wait? Then BRUIT_EVENT_TOPIC_WRITABLE follows. */
+bool br_topic_holds_back(struct br_topic *t);
+/* A piece of `entry` has gone to a neighbour. */
+void br_topic_taken(struct br_topic *t, struct br_topic_entry *entry, bool is_last);
+
+/* ---- verdict.c ---- */
+
+bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name);
+/* Makes room for one more message that waits. */
+bool br_topic_reserve_verdict(struct br_topic *t, struct br_topic_feed *feed);
+/* A message is whole: delivers it, or lets it wait. */
+void br_topic_complete(struct br_topic *t, struct br_topic_entry *entry);
+/* Frees the partial message and those that wait. */
+void br_topic_drop_pending(struct br_topic *t, struct br_topic_feed *feed);
+void br_topic_verdicts_expire(struct br_topic *t);
+
+/* ---- feed.c ---- */
+
+struct br_topic_feed *br_topic_feed_find(const struct br_topic *t, uint64_t id);
+/* Adds the feed that a frame names. Returns 0, BRUIT_EBUSY if the table is full, or BRUIT_ENOMEM. */
+int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, int64_t born,
+                      struct br_topic_feed **out);
+void br_topic_feed_free(struct br_topic *t, struct br_topic_feed *feed);
+/* A message of the feed was born at this time. */
+void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born);
+bool br_topic_feed_is_ended(const struct br_topic *t, const struct br_topic_feed *feed);
+/* Counts the feed towards feeds_max if it can. */
+bool br_topic_feed_admit(struct br_topic *t, struct br_topic_feed *feed);
+/* Counts and logs a feed that found no room. */
+void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct bruit_bytes publisher);
+void br_topic_feeds_forget(struct br_topic *t);
+/* Notes a feed as forgotten; asks whether we know a feed up to `head`, or lately did. */
+void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born);
+bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head);
+/* May we have forgotten a message that was born at this time? */
+bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born);
+
+/* ---- receive.c ---- */
+
+void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame);
+
+/* ---- tree.c ---- */
+
+/* Compares our position with the neighbours', and takes another parent or reports a gap if it is time. */
+void br_topic_review(struct br_topic *t, struct br_topic_feed *feed);
+void br_topic_review_due(struct br_topic *t);
+void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);
+/* Gives up the parent, and asks all neighbours for the next message. */
+void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
+/* Gives up the parent until a message of `size` bytes fits. */
+void br_topic_hold(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
+/* Gives up the messages up to `head`, of which the last was born at `born`. False: try again later. */
+bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head, int64_t born,
+                   enum bruit_gap gap);
+
+/* ---- send.c ---- */
+
+/* We may owe this neighbour a frame about the feed. */
+void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);
+/* Our offer has grown. */
+void br_topic_spread(struct br_topic *t, struct br_topic_feed *feed);
+/* A message of `size` bytes begins behind the head. */
+void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
+bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
+void br_topic_announce(struct br_topic *t);
+/* Returns what bruit_host_link_send() does. */
+int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame);
+/* Sends what is owed, as far as the links have room. Each hook and request ends with it. */
+void br_topic_flush(struct br_topic *t);
+
+/* ---- session.c ---- */
+
+struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node node);
+/* NULL without a free slot or memory. */
+struct br_topic_peer *br_topic_peer_new(struct br_topic *t, bruit_node node);
+/* Ends the session, and frees the slot unless we want the member. */
+void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer);
+void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_topic_hello *hello);
+/* Returns what bruit_host_link_send() does. */
+int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer);
+/* Messages of unknown feeds that were born up to `time` may be missing: tells readers and neighbours. */
+void br_topic_raise_notice(struct br_topic *t, int64_t time);
+void br_topic_report_notice(struct br_topic *t);
+
+/* ---- rings.c ---- */
+
+/* Wants the right neighbours, and no others. */
+void br_topic_choose_neighbours(struct br_topic *t);
+void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
+void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks);
+
+/* ---- report.c ---- */
+
+void br_topic_meter_add(struct br_topic_meter *meter, int64_t now, uint32_t bytes);
+
+#endif

@@ -1,0 +1,244 @@
+/*
+ * The parent of each feed, and the gaps.
+ *
+ * A member without a parent takes the first neighbour that is ahead, so each feed gets a tree of fastest paths. While
+ * a neighbour is ahead, that position is our *goal*. If the parent does not bring us there in time, the neighbour that
+ * is most ahead replaces it. So a stopped parent is left behind long before anybody suspects it. If no neighbour keeps
+ * the next message, we skip to the first one that is kept, and report the gap.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/*
+ * How long we wait for a goal: from a parent that sends nothing at all, and from one that is slow. With the delay of
+ * an announcement, both stay below a second. They double with each change that does not help, because then our own
+ * link is probably the slow one, and each change makes the old parent's last pieces come twice.
+ */
+#define TREE_SILENT_PATIENCE (250 * BR_TOPIC_MS)
+#define TREE_SLOW_PATIENCE (600 * BR_TOPIC_MS)
+#define TREE_DOUBLINGS_MAX 5
+/* How long we wait for a neighbour that still keeps what the others have dropped. */
+#define TREE_SKIP_PATIENCE BR_TOPIC_SECOND
+/* How long we wait for another copy of a rejected message, and for the rest of a dead publisher's message. */
+#define TREE_LONG_PATIENCE (5 * BR_TOPIC_SECOND)
+#define TREE_RETRY (100 * BR_TOPIC_MS)
+/* Reviews are done together, at most this often. */
+#define TREE_REVIEW_STEP (10 * BR_TOPIC_MS)
+
+static void ask_neighbour(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    if (peer == BR_TOPIC_NO_PARENT || !t->peers[peer].is_open)
+        return;
+    feed->edges[peer].owes_ask = true;
+    br_topic_wake(t, feed, peer);
+}
+
+void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    BR_ASSERT(!feed->is_own);
+    ask_neighbour(t, feed, feed->parent);
+    feed->parent = peer;
+    feed->wait_since = br_topic_now(t);
+    feed->held_until = 0;
+    feed->room_due = 0;
+    ask_neighbour(t, feed, peer);
+}
+
+void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed)
+{
+    feed->parent = BR_TOPIC_NO_PARENT;
+    feed->wait_since = br_topic_now(t);
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        ask_neighbour(t, feed, i);
+}
+
+void br_topic_hold(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
+{
+    br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
+    t->short_at = br_topic_now(t);
+    feed->held_until = t->short_at + TREE_RETRY;
+    feed->room_due = size;
+}
+
+bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head, int64_t born,
+                   enum bruit_gap gap)
+{
+    BR_ASSERT(head > feed->head);
+    bool is_owed = feed->has_readers || !br_topic_is_before_start(t, born);
+    if (feed->waiting.count > 0 || (is_owed && !br_topic_log_gap(t, feed, gap, head - feed->head)))
+        return false;
+    br_topic_drop_pending(t, feed);
+    while (br_ring_pop(&feed->kept)) /* the log still has them, for our readers */
+        continue;
+    br_ring_trim(&feed->kept, 0);
+    feed->head = head;
+    feed->lost_born = br_topic_later(feed->lost_born, born);
+    br_topic_spread(t, feed);
+    return true;
+}
+
+/* ---- reviews ---- */
+
+/* What the neighbours offer beyond our position. */
+struct tree_choice {
+    uint8_t best;    /* the one that is most ahead */
+    uint8_t server;  /* the same among those that keep our next piece and may become the parent */
+    uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
+    bool has_spoiled;
+};
+
+static struct tree_choice survey_edges(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    struct tree_choice c = {BR_TOPIC_NO_PARENT, BR_TOPIC_NO_PARENT, BR_TOPIC_NO_PARENT, false};
+    const struct br_topic_edge *edges = feed->edges;
+    uint64_t got = br_topic_got(feed);
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        if (edges[i].offer <= got)
+            continue;
+        if (c.best == BR_TOPIC_NO_PARENT || edges[i].offer > edges[c.best].offer)
+            c.best = i;
+        if (edges[i].floor > got) {
+            if (c.skipper == BR_TOPIC_NO_PARENT || edges[i].floor < edges[c.skipper].floor)
+                c.skipper = i;
+        } else if (edges[i].is_spoiled && feed->rejected == br_topic_messages_at(got) + 1) {
+            c.has_spoiled = true;
+        } else if (!edges[i].has_failed && i != feed->parent &&
+                   (c.server == BR_TOPIC_NO_PARENT || edges[i].offer > edges[c.server].offer)) {
+            c.server = i;
+        }
+    }
+    return c;
+}
+
+/* The functions below return when the feed needs the next review: the present time if it has changed. */
+
+/* No neighbour has more of the partial message. */
+static int64_t await_rest(struct br_topic *t, struct br_topic_feed *feed)
+{
+    int64_t now = br_topic_now(t), stalled = now - feed->progress_at;
+    bool is_in_the_way = stalled >= TREE_LONG_PATIENCE && now - t->short_at < 2 * BR_TOPIC_SECOND &&
+                         br_topic_feed_is_ended(t, feed);
+    if ((stalled >= t->keep_time || is_in_the_way) &&
+        br_topic_skip(t, feed, feed->partial->number, feed->partial->born, BRUIT_GAP_EXPIRED))
+        return now;
+    return now + BR_TOPIC_SECOND;
+}
+
+static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, uint64_t offer)
+{
+    int64_t now = br_topic_now(t);
+    uint64_t head = br_topic_messages_at(offer + BR_TOPIC_POSITION_STEP - 1);
+    if (feed->parent != BR_TOPIC_NO_PARENT)
+        br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
+    head = head < BR_TOPIC_NUMBER_MAX ? head : BR_TOPIC_NUMBER_MAX;
+    return br_topic_skip(t, feed, head, feed->born, BRUIT_GAP_REFUSED) ? now : now + TREE_RETRY;
+}
+
+/* We have no parent that keeps our next piece. */
+static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
+{
+    int64_t now = br_topic_now(t);
+    if (c->server != BR_TOPIC_NO_PARENT) {
+        br_topic_adopt(t, feed, c->server);
+        return now;
+    }
+    if (c->skipper != BR_TOPIC_NO_PARENT) {
+        const struct br_topic_edge *edge = &feed->edges[c->skipper];
+        const struct br_topic_edge *parent =
+            feed->parent == BR_TOPIC_NO_PARENT ? NULL : &feed->edges[feed->parent];
+        /* A parent that pushes on would outrun us again while we wait. */
+        bool is_outrun = parent != NULL && parent->offer > parent->floor;
+        bool is_history = !feed->has_readers && br_topic_is_before_start(t, edge->lost_born);
+        if (!is_outrun && !is_history && now < feed->wait_since + TREE_SKIP_PATIENCE)
+            return feed->wait_since + TREE_SKIP_PATIENCE;
+        uint8_t next = is_outrun ? feed->parent : c->skipper;
+        edge = &feed->edges[next];
+        if (!br_topic_skip(t, feed, br_topic_messages_at(edge->floor), edge->lost_born, BRUIT_GAP_EXPIRED))
+            return now + TREE_RETRY;
+        br_topic_adopt(t, feed, next);
+        return now;
+    }
+    if (!c->has_spoiled || now < feed->wait_since + TREE_LONG_PATIENCE)
+        return now + BR_TOPIC_SECOND;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        feed->edges[i].is_spoiled = false;
+    return now;
+}
+
+static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
+{
+    int64_t now = br_topic_now(t), factor = INT64_C(1) << feed->switches;
+    int64_t heard = br_topic_later(feed->wait_since, t->peers[feed->parent].piece_at);
+    int64_t due = heard + TREE_SILENT_PATIENCE * factor;
+    if (c->server == BR_TOPIC_NO_PARENT) /* asking all again makes the failed ones candidates */
+        due = heard + TREE_SKIP_PATIENCE * factor;
+    else if (due > feed->wait_since + TREE_SLOW_PATIENCE * factor)
+        due = feed->wait_since + TREE_SLOW_PATIENCE * factor;
+    if (now < due)
+        return due;
+    t->stats.parent_changes++;
+    if (feed->switches < TREE_DOUBLINGS_MAX)
+        feed->switches++;
+    feed->edges[feed->parent].has_failed = true;
+    if (c->server == BR_TOPIC_NO_PARENT)
+        br_topic_orphan(t, feed);
+    else
+        br_topic_adopt(t, feed, c->server);
+    return now;
+}
+
+static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
+{
+    int64_t now = br_topic_now(t);
+    struct tree_choice c = survey_edges(t, feed);
+    uint64_t got = br_topic_got(feed);
+    if (c.best == BR_TOPIC_NO_PARENT) {
+        feed->goal = 0;
+        feed->switches = 0;
+        return feed->partial == NULL ? BR_TOPIC_NEVER : await_rest(t, feed);
+    }
+    if (got >= feed->goal) {
+        feed->behind_since = feed->goal == 0 ? now : feed->wait_since;
+        feed->goal = feed->edges[c.best].offer;
+        feed->wait_since = now;
+        feed->switches = 0;
+    }
+    if (feed->partial == NULL && !br_topic_feed_admit(t, feed))
+        return refuse_messages(t, feed, feed->edges[c.best].offer);
+    if (now < feed->held_until || (feed->held_until != 0 && !br_topic_has_room(t, feed->room_due))) {
+        t->short_at = now;
+        return now + TREE_RETRY;
+    }
+    if (feed->parent == BR_TOPIC_NO_PARENT || feed->edges[feed->parent].floor > got)
+        return seek_parent(t, feed, &c);
+    return judge_parent(t, feed, &c);
+}
+
+void br_topic_review(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (feed->is_own)
+        return;
+    do
+        feed->due = review_feed(t, feed);
+    while (feed->due <= br_topic_now(t));
+    if (feed->due == BR_TOPIC_NEVER) {
+        br_list_remove(&feed->in_watched);
+        return;
+    }
+    if (br_list_is_empty(&feed->in_watched))
+        br_list_push_back(&t->watched, &feed->in_watched);
+    br_topic_set_timer(t, BR_TOPIC_TIMER_REVIEW, (feed->due / TREE_REVIEW_STEP + 1) * TREE_REVIEW_STEP);
+}
+
+void br_topic_review_due(struct br_topic *t)
+{
+    BR_LIST_EACH_SAFE(link, &t->watched)
+    {
+        struct br_topic_feed *feed = BR_LIST_OF(link, struct br_topic_feed, in_watched);
+        if (feed->due <= br_topic_now(t))
+            br_topic_review(t, feed);
+        else
+            br_topic_set_timer(t, BR_TOPIC_TIMER_REVIEW,
+                               (feed->due / TREE_REVIEW_STEP + 1) * TREE_REVIEW_STEP);
+    }
+}

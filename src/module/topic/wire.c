@@ -1,0 +1,187 @@
+/* The frames of topics; see wire.h. A reader ignores unknown flags, and bytes behind a hello, a what or a have. */
+#include "module/topic/wire.h"
+
+#include "base/check.h"
+
+#define TOPIC_NAMED 0x80
+#define TOPIC_POSITION_MAX (BR_TOPIC_NUMBER_MAX * BR_TOPIC_POSITION_STEP)
+
+enum { HELLO_FIRST = 1, HELLO_WANTS = 2, HELLO_FULL = 4, HELLO_FORGOTTEN = 8, HELLO_NOTICE = 16 };
+enum { HAVE_MODE = 3, HAVE_DECLINES = 4 }; /* the mode + 1, or 0 without an ask */
+
+/* Fails above `max`. */
+static uint64_t read_leb128(struct br_reader *r, uint64_t max)
+{
+    uint64_t value = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        uint8_t byte = br_read_u8(r);
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if (value > max || (shift == 63 && byte > 1))
+            break;
+        if (byte < 0x80)
+            return value;
+    }
+    br_reader_fail(r);
+    return 0;
+}
+
+static void write_leb128(struct br_writer *w, uint64_t value)
+{
+    for (; value >= 0x80; value >>= 7)
+        br_write_u8(w, (uint8_t)(value | 0x80));
+    br_write_u8(w, (uint8_t)value);
+}
+
+static int64_t read_topic_age(struct br_reader *r)
+{
+    return (int64_t)(read_leb128(r, BR_TOPIC_AGE_MAX / BRUIT_MILLISECOND) * BRUIT_MILLISECOND);
+}
+
+/* Rounds down, so that a message never seems older than it is. */
+static void write_topic_age(struct br_writer *w, int64_t age)
+{
+    BR_ASSERT(age >= 0);
+    write_leb128(w, (uint64_t)(age < BR_TOPIC_AGE_MAX ? age : BR_TOPIC_AGE_MAX) / BRUIT_MILLISECOND);
+}
+
+static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
+{
+    uint8_t flags = br_read_u8(r);
+    *out = (struct br_topic_hello){.is_first = flags & HELLO_FIRST,
+                                   .wants = flags & HELLO_WANTS,
+                                   .is_full = flags & HELLO_FULL,
+                                   .has_forgotten = flags & HELLO_FORGOTTEN,
+                                   .has_notice = flags & HELLO_NOTICE};
+    if (out->has_forgotten) {
+        out->forgotten_age = read_topic_age(r);
+        out->forgotten_feed = br_read_u64(r);
+        out->forgotten_head = read_leb128(r, BR_TOPIC_NUMBER_MAX);
+    }
+    if (out->has_notice)
+        out->notice_age = read_topic_age(r);
+}
+
+static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *hello)
+{
+    br_write_u8(w, (uint8_t)(hello->is_first * HELLO_FIRST | hello->wants * HELLO_WANTS |
+                             hello->is_full * HELLO_FULL | hello->has_forgotten * HELLO_FORGOTTEN |
+                             hello->has_notice * HELLO_NOTICE));
+    if (hello->has_forgotten) {
+        write_topic_age(w, hello->forgotten_age);
+        br_write_u64(w, hello->forgotten_feed);
+        write_leb128(w, hello->forgotten_head);
+    }
+    if (hello->has_notice)
+        write_topic_age(w, hello->notice_age);
+}
+
+static void read_topic_have(struct br_reader *r, struct br_topic_have *out)
+{
+    uint8_t flags = br_read_u8(r);
+    *out = (struct br_topic_have){.declines = flags & HAVE_DECLINES, .asks = flags & HAVE_MODE};
+    out->offer = read_leb128(r, TOPIC_POSITION_MAX);
+    out->kept = read_leb128(r, br_topic_messages_at(out->offer));
+    out->age = read_topic_age(r);
+    out->lost_age = read_topic_age(r);
+    if (out->asks) {
+        out->mode = (enum br_topic_mode)((flags & HAVE_MODE) - 1);
+        out->from = read_leb128(r, TOPIC_POSITION_MAX);
+    }
+}
+
+static void write_topic_have(struct br_writer *w, const struct br_topic_have *have)
+{
+    BR_ASSERT(have->kept <= br_topic_messages_at(have->offer));
+    br_write_u8(w, (uint8_t)((have->asks ? (int)have->mode + 1 : 0) | have->declines * HAVE_DECLINES));
+    write_leb128(w, have->offer);
+    write_leb128(w, have->kept);
+    write_topic_age(w, have->age);
+    write_topic_age(w, have->lost_age);
+    if (have->asks)
+        write_leb128(w, have->from);
+}
+
+/* On the wire, the size is 1 more; 0 stands for an ignored message. */
+static void read_topic_piece(struct br_reader *r, struct br_topic_piece *out)
+{
+    *out = (struct br_topic_piece){.number = read_leb128(r, BR_TOPIC_NUMBER_MAX)};
+    out->age = read_topic_age(r);
+    uint32_t size = (uint32_t)read_leb128(r, BRUIT_TOPIC_MESSAGE_MAX + 1);
+    out->is_ignored = size == 0;
+    out->size = size == 0 ? 0 : size - 1;
+    if (out->size > BR_TOPIC_PIECE_SIZE)
+        out->index = (uint32_t)read_leb128(r, br_topic_piece_count(out->size) - 1);
+    out->bytes = br_read_bytes(r, br_topic_piece_size(out->size, out->index));
+    if (out->number == 0 || br_reader_left(r) > 0)
+        br_reader_fail(r);
+}
+
+static void write_topic_piece(struct br_writer *w, const struct br_topic_piece *piece)
+{
+    BR_ASSERT(piece->bytes.size == br_topic_piece_size(piece->size, piece->index));
+    write_leb128(w, piece->number);
+    write_topic_age(w, piece->age);
+    write_leb128(w, piece->is_ignored ? 0 : piece->size + 1);
+    if (piece->size > BR_TOPIC_PIECE_SIZE)
+        write_leb128(w, piece->index);
+    br_write_bytes(w, piece->bytes);
+}
+
+static struct bruit_bytes read_topic_name(struct br_reader *r)
+{
+    struct bruit_bytes name = br_read_bytes(r, br_read_u8(r));
+    if (name.size == 0)
+        br_reader_fail(r);
+    return name;
+}
+
+static void write_topic_name(struct br_writer *w, struct bruit_bytes name)
+{
+    BR_ASSERT(name.size > 0 && name.size <= UINT8_MAX);
+    br_write_u8(w, (uint8_t)name.size);
+    br_write_bytes(w, name);
+}
+
+bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes message)
+{
+    struct br_reader r;
+    br_reader_init(&r, message);
+    uint8_t first = br_read_u8(&r), type = first & (TOPIC_NAMED - 1);
+    *out = (struct br_topic_frame){.type = type < BR_TOPIC_OTHER ? type : BR_TOPIC_OTHER};
+    if (out->type == BR_TOPIC_HELLO)
+        read_topic_hello(&r, &out->hello);
+    if (out->type == BR_TOPIC_HELLO || out->type == BR_TOPIC_OTHER)
+        return !r.failed;
+    out->feed = br_read_u64(&r);
+    out->has_names = first & TOPIC_NAMED && out->type != BR_TOPIC_WHAT;
+    if (out->has_names) {
+        out->life = br_read_u64(&r);
+        out->publisher = read_topic_name(&r);
+        out->topic = read_topic_name(&r);
+    }
+    if (out->type == BR_TOPIC_HAVE)
+        read_topic_have(&r, &out->have);
+    if (out->type == BR_TOPIC_PIECE)
+        read_topic_piece(&r, &out->piece);
+    return !r.failed;
+}
+
+void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *frame)
+{
+    BR_ASSERT(frame->type < BR_TOPIC_OTHER);
+    br_write_u8(w, (uint8_t)(frame->type | (frame->has_names ? TOPIC_NAMED : 0)));
+    if (frame->type == BR_TOPIC_HELLO)
+        write_topic_hello(w, &frame->hello);
+    else
+        br_write_u64(w, frame->feed);
+    if (frame->has_names) {
+        br_write_u64(w, frame->life);
+        write_topic_name(w, frame->publisher);
+        write_topic_name(w, frame->topic);
+    }
+    if (frame->type == BR_TOPIC_HAVE)
+        write_topic_have(w, &frame->have);
+    if (frame->type == BR_TOPIC_PIECE)
+        write_topic_piece(w, &frame->piece);
+    BR_ASSERT(!w->failed);
+}

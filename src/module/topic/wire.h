@@ -1,0 +1,118 @@
+/*
+ * The frames of topics (docs/internals/wire/topics.md). Each is one message on a link. `n` is an unsigned LEB128
+ * number, and ages are milliseconds.
+ *
+ *     hello    0  flags:u8  [forgotten_age:n  feed:u64  head:n]  [notice_age:n]
+ *     what     1  feed:u64
+ *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]
+ *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
+ *     names    life:u64  size:u8  publisher  size:u8  topic        if the type has the bit 0x80
+ *
+ * A *position* in a feed is 1,024 times its whole messages, plus the pieces of the next one.
+ */
+#ifndef BR_MODULE_TOPIC_WIRE_H
+#define BR_MODULE_TOPIC_WIRE_H
+
+#include "base/bytes.h"
+
+#include <bruit/topic.h>
+
+/* With its head, a piece fits one frame of a link, and four fit one record. */
+#define BR_TOPIC_PIECE_SIZE 16320
+#define BR_TOPIC_FRAME_MAX (BR_TOPIC_PIECE_SIZE + BRUIT_NAME_MAX + BRUIT_TOPIC_NAME_MAX + 64)
+#define BR_TOPIC_NUMBER_MAX (UINT64_C(1) << 53)
+#define BR_TOPIC_AGE_MAX ((INT64_C(1) << 41) * 1000000) /* 69 years, so that sums of ages do not overflow */
+
+enum br_topic_frame_type { BR_TOPIC_HELLO, BR_TOPIC_WHAT, BR_TOPIC_HAVE, BR_TOPIC_PIECE, BR_TOPIC_OTHER };
+
+/* What a member asks of a neighbour, for one feed. */
+enum br_topic_mode {
+    BR_TOPIC_NEXT,  /* announce at once when you are ahead of me, then be quiet. A session begins so */
+    BR_TOPIC_QUIET, /* announce now and then */
+    BR_TOPIC_PUSH,  /* send all: you are my parent */
+};
+
+struct br_topic_hello {
+    bool is_first; /* the sender has just begun this session */
+    bool wants;    /* the sender has chosen the receiver as a neighbour */
+    bool is_full;  /* the sender has no room for the session */
+    bool has_forgotten;
+    bool has_notice;
+    int64_t forgotten_age; /* of the newest message in any feed that the sender has forgotten */
+    uint64_t forgotten_feed;
+    uint64_t forgotten_head;
+    int64_t notice_age; /* messages of unknown feeds that are this old, or older, may be missing */
+};
+
+struct br_topic_have {
+    uint64_t offer;   /* the position up to which the sender can send */
+    uint64_t kept;    /* whole messages before that position that the sender keeps */
+    int64_t age;      /* of the newest message */
+    int64_t lost_age; /* of the newest one that is not kept */
+    bool declines;    /* the sender takes no further child at present */
+    bool asks;        /* `mode` and `from` are set */
+    enum br_topic_mode mode;
+    uint64_t from; /* the position that the sender has */
+};
+
+struct br_topic_piece {
+    uint64_t number;
+    int64_t age;
+    uint32_t size;   /* of the message */
+    uint32_t index;  /* of this piece */
+    bool is_ignored; /* a verdict has removed the message */
+    struct bruit_bytes bytes;
+};
+
+struct br_topic_frame {
+    enum br_topic_frame_type type;
+    uint64_t feed;
+    bool has_names;
+    uint64_t life;
+    struct bruit_bytes publisher;
+    struct bruit_bytes topic;
+    union {
+        struct br_topic_hello hello;
+        struct br_topic_have have;
+        struct br_topic_piece piece;
+    };
+};
+
+/* Returns false for a malformed frame. A frame of a later release becomes BR_TOPIC_OTHER. */
+bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes message);
+/* `w` has BR_TOPIC_FRAME_MAX bytes. */
+void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *frame);
+
+#define BR_TOPIC_POSITION_STEP 1024
+
+static inline uint64_t br_topic_position(uint64_t messages, uint32_t pieces)
+{
+    return messages * BR_TOPIC_POSITION_STEP + pieces;
+}
+
+static inline uint64_t br_topic_messages_at(uint64_t position)
+{
+    return position / BR_TOPIC_POSITION_STEP;
+}
+
+/* An empty message has one piece. */
+static inline uint32_t br_topic_piece_count(uint32_t size)
+{
+    return size == 0 ? 1 : (size - 1) / BR_TOPIC_PIECE_SIZE + 1;
+}
+
+static inline uint32_t br_topic_piece_size(uint32_t size, uint32_t index)
+{
+    uint32_t rest = size - index * BR_TOPIC_PIECE_SIZE;
+    return rest < BR_TOPIC_PIECE_SIZE ? rest : BR_TOPIC_PIECE_SIZE;
+}
+
+/* The position behind a piece. */
+static inline uint64_t br_topic_piece_end(const struct br_topic_piece *piece)
+{
+    return piece->index + 1 == br_topic_piece_count(piece->size)
+               ? br_topic_position(piece->number, 0)
+               : br_topic_position(piece->number - 1, piece->index + 1);
+}
+
+#endif
