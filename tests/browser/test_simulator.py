@@ -90,7 +90,7 @@ def test_a_story_has_the_hash_of_bruit_sim(page, url):
 
 def test_mistakes_get_a_sentence(page):
     page.emulate_media(reduced_motion="reduce")
-    for fragment, sentence in (("v1.abc.def", "damaged"), ("x" * 60000, "too long"), ("lesson=11", "no lesson 11")):
+    for fragment, sentence in (("v1.abc.def", "damaged"), ("x" * 60000, "too long"), ("lesson=99", "no lesson 99")):
         page.goto(f"{FILE_URL}#{fragment}")
         expect(page.locator("#problem")).to_contain_text(sentence)
         expect(page.locator("#problem")).to_be_visible()
@@ -113,9 +113,11 @@ def test_lessons_on_a_dark_phone_by_keyboard_without_motion(page):
         page.locator("#stage").press(key)
     expect(page.locator("#truth")).to_contain_text("n11 is down")
     expect(page.locator("#clock")).to_have_text("1.00 s")
-    for number in range(1, 11):
+    count = page.locator("#lessons a").count() - 1
+    assert count >= 11
+    for number in range(1, count + 1):
         page.locator("#lessons a").nth(number).press("Enter")
-        expect(page.locator("#lesson-number")).to_have_text(f"Lesson {number} of 10")
+        expect(page.locator("#lesson-number")).to_have_text(f"Lesson {number} of {count}")
         page.locator("#steps button").last.press("Enter")
         expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d"))
         assert page.evaluate("document.documentElement.scrollWidth") <= 400, f"lesson {number} is too wide"
@@ -130,7 +132,7 @@ def main():
         test_a_story_has_the_hash_of_bruit_sim(page, url)
         test_mistakes_get_a_sentence(page)
         test_lessons_on_a_dark_phone_by_keyboard_without_motion(page)
-    print("story, mistakes and ten lessons")
+    print("story, mistakes and lessons")
 
 
 if __name__ == "__main__":

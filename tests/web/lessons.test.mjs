@@ -40,6 +40,7 @@ const READERS = [
   datagrams,
   valuesOf("colour"),
   valuesOf("seat"),
+  (output) => Math.round(1000 * (Math.max(...timesOf(output, /EventMemberFailed: n3/)) - 1)),
 ];
 
 /** What the texts claim of the results of all steps. NaN: no verdict. @type {((results: number[]) => boolean)[]} */
@@ -54,6 +55,7 @@ const CLAIMS = [
   ([quiet, riding, gossiping]) => quiet === riding && gossiping > riding,
   (values) => values.join() === "1,1,2,1",
   ([late]) => late === 1,
+  ([probes, crash, frozen, proxy]) => 50 * crash < probes && frozen > 2000 && frozen < probes && Number.isNaN(proxy),
 ];
 
 /** Runs nothing: the program stops at the first wrong flag, which must be ours. @param {string} command */

@@ -10,11 +10,14 @@ const CLUES_KEPT = 100_000;
 const HEADLINES_KEPT = 30;
 const OWN_CLUES_SHOWN = 7;
 /** What a member found out by itself, as opposed to hearsay. */
-const FIRST_HAND = new Set(["ping_timeout", "probe_failed", "suspicion_expired", "refuting", "heart_silent"]);
+const FIRST_HAND = new Set(["ping_timeout", "probe_failed", "suspicion_expired", "refuting", "heart_silent",
+  "examining"]);
+/** By bit of enum bruit_evidence. @type {Record<number, string>} */
+const SIGNS = { 1: "has closed the idle connection", 2: "refuses a new connection", 4: "has no process at the port" };
 /** For each kind of hearsay, the records with which it began at its source. @type {Record<string, string[]>} */
 const ORIGINS = {
   suspected: ["ping_timeout", "probe_failed", "suspected"],
-  declared: ["suspicion_expired"],
+  declared: ["suspicion_expired", "examining", "evidence"],
   cleared: ["refuting"],
 };
 
@@ -69,7 +72,14 @@ export function describeClue(clue) {
   if (source === member && (clue.kind === "suspected" || clue.kind === "confirmed")) {
     return `${member} exchanges its member list with another member, and takes over a suspicion of ${about}.`;
   }
+  if (source === member && clue.kind === "declared") return `${member} has enough evidence. It declares ${about} dead.`;
   switch (clue.kind) {
+    case "examining":
+      return `${member} misses ${about}, and examines it with pings and new connections.`;
+    case "evidence":
+      return `${member} finds that the kernel of ${about} ${SIGNS[clue.number]}.`;
+    case "examined":
+      return `${member} ends its examination of ${about} without a verdict.`;
     case "ping_timeout":
       return `${member} has pinged ${about} and got no ack in time.`;
     case "probe_failed":

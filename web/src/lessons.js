@@ -1,5 +1,5 @@
-/* The playground and the ten lessons. tests/web/lessons.test.mjs gets each answer from bruit-sim as well. */
-import { Belief, SECOND } from "./engine.js";
+/* The playground and the lessons. tests/web/lessons.test.mjs gets each answer from bruit-sim as well. */
+import { Belief, MILLISECOND, SECOND } from "./engine.js";
 
 /**
  * @typedef {import("./cluster.js").Cluster} Cluster
@@ -51,6 +51,9 @@ const HEARTBEATS = cluster(8) + lines("detector heartbeat");
 const PROBES_ONLY = cluster(12) + lines("gossip_nodes 0") + NO_SYNC;
 const COLOURS = cluster(6) + lines("modules status kv", "at 0.5s put n0 colour red", "at 3s partition n3..n5",
   "at 4s put n0 colour green", "at 4s put n3 colour blue", "at 7s heal", "at 31s put n1 colour teal");
+
+/** @param {string} watch @param {string} fault */
+const watched = (watch, fault) => lines("seed 1", "nodes 8", "latency 5ms", `watch ${watch}`, `at 1s ${fault}`);
 
 /** @param {string} time */
 const seat = (time) =>
@@ -295,5 +298,31 @@ export const LESSONS = [
       reason: "Faster gossip makes the window smaller, but never closes it." },
     task: "Run step 1, drag the time back to 0, cut off one office and play. Does waiting still help?",
     command: "bruit sim state --reach",
+  },
+  {
+    title: "Ask the kernel",
+    text: [
+      "Silence can mean anything, so SWIM must wait. But when a process crashes, its machine still runs, and the " +
+        "kernel answers at once: it closes old connections, and refuses new ones.",
+      "So each member keeps idle connections with four *watchers*. When one ends, the watcher examines the member " +
+        "and asks *witnesses* to do the same. One sign alone can lie, so a verdict needs several.",
+    ],
+    steps: [
+      { label: "Kill n3, with probes alone", scenario: watched("off", "kill n3"), from: 0.9, until: 9,
+        note: "A probe fails, and then the suspicion must run out." },
+      { label: "Kill n3, with watchers", scenario: watched("on", "kill n3"), from: 0.99, until: 1.1, speed: 0.02,
+        note: "Closed, refused, and a witness is refused too. Nobody has to wait for silence." },
+      { label: "Freeze the whole machine", scenario: watched("on", "freeze n3"), from: 0.9, until: 5, speed: 0.5,
+        note: "Now the kernel is silent too. Watchers and witnesses wait for two seconds of it." },
+      { label: "Kill only a proxy in front of n3", scenario: watched("on", "proxy n3 dies"), from: 0.99, until: 1.3,
+        speed: 0.1, note: "Closed and refused, as in a crash. But n3 answers a ping, and nobody accuses it." },
+    ],
+    gauge: { unit: "ms until all know", read: (cluster) => cluster.opinions(3)[Belief.DEAD] < cluster.size - 1 ? null
+      : Math.round((cluster.seen.changed[3] - SECOND) / MILLISECOND) },
+    question: { text: "A message takes 5 ms. After how many milliseconds do all know in step 2?", step: 1, answer: 31,
+      reason: "One trip for the close, two for the refusal, two for a witness, and one for the verdict." },
+    task: "After step 2, ask why n0 thinks that n3 is dead. Then pause n4: what does its kernel say?",
+    command: "bruit sim detect --only bruit,watch --dead-host",
+    focus: [0, 3],
   },
 ];

@@ -77,7 +77,19 @@ static const char *const evidence_numbers[br_trace_count] = {
     [br_trace_id_suspicion_expired] = "confirmations",
     [br_trace_id_declared] = "incarnation",
     [br_trace_id_heart_silent] = "silence",
+    [br_trace_id_examining] = "",
+    [br_trace_id_evidence] = "",
+    [br_trace_id_examined] = "",
 };
+
+/* The record has the phrase, and the page needs its bit of enum bruit_evidence. */
+static uint32_t evidence_bit(const struct br_trace_evidence *fields)
+{
+    uint32_t bit = 1;
+    while (bit < BRUIT_EVIDENCE_ABSENT && strcmp(bruit_evidence_text(bit), fields->what) != 0)
+        bit <<= 1;
+    return bit;
+}
 
 /* The node that a field names, or `writer` if the record has no such field. */
 static uint32_t node_in_field(const struct bruit_trace_record *record, const char *field, uint32_t writer)
@@ -99,6 +111,8 @@ static void tell_evidence(void *context, uint32_t node, const struct bruit_trace
     if (evidence_numbers[record->id] == NULL || br_web.run == NULL)
         return;
     (void)bruit_trace_field_number(record, evidence_numbers[record->id], &number); /* not all have one */
+    if (record->id == br_trace_id_evidence)
+        number = evidence_bit(record->fields);
     br_page_evidence((double)world_time(), bruit_trace_name(record), node,
                      node_in_field(record, "node", node), node_in_field(record, "from", node),
                      (double)number);
