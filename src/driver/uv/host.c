@@ -108,21 +108,36 @@ static const char *describe_status(int status)
     return is_absent ? "no such host" : status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
 }
 
+/* 512 bytes hold more addresses than this, even behind a long name. A name server may also leave a cut answer empty. */
+#define UNCUT_ADDRESSES_MAX 8
+
+static bool may_be_cut(int status, const struct addrinfo *found)
+{
+    size_t count = 0;
+    for (; status == 0 && found != NULL; found = found->ai_next)
+        count++;
+    return status == 0 ? count > UNCUT_ADDRESSES_MAX : status != EAI_AGAIN;
+}
+
 void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
 {
     char host[BR_JOIN_NAME_SIZE_MAX + 1];
     struct bruit_addr addr;
-    struct addrinfo *found;
+    struct addrinfo *found = NULL;
     if (is_literal(&addr, target, host)) {
         br_uv_lookup_add(lookup, addr, target->port);
         return;
     }
     int status = getaddrinfo(host, NULL, &resolver_hints, &found);
+    const struct br_uv_resolver *own = br_uv_own_resolver();
+    bool is_done =
+        own != NULL && may_be_cut(status, found) && br_uv_dns_add_addresses(lookup, own, host, target->port);
     if (status != 0) {
-        br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, describe_status(status));
+        if (!is_done)
+            br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, describe_status(status));
         return;
     }
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
+    for (const struct addrinfo *at = found; at != NULL && !is_done; at = at->ai_next)
         if (read_found(&addr, at))
             br_uv_lookup_add(lookup, addr, target->port);
     freeaddrinfo(found);

@@ -3,6 +3,7 @@
  *
  *     lookup.c   a list of seeds, and its threads      host.c     literal addresses and host names
  *     srv.c      SRV names                             source.c   files and commands
+ *     nameserver.c   DNS by TCP, where the C library lacks it
  */
 #ifndef BR_UV_LOOKUP_H
 #define BR_UV_LOOKUP_H
@@ -79,8 +80,20 @@ bool br_uv_host_needs_resolver(const char *text);
 void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target);
 
 void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name);
-/* The part of that after the name server has answered. */
-void br_uv_srv_read(struct br_uv_lookup *lookup, struct bruit_bytes message);
+
+#define BR_DNS_ANSWER_SIZE_MAX 65535
+
+struct br_uv_resolver {
+    const char *config_path;
+    uint16_t port; /* of its name servers */
+};
+/* NULL if the C library's resolver takes answers of any size. */
+const struct br_uv_resolver *br_uv_own_resolver(void);
+/* Writes the first answer that has records, of at most BR_DNS_ANSWER_SIZE_MAX bytes. Returns its size, or 0. */
+size_t br_uv_dns_ask(const struct br_uv_resolver *resolver, const char *name, uint16_t type, uint8_t *answer);
+/* Adds the addresses that the name servers have for `host`. Returns whether there was one. */
+bool br_uv_dns_add_addresses(struct br_uv_lookup *lookup, const struct br_uv_resolver *resolver,
+                             const char *host, uint16_t port);
 
 void br_uv_source_read_file(struct br_uv_lookup *lookup, const char *path);
 void br_uv_source_run(struct br_uv_lookup *lookup, const char *command);

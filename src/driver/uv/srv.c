@@ -1,7 +1,8 @@
-/* SRV names (RFC 2782), through the system's resolver; see lookup.h. The lookup ignores priorities. */
+/* Reads answers of name servers: addresses, and SRV records (RFC 2782) without their priorities; see lookup.h. */
 #include "driver/uv/lookup.h"
 
 #include "base/bytes.h"
+#include "codec/addr.h"
 
 #include <arpa/nameser.h>
 #include <netdb.h>
@@ -9,8 +10,9 @@
 #include <resolv.h>
 #include <stdlib.h>
 
-#define MESSAGE_SIZE_MAX 65535
 #define CLASS_INTERNET 1
+#define TYPE_A 1
+#define TYPE_AAAA 28
 #define TYPE_SRV 33
 
 /* Reads a name that may point into the rest of `message`. The root is "". */
@@ -37,8 +39,11 @@ static void read_srv(struct br_uv_lookup *lookup, struct bruit_bytes message, st
         br_uv_host_resolve(lookup, &(struct br_uv_target){.host = br_bytes_string(host), .port = port});
 }
 
-void br_uv_srv_read(struct br_uv_lookup *lookup, struct bruit_bytes message)
+/* Takes the records of the type `wanted`. `port` is for addresses. */
+static void read_dns_answer(struct br_uv_lookup *lookup, struct bruit_bytes message, uint16_t wanted,
+                            uint16_t port)
 {
+    struct bruit_addr addr;
     char owner[BR_JOIN_NAME_SIZE_MAX];
     struct br_reader r;
     br_reader_init(&r, message);
@@ -55,24 +60,48 @@ void br_uv_srv_read(struct br_uv_lookup *lookup, struct bruit_bytes message)
         uint16_t type = br_read_u16(&r);
         (void)br_read_bytes(&r, 6); /* class and TTL */
         struct bruit_bytes data = br_read_bytes(&r, br_read_u16(&r));
-        if (!r.failed && type == TYPE_SRV)
+        if (r.failed || type != wanted)
+            continue;
+        if (type == TYPE_SRV)
             read_srv(lookup, message, data);
+        else if (br_addr_make(&addr, data, 0) == 0)
+            br_uv_lookup_add(lookup, br_addr_unmapped(&addr), port);
     }
     if (r.failed)
         br_uv_lookup_fail(lookup, BRUIT_ENOENT, "", br_bytes(NULL, 0),
                           "the name server's answer is malformed");
 }
 
+bool br_uv_dns_add_addresses(struct br_uv_lookup *lookup, const struct br_uv_resolver *resolver,
+                             const char *host, uint16_t port)
+{
+    static const uint16_t types[] = {TYPE_A, TYPE_AAAA};
+    size_t count = lookup->count;
+    uint8_t *message = malloc(BR_DNS_ANSWER_SIZE_MAX);
+    for (size_t i = 0; i < 2 && message != NULL; i++) {
+        size_t size = br_uv_dns_ask(resolver, host, types[i], message);
+        if (size > 0)
+            read_dns_answer(lookup, br_bytes(message, size), types[i], port);
+    }
+    free(message);
+    return lookup->count > count;
+}
+
 void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name)
 {
-    uint8_t *message = malloc(MESSAGE_SIZE_MAX);
+    uint8_t *message = malloc(BR_DNS_ANSWER_SIZE_MAX);
     if (message == NULL) {
         br_uv_lookup_fail(lookup, BRUIT_ENOMEM, "", br_bytes(NULL, 0), "out of memory");
         return;
     }
-    int size = res_search(name, CLASS_INTERNET, TYPE_SRV, message, MESSAGE_SIZE_MAX);
+    const struct br_uv_resolver *own = br_uv_own_resolver();
+    int size = own == NULL ? 0 : (int)br_uv_dns_ask(own, name, TYPE_SRV, message);
+    if (size == 0)
+        size = res_search(name, CLASS_INTERNET, TYPE_SRV, message, BR_DNS_ANSWER_SIZE_MAX);
+    if (size > BR_DNS_ANSWER_SIZE_MAX)
+        size = BR_DNS_ANSWER_SIZE_MAX;
     if (size >= 0)
-        br_uv_srv_read(lookup, br_bytes(message, size < MESSAGE_SIZE_MAX ? (size_t)size : MESSAGE_SIZE_MAX));
+        read_dns_answer(lookup, br_bytes(message, (size_t)size), TYPE_SRV, 0);
     else
         br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", br_bytes_string(name),
                           h_errno == HOST_NOT_FOUND || h_errno == NO_DATA ? "no SRV record"
