@@ -5,7 +5,10 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "codec/crc32.h"
 #include "codec/memberlist.h"
+
+#define ADDRESSEE_MARK 0x54
 
 int br_compound_begin(struct br_compound *walk, struct bruit_bytes body)
 {
@@ -48,4 +51,19 @@ void br_compound_write_head(uint8_t *out, const uint16_t *sizes, size_t count)
     for (size_t i = 0; i < count; i++)
         br_write_u16(&w, sizes[i]);
     BR_ASSERT(!w.failed);
+}
+
+void br_compound_write_addressee(uint8_t *out, struct bruit_bytes name)
+{
+    out[0] = ADDRESSEE_MARK;
+    br_store_u32(out + 1, br_crc32(name));
+}
+
+bool br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name)
+{
+    size_t end = 0;
+    for (size_t i = 0; i < walk.lengths.size; i += 2)
+        end += (size_t)walk.lengths.data[i] << 8 | walk.lengths.data[i + 1];
+    return walk.parts.size == end + BR_ADDRESSEE_SIZE && walk.parts.data[end] == ADDRESSEE_MARK &&
+           br_load_u32(walk.parts.data + end + 1) != br_crc32(name);
 }

@@ -4,7 +4,9 @@
  *     07  count:u8  length[0]:u16 ... length[count-1]:u16  part[0] ... part[count-1]
  *
  * Each part is a complete message with its type byte. If the packet is cut, the parts before the cut are valid. Bytes
- * after the last part are ignored.
+ * after the last part are ignored, unless they are exactly an *addressee*, which memberlist and release 0.2 ignore too:
+ *
+ *     54  crc:u32        the CRC-32 of the name of the member that the packet is for
  */
 #ifndef BR_CODEC_COMPOUND_H
 #define BR_CODEC_COMPOUND_H
@@ -16,6 +18,8 @@
 
 /* Bytes before the parts, type byte included. */
 #define BR_COMPOUND_HEAD(count) (2 + 2 * (size_t)(count))
+
+#define BR_ADDRESSEE_SIZE 5
 
 /* A walk over the parts. */
 struct br_compound {
@@ -37,5 +41,10 @@ int br_compound_next(struct br_compound *walk, struct bruit_bytes *part);
 
 /* Writes type byte, count and lengths: BR_COMPOUND_HEAD(count) bytes. */
 void br_compound_write_head(uint8_t *out, const uint16_t *sizes, size_t count);
+
+/* Writes BR_ADDRESSEE_SIZE bytes. */
+void br_compound_write_addressee(uint8_t *out, struct bruit_bytes name);
+/* Does the compound have an addressee other than `name`? `walk` is at the first part. */
+bool br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name);
 
 #endif

@@ -171,6 +171,8 @@ static int open_compound(struct opening *o, struct bruit_bytes body, size_t dept
 
     if (br_compound_begin(&walk, body) != 0)
         return drop_part(o, BRUIT_DROP_TRUNCATED_COMPOUND);
+    if (o->wire->name.size > 0 && br_compound_is_misaddressed(walk, o->wire->name))
+        return drop_packet(o, BRUIT_DROP_NOT_FOR_US);
     while ((more = br_compound_next(&walk, &part)) > 0) {
         if (++o->parts > BR_MESSAGES_MAX)
             return drop_packet(o, BRUIT_DROP_TOO_MANY_MESSAGES);
@@ -240,6 +242,8 @@ size_t br_packet_budget(const struct br_wire *wire, size_t packet_size_max)
 {
     size_t taken = BR_COMPOUND_HEAD(0) + br_label_size(wire->label.label);
 
+    if (wire->names_addressee)
+        taken += BR_ADDRESSEE_SIZE;
     if (br_wire_seals(wire))
         taken += br_seal_overhead(wire->seal_version);
     return packet_size_max > taken ? packet_size_max - taken : 0;
@@ -255,6 +259,7 @@ void br_packet_begin(struct br_packet_builder *builder, const struct br_wire *wi
     builder->used = 0;
     builder->count = 0;
     builder->crc = crc;
+    builder->addressee = br_bytes(NULL, 0);
     builder->seals = br_wire_seals(wire);
     builder->lead =
         br_label_size(wire->label.label) + (builder->seals ? BR_SEAL_HEAD : 0) + (crc ? CRC_FRAME : 0);
@@ -304,10 +309,18 @@ int br_packet_leaf_end(struct br_packet_builder *builder, const struct br_writer
     return 0;
 }
 
+void br_packet_address(struct br_packet_builder *builder, struct bruit_bytes name)
+{
+    size_t size = builder->lead + BR_COMPOUND_HEAD(builder->count) + builder->used + builder->tail;
+
+    if (builder->wire->names_addressee && size + BR_ADDRESSEE_SIZE <= builder->capacity)
+        builder->addressee = name;
+}
+
 int br_packet_finish(struct br_packet_builder *builder, size_t *size)
 {
     BR_ASSERT(builder->count > 0);
-    if (builder->count > 1)
+    if (builder->count > 1 || builder->addressee.size > 0)
         assemble(builder);
     if (builder->wire->compression && builder->used >= COMPRESS_SIZE_MIN)
         compress(builder);
@@ -329,6 +342,10 @@ static void assemble(struct br_packet_builder *b)
     memmove(messages + head, messages, b->used);
     br_compound_write_head(messages, b->sizes, b->count);
     b->used += head;
+    if (b->addressee.size == 0)
+        return;
+    br_compound_write_addressee(messages + b->used, b->addressee);
+    b->used += BR_ADDRESSEE_SIZE;
 }
 
 /*

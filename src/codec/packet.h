@@ -55,8 +55,8 @@ int br_packet_open(const struct br_wire *wire, struct br_scratch *scratch, struc
 #define BR_PACKET_MESSAGE_OVERHEAD 2
 
 /*
- * What is left of `packet_size_max` for messages and BR_PACKET_MESSAGE_OVERHEAD for each: label, envelope
- * and the head of a compound taken off, as memberlist does. The checksum is not: a packet with one may be
+ * What is left of `packet_size_max` for messages and BR_PACKET_MESSAGE_OVERHEAD for each: label, envelope,
+ * addressee and the head of a compound taken off. As in memberlist, the checksum is not: a packet with one may be
  * 5 bytes over. A message that gossip is piggybacked on costs its own length only.
  */
 size_t br_packet_budget(const struct br_wire *wire, size_t packet_size_max);
@@ -76,6 +76,7 @@ struct br_packet_builder {
     size_t count;
     bool crc;
     bool seals;
+    struct bruit_bytes addressee; /* borrowed; empty: none */
     uint16_t sizes[BR_COMPOUND_PARTS_MAX];
 };
 
@@ -99,6 +100,12 @@ int br_packet_add(struct br_packet_builder *builder, struct bruit_bytes message)
  */
 struct br_writer br_packet_leaf(struct br_packet_builder *builder);
 int br_packet_leaf_end(struct br_packet_builder *builder, const struct br_writer *leaf);
+
+/*
+ * Names the member that the packet is for, so that another member at its address drops the packet. Call it after the
+ * last message. It has no effect without `names_addressee`, or if the buffer is full.
+ */
+void br_packet_address(struct br_packet_builder *builder, struct bruit_bytes name);
 
 /*
  * Puts the layers around the messages, of which there must be one at least. Returns 0 with the size of

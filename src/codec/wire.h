@@ -39,6 +39,8 @@ struct br_wire {
     int (*entropy)(void *context, uint8_t *out, size_t size); /* for nonces; needed with keys */
     void *entropy_context;
     size_t packet_inflate_max; /* 0: BR_PACKET_INFLATE_MAX */
+    struct bruit_bytes name;   /* ours, borrowed: datagrams for another name are dropped. Empty: none is */
+    bool names_addressee;      /* datagrams keep room for an addressee (compound.h) */
 };
 
 /* Whether what is sent will be sealed, and what is received must be. */

@@ -56,6 +56,7 @@ void bruit_config_lan(struct bruit_config *config)
         .gossip_nodes = 3,
         .retransmit_mult = 4,
         .gossip_to_the_dead = 30 * BRUIT_SECOND,
+        .dead_reclaim = 3 * BRUIT_SECOND, /* a member that was failed wrongly has refuted by then */
         .push_pull_interval = 30 * BRUIT_SECOND,
         .packet_size_max = 1400,
         .compression = true,

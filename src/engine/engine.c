@@ -69,6 +69,8 @@ static void init_wire(struct bruit_engine *engine)
         .seal_version = c->protocol == 1 ? 0 : 1,
         .entropy = engine->env.entropy,
         .entropy_context = engine->env.context,
+        .name = c->name,
+        .names_addressee = true,
     };
 }
 

@@ -191,10 +191,22 @@ static bool wants_checksum(const struct bruit_engine *engine, uint32_t slot)
     return slot != 0 && br_core_version(&engine->core, slot, BR_VSN_PMAX) >= 5;
 }
 
+/*
+ * Would a member of another cluster, which has taken the address over, learn from this packet or act on it? A ping names
+ * its target itself, and a lone answer tells nothing. A relay would ping our members, and bring them its own news.
+ */
+static bool needs_addressee(const struct br_packet_builder *builder, const struct br_send *send)
+{
+    return builder->count > 1 || send->kind == BR_SEND_GOSSIP || send->kind == BR_SEND_HEARTBEAT ||
+           send->kind == BR_SEND_INDIRECT;
+}
+
 static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builder *builder,
                             const struct br_send *send, struct bruit_datagram *out)
 {
     size_t size;
+    if (send->slot != 0 && needs_addressee(builder, send))
+        br_packet_address(builder, br_core_name(&engine->core, send->slot));
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
     BR_ASSERT_SLOW(size > 0);
@@ -250,7 +262,7 @@ static size_t encode_path_ping(struct bruit_engine *engine, const struct br_send
 {
     struct br_packet_builder builder;
     struct br_wire wire = engine->wire;
-    wire.compression = false;
+    wire.compression = wire.names_addressee = false;
     br_packet_begin(&builder, &wire, &engine->scratch, buffer, capacity, false);
     struct br_writer leaf = br_packet_leaf(&builder);
     write_ping(engine, send, &leaf);

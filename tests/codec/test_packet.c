@@ -340,6 +340,32 @@ static void test_a_compound_of_255_parts_comes_out_whole(void **state)
         assert_true(br_bytes_equal(test_wire_leaf(t, i), br_bytes(texts[i] + 1, messages[i].size - 1)));
 }
 
+static struct bruit_bytes build_for(struct test_wire *t, const char *name, size_t capacity)
+{
+    struct br_packet_builder builder;
+    size_t size;
+    br_packet_begin(&builder, &t->wire, &t->scratch, buffer, capacity, false);
+    assert_int_equal(br_packet_add(&builder, user("one")), 0);
+    br_packet_address(&builder, br_bytes_string(name));
+    assert_int_equal(br_packet_finish(&builder, &size), 0);
+    return br_bytes(buffer, size);
+}
+
+static void test_a_packet_for_another_member_is_dropped(void **state)
+{
+    struct test_wire *t = *state;
+    size_t budget = br_packet_budget(&t->wire, 1400);
+    t->wire.name = br_bytes_text("a");
+    t->wire.names_addressee = true;
+    assert_int_equal(br_packet_budget(&t->wire, 1400), budget - BR_ADDRESSEE_SIZE);
+    assert_true(br_bytes_equal(build_for(t, "a", sizeof buffer),
+                               br_bytes_text("\x07\x01\x00\x04\x08one\x54\xe8\xb7\xbe\x43")));
+    assert_opens_to(t, build_for(t, "a", sizeof buffer), "one");
+    assert_drops(t, build_for(t, "b", 13), BRUIT_DROP_NOT_FOR_US);
+    assert_opens_to(t, build_for(t, "b", 12), "one"); /* the buffer has no room for the addressee */
+    assert_opens_to(t, br_bytes_text("\x07\x01\x00\x04\x08oneother"), "one");
+}
+
 /* A packet that lost its end: what is complete counts, what is cut does not, whatever the cut. */
 /* conformance: memberlist 12 */
 static void test_parts_before_a_cut_are_processed(void **state)
@@ -846,6 +872,7 @@ int main(void)
         WITH_WIRE(test_does_not_send_without_entropy),
         WITH_WIRE(test_a_compound_of_255_parts_comes_out_whole),
         WITH_WIRE(test_parts_before_a_cut_are_processed),
+        WITH_WIRE(test_a_packet_for_another_member_is_dropped),
         WITH_WIRE(test_a_compound_without_its_lengths_is_dropped_whole),
         WITH_WIRE(test_empty_parts_do_no_harm),
         WITH_WIRE(test_a_bad_part_spoils_no_other),

@@ -360,7 +360,6 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     else if (strcmp(options->watch, "off") != 0)
         return REFUSE(options->watch, BRUIT_EINVAL, "Unknown way to watch: %.60s: write on, fast or off",
                       options->watch);
-    config->dead_reclaim = 3 * BRUIT_SECOND; /* a member that was failed wrongly has refuted by then */
     config->watch_window = options->watch_window;
     if (config->watch_window != 0 &&
         (config->watch_window < 100 * BRUIT_MILLISECOND || config->watch_window > 3600 * BRUIT_SECOND))
