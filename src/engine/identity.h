@@ -65,6 +65,7 @@ struct br_datacenter {
 struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
+    uint8_t free_answers; /* in a row */
     bool is_logged;
     bool is_looking; /* at a rival */
 };
@@ -109,7 +110,8 @@ void br_name_init(struct bruit_engine *engine);
 void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *own,
                         const struct br_entry *entry);
 /* We have merged the answer to a sync or join of ours. */
-void br_name_answered(struct bruit_engine *engine, const struct br_own_entry *own);
+void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer,
+                      const struct br_own_entry *own);
 /* Another address claims our name. Modules are told once the member there has answered. */
 void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival);
 void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives);

@@ -14,6 +14,16 @@
 #define PAUSE_MIN BRUIT_SECOND
 #define PAUSE_MAX (10 * BRUIT_SECOND)
 
+/* A member that has joined since the holder failed never held the name, so one answer does not speak for all. */
+#define FREE_ANSWERS 3
+
+/* The view may list our predecessor at this address under its own name. A sync with that member reaches ourselves. */
+static bool is_home(const struct br_core *core, const struct bruit_addr *addr)
+{
+    struct bruit_addr home = br_core_addr(core, core->self);
+    return br_addr_equal(&home, addr);
+}
+
 static void stop_waiting(struct br_name_wait *wait)
 {
     wait->since = wait->retry_at = BRUIT_NEVER;
@@ -43,16 +53,22 @@ void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *
         (void)br_addr_make(&own->holder, entry->alive.addr, entry->alive.port); /* else it has no holder */
 }
 
-void br_name_answered(struct bruit_engine *engine, const struct br_own_entry *own)
+void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer,
+                      const struct br_own_entry *own)
 {
     struct br_name_wait *wait = &engine->name_wait;
     const struct br_core *core = &engine->core;
+    if (is_home(core, peer))
+        return;
     if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
         if (wait->is_logged)
             BR_TRACE(&core->tracer, name_free, .name = core->config.name);
-        stop_waiting(wait);
+        wait->is_logged = false;
+        if (wait->since != BRUIT_NEVER && ++wait->free_answers >= FREE_ANSWERS)
+            stop_waiting(wait);
         return;
     }
+    wait->free_answers = 0;
     bool is_first = wait->since == BRUIT_NEVER;
     if (is_first) {
         wait->since = core->now;
@@ -68,7 +84,8 @@ void br_name_answered(struct bruit_engine *engine, const struct br_own_entry *ow
 static bool is_other_live(const void *context, uint32_t slot)
 {
     const struct br_core *core = context;
-    return slot != core->self && br_view_is_live(&core->view, slot);
+    struct bruit_addr addr = br_core_addr(core, slot);
+    return br_view_is_live(&core->view, slot) && !is_home(core, &addr);
 }
 
 void br_name_tick(struct bruit_engine *engine)
@@ -88,13 +105,17 @@ void br_name_tick(struct bruit_engine *engine)
     arm_retry(wait, core->now);
 }
 
+bool br_host_is_name_held(const struct bruit_host *host)
+{
+    return host->engine->name_wait.since != BRUIT_NEVER;
+}
+
 void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival)
 {
     struct br_look look = {.expected = br_identity_of(engine->core.config.name, rival),
                            .reason = BR_LOOK_RIVAL};
-    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
     /* Our own address in its other form is a former life of ours. */
-    if (!engine->name_wait.is_looking && !br_addr_equal(&look.expected.addr, &home))
+    if (!engine->name_wait.is_looking && !is_home(&engine->core, &look.expected.addr))
         engine->name_wait.is_looking = br_stream_look(engine, rival, &look) == 0;
 }
 

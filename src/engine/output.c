@@ -192,8 +192,8 @@ static bool wants_checksum(const struct bruit_engine *engine, uint32_t slot)
 }
 
 /*
- * Would a member of another cluster, which has taken the address over, learn from this packet or act on it? A ping names
- * its target itself, and a lone answer tells nothing. A relay would ping our members, and bring them its own news.
+ * Would a member of another cluster, which has taken the address over, learn from this packet or act on it? A ping
+ * names its target itself, and a lone answer tells nothing. A relay would bring its own news to our members.
  */
 static bool needs_addressee(const struct br_packet_builder *builder, const struct br_send *send)
 {

@@ -70,6 +70,15 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node)
     return false;
 }
 
+bool br_host_awaits_members(const struct bruit_host *host)
+{
+    const struct br_join *join = &host->engine->join;
+    for (size_t i = 0; i < BR_JOIN_PLACES && !join->has_answer; i++)
+        if (join->requests[i].pending > 0)
+            return true;
+    return false;
+}
+
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)
 {
     for (size_t i = 0; i < engine->host_count; i++)
@@ -83,6 +92,7 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
     /* The protocol has no answer for another label, and plain text cannot explain another key. */
     if (error == BRUIT_ERESET && text.size == 0)
         text = br_bytes_string("check that a member listens there, with the same label and encryption key");
+    engine->join.has_answer |= error == 0 && br_view_live_count(&engine->core.view) > 1;
     struct br_join_request *request = br_join_result(&engine->join, number, index, error, text);
     if (request == NULL)
         return;

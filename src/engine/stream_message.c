@@ -343,7 +343,7 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
     if (status == 0 && has_members)
         br_datacenter_adopt(engine, state);
     if (status == 0 && has_members && is_ours)
-        br_name_answered(engine, &stream->own);
+        br_name_answered(engine, &stream->peer, &stream->own);
     if (is_ours)
         br_stream_end(engine, stream, status);
 }

@@ -38,6 +38,12 @@ struct br_alloc *br_host_alloc(struct bruit_host *host);
 /* Does a bruit_join() that is under way name the address of this member? */
 bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 
+/* Is a join under way, and has none been answered? Gossip may have told of some members, but not of all. */
+bool br_host_awaits_members(const struct bruit_host *host);
+
+/* Do others list our name at another address? They then send their messages for us there. */
+bool br_host_is_name_held(const struct bruit_host *host);
+
 /* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
 

@@ -31,6 +31,7 @@ enum br_check_id {
     BR_CHECK_REUNION,
     BR_CHECK_SEPARATION,
     BR_CHECK_CRASHES,
+    BR_CHECK_ANSWERS,
     BR_CHECK_COUNT,
 };
 
@@ -57,6 +58,8 @@ struct br_check {
     void (*on_status)(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change);
     void (*on_trace)(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record);
     void (*on_packet)(struct br_run *run, void *state, const struct bruit_sim_packet *packet);
+    void (*on_event)(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event);
+    void (*on_stop)(struct br_run *run, void *state, uint32_t node); /* its process is ending */
     void (*look)(struct br_run *run, void *state); /* once a second of true time */
 };
 
@@ -76,5 +79,6 @@ extern const struct br_check br_check_events;
 extern const struct br_check br_check_reunion;
 extern const struct br_check br_check_separation;
 extern const struct br_check br_check_crashes;
+extern const struct br_check br_check_answers;
 
 #endif

@@ -118,6 +118,12 @@ static void join_as_told(struct br_run *run, uint32_t node)
         ask_again(run, node);
 }
 
+static void begin_program(struct br_run *run, uint32_t node)
+{
+    br_run_offer(run, node, run->nodes[node].join != BR_JOIN_ALONE);
+    join_as_told(run, node);
+}
+
 static void retry_join(struct bruit_sim *sim, void *context)
 {
     struct br_run_node *entry = context;
@@ -172,7 +178,7 @@ static void start(struct br_run_statement *st, uint32_t node)
     struct br_run *run = st->run;
     note_join(st, node);
     if (bruit_sim_start(run->sim, node) == 0)
-        join_as_told(run, node);
+        begin_program(run, node);
 }
 
 /* An address that nobody ever had. */
@@ -211,7 +217,7 @@ static void restart(struct br_run_statement *st, uint32_t node)
     take_settings(st, node);
     int status = bruit_sim_restart(run->sim, node, s->with_state);
     if (status == 0)
-        join_as_told(run, node);
+        begin_program(run, node);
     else if (status == BRUIT_EINVAL && run->scenario->node_setting_count > 0 &&
              bruit_sim_addr(run->sim, node).size != 0)
         br_run_find_line(run, s, BR_OUTCOME_REFUSED, "n%u cannot start: its own settings do not go together",
@@ -263,7 +269,7 @@ static void replace(struct br_run_statement *st, uint32_t old)
     shock(run, heir);
     note_join(st, heir);
     if (bruit_sim_restart(run->sim, heir, false) == 0)
-        join_as_told(run, heir);
+        begin_program(run, heir);
 }
 
 static void give_seeds(struct br_run_statement *st, uint32_t node)

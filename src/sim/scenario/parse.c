@@ -7,6 +7,7 @@
 #include <bruit/event.h>
 #include <bruit/kv.h>
 #include <bruit/query.h>
+#include <bruit/service.h>
 #include <bruit/status.h>
 
 #include <errno.h>
@@ -19,9 +20,17 @@
 const struct br_scenario_module br_scenario_modules[] = {
     {"status", &bruit_status_module, NULL},  {"event", &bruit_event_module, NULL},
     {"query", &bruit_query_module, NULL},    {"coord", &bruit_coord_module, NULL},
-    {"kv", &bruit_kv_module, bruit_kv_load},
+    {"kv", &bruit_kv_module, bruit_kv_load}, {"service", &bruit_service_module, NULL},
 };
 const size_t br_scenario_module_count = sizeof br_scenario_modules / sizeof br_scenario_modules[0];
+
+bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_module *module)
+{
+    for (size_t i = 0; i < br_scenario_module_count; i++)
+        if (br_scenario_modules[i].module == module)
+            return scenario->modules >> i & 1u;
+    return false;
+}
 
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,
                      struct bruit_bytes value)
@@ -163,11 +172,15 @@ static void set_modules(struct br_words *w)
     for (size_t i = 0; i < br_scenario_module_count; i++)
         names[i + 1] = br_scenario_modules[i].name;
     do {
-        size_t choice = br_words_choice(w, "none, status, event, query, coord or kv", names,
+        size_t choice = br_words_choice(w, "none, status, event, query, coord, kv or service", names,
                                         br_scenario_module_count + 1);
         modules |= choice > 0 && choice <= br_scenario_module_count ? 1u << (choice - 1) : 0;
     } while (br_words_more(w));
     w->scenario->modules = modules;
+    if (!w->failed && br_scenario_carries(w->scenario, &bruit_service_module) &&
+        !(br_scenario_carries(w->scenario, &bruit_status_module) &&
+          br_scenario_carries(w->scenario, &bruit_kv_module)))
+        br_words_fail(w, "services need two more modules: write \"modules status kv service\"");
 }
 
 static void set_keys(struct br_words *w)
@@ -291,8 +304,8 @@ static const struct setting settings[] = {
     {"profile", "profile lan|wan|local", "the engine's configuration; stands before its single keys",
      set_profile},
     {"node", "node NODES KEY VALUE", "a key of the engine's configuration, for these alone", set_node},
-    {"modules", "modules none | status event query coord kv", "what the engines carry; the default is status",
-     set_modules},
+    {"modules", "modules none | status event query coord kv service",
+     "what the engines carry; the default is status", set_modules},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},
     {"across", "across LINK-SETTING", "the links between different zones", set_across},

@@ -315,6 +315,14 @@ void br_recorder_seeds(struct br_recorder *r, const struct bruit_sim *sim, uint3
         put_addr(r, &seeds[i].addr);
 }
 
+void br_recorder_offer(struct br_recorder *r, uint32_t node, bool will_join, bruit_time now)
+{
+    if (node != r->node)
+        return;
+    put_head(r, BR_RECORD_OFFER, now);
+    put_u8(r, will_join);
+}
+
 void br_recorder_put(struct br_recorder *r, uint32_t node, struct bruit_bytes key, struct bruit_bytes value,
                      bruit_time now)
 {

@@ -37,6 +37,7 @@ void br_recorder_key(struct br_recorder *recorder, uint32_t node, uint32_t how, 
 void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, bruit_time now);
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);
+void br_recorder_offer(struct br_recorder *recorder, uint32_t node, bool will_join, bruit_time now);
 void br_recorder_put(struct br_recorder *recorder, uint32_t node, struct bruit_bytes key,
                      struct bruit_bytes value, bruit_time now);
 void br_recorder_event(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, uint64_t size,

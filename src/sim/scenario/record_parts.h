@@ -13,6 +13,7 @@
  *     META       bytes          KEY        enum br_secret_how u8, bytes         FORGET     bytes
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
  *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
+ *     OFFER      1 if the process is going to join, u8
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64
  *
@@ -40,6 +41,7 @@ enum br_record_type {
     BR_RECORD_END,
     BR_RECORD_PUT,
     BR_RECORD_SEEDS,
+    BR_RECORD_OFFER,
 };
 
 #endif

@@ -476,6 +476,7 @@ static void replay_entry(struct replay *p)
             (void)bruit_kv_put(p->engine, bytes, get_bytes(r), NULL, NULL, now);
             break;
         case BR_RECORD_SEEDS: set_seeds(p, now); break;
+        case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r) != 0, now); break;
         case BR_RECORD_EVENT: send_event(p, now); break;
         case BR_RECORD_QUERY: start_query(p, now); break;
         case BR_RECORD_STOP: stop(p); break;

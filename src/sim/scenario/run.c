@@ -38,6 +38,7 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
     [BR_CHECK_REUNION] = &br_check_reunion,
     [BR_CHECK_SEPARATION] = &br_check_separation,
     [BR_CHECK_CRASHES] = &br_check_crashes,
+    [BR_CHECK_ANSWERS] = &br_check_answers,
 };
 
 /* ------------------------------------------------------------------ findings */
@@ -212,6 +213,9 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
         br_recorder_stopped(run->recorder, node, engine);
     (void)br_run_incarnation(run, node);
     br_run_note_stop(run, node);
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_on(run, i) && br_checks[i]->on_stop != NULL)
+            br_checks[i]->on_stop(run, run->check_state[i], node);
     if (run->observer.on_life != NULL)
         run->observer.on_life(run->observer.context, node, false);
 }
@@ -248,6 +252,9 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
         tell_change(run, node, event);
     if (event->type == BRUIT_EVENT_STATUS)
         tell_status(run, node, event);
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_on(run, i) && br_checks[i]->on_event != NULL)
+            br_checks[i]->on_event(run, run->check_state[i], node, event);
     br_run_heard(run, node, event);
 }
 
@@ -466,6 +473,8 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
         status = br_run_schedule(run);
     if (status == 0)
         status = populate(run);
+    for (uint32_t i = 0; i < run->count && status == 0; i++)
+        br_run_offer(run, i, false);
     return status == 0 ? 0 : fail(why, why_size, status, bruit_strerror(status));
 }
 

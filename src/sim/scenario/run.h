@@ -201,6 +201,10 @@ void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser);
 /* The first of the nodes that were told to be one cluster with this one. */
 uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 
+/* services.c */
+/* Lets the new process of `node` offer its service, if it has the module. */
+void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
+
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);
 void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event *event);

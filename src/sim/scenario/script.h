@@ -233,6 +233,10 @@ struct br_scenario_module {
 extern const struct br_scenario_module br_scenario_modules[];
 extern const size_t br_scenario_module_count;
 
+bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_module *module);
+/* What a new process does with the service module; a replay does the same. */
+void br_scenario_offer(struct bruit_engine *engine, bool will_join, bruit_time now);
+
 /* Hands a record of a disk to the module whose space it is in: 0, or its error. Nobody's: 0. */
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,
                      struct bruit_bytes value);

@@ -9,6 +9,7 @@
  */
 #include "engine/engine.h"
 #include "member/transition.h"
+#include "module/kv/core.h"
 #include "sim/scenario/shrink.h"
 #include "sim/scenario/swarm.h"
 
@@ -41,6 +42,8 @@ enum bug {
     JOINS_ONCE,          /* a member that has had company joins no seed */
     TRUSTS_ADDRESSES,    /* a reconnect syncs with any member at the address */
     TAKES_RESET_FOR_FIN, /* any end of a watch link counts as closed by the kernel */
+    IGNORES_ADDRESSEE,   /* gossip for another member is taken */
+    SYNCED_BY_A_PING,    /* a new store counts as synced when a peer answers, before it has the state */
 };
 
 static enum bug bug;
@@ -181,6 +184,22 @@ void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, 
 void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
 {
     __real_br_watch_hint(w, slot, bug == TAKES_RESET_FOR_FIN ? BRUIT_EVIDENCE_CLOSED : evidence, why);
+}
+
+bool __real_br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name);
+bool __wrap_br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name);
+bool __wrap_br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name)
+{
+    return bug != IGNORES_ADDRESSEE && __real_br_compound_is_misaddressed(walk, name);
+}
+
+void __real_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
+void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
+void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
+{
+    __real_br_kv_catchup_on_answer(kv, from, flags);
+    if (bug == SYNCED_BY_A_PING)
+        br_kv_catchup_on_compared(kv, true, false);
 }
 
 /* ------------------------------------------------------------------ finding and shrinking */
@@ -329,6 +348,18 @@ static void test_crashes_finds_a_firewall_that_passes_for_a_crash(void **state)
     expect_found(TAKES_RESET_FOR_FIN, "crashes");
 }
 
+static void test_separation_finds_gossip_that_is_taken_by_another_member(void **state)
+{
+    (void)state;
+    expect_found(IGNORES_ADDRESSEE, "separation");
+}
+
+static void test_answers_finds_a_store_that_counts_as_synced_too_early(void **state)
+{
+    (void)state;
+    expect_found(SYNCED_BY_A_PING, "answers");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -346,6 +377,8 @@ int main(void)
         cmocka_unit_test_teardown(test_reunion_finds_a_member_that_joins_only_once, mend),
         cmocka_unit_test_teardown(test_separation_finds_reconnects_that_trust_an_address, mend),
         cmocka_unit_test_teardown(test_crashes_finds_a_firewall_that_passes_for_a_crash, mend),
+        cmocka_unit_test_teardown(test_separation_finds_gossip_that_is_taken_by_another_member, mend),
+        cmocka_unit_test_teardown(test_answers_finds_a_store_that_counts_as_synced_too_early, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

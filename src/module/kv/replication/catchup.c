@@ -6,7 +6,7 @@
  *     it has compared with a peer that was not catching up itself; members of 0.1 and 0.2 never say that they are
  *     it has compared with every peer that answers, and all of them are catching up, and know of no better peer
  *     it has joined members of which none carries the module
- *     GIVE_UP has passed
+ *     GIVE_UP has passed, not counting the time for which its name was held at another address
  *
  * It pings its seeds first, and a round later all other peers, a part in each round. It compares at once with the first
  * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
@@ -157,6 +157,9 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->is_done |= is_complete && is_source;
         return;
     }
+    if (br_host_awaits_members(
+            kv->host)) /* records of unknown members are hidden; the next round compares again */
+        return;
     c->walks += is_walked && !is_complete;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
@@ -261,6 +264,8 @@ void br_kv_catchup_tick(struct br_kv *kv)
     if (br_kv_catchup_deadline(kv) > now)
         return;
     c->wants_next = false;
+    if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
+        c->give_up_at = br_time_add(now, GIVE_UP);
     if (c->give_up_at <= now) {
         if (c->is_awaited)
             BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);

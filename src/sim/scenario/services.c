@@ -1,0 +1,32 @@
+/*
+ * Services in a scenario. With `modules service`, each process offers one service, which has the name of its node and
+ * is always healthy. The check "answers" asks for them.
+ */
+#include "sim/scenario/record.h"
+#include "sim/scenario/run.h"
+
+#include <bruit/kv.h>
+#include <bruit/service.h>
+
+void br_scenario_offer(struct bruit_engine *engine, bool will_join, bruit_time now)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    struct bruit_bytes own = bruit_member_name(engine, bruit_member_self(engine));
+    (void)snprintf(name, sizeof name, "%.*s", (int)own.size, (const char *)own.data);
+    struct bruit_service service = {.struct_size = sizeof service, .id = name, .name = name};
+    if (will_join)
+        (void)bruit_kv_expect_join(engine, true, now); /* the service module needs kv */
+    (void)bruit_service_put(engine, &service, now);    /* without memory this life offers nothing */
+}
+
+void br_run_offer(struct br_run *run, uint32_t node, bool will_join)
+{
+    struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    if (engine == NULL || bruit_engine_module(engine, &bruit_service_module) == NULL)
+        return;
+    bruit_time now = bruit_sim_clock(run->sim, node);
+    if (run->recorder != NULL)
+        br_recorder_offer(run->recorder, node, will_join, now);
+    br_scenario_offer(engine, will_join, now);
+    bruit_sim_kick(run->sim, node);
+}
