@@ -63,12 +63,13 @@ static const char *pack_field(struct br_blob *body, const struct br_http_request
     return text == NULL ? "given, at the end of the path or in the query" : pack_scalar(body, field, text);
 }
 
-/* Finds a command and decodes its body into `request`. Returns false if a number does not fit its field. */
-static bool decode_command(struct br_request *request, const char *name, struct bruit_bytes body)
+bool br_api_decode(struct br_request *request, const char *name, struct bruit_bytes body)
 {
     const struct br_agent *agent = request->agent;
-    for (size_t i = 0; i < agent->feature_count && request->command == NULL; i++) {
+    for (size_t i = 0, groups = 0; i < agent->feature_count && request->command == NULL; i++) {
         request->state = agent->feature_states[i];
+        request->group = groups;
+        groups += agent->features[i]->commands != NULL;
         for (const struct br_rpc_command *each = agent->features[i]->commands;
              each != NULL && each->name != NULL; each++)
             if (strcmp(each->name, name) == 0)
@@ -95,9 +96,6 @@ static bool pack_body(struct br_blob *body, struct br_http_request *request,
     br_rpc_end_map(body, 0);
     if (body->failed)
         br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
-    else if (!decode_command(&(struct br_request){.agent = request->agent}, command->name,
-                             br_blob_bytes(body)))
-        br_http_fail(request, 400, "A number in the query is too large");
     return request->status == 200;
 }
 
@@ -105,7 +103,7 @@ bool br_api_execute(struct br_agent *agent, const char *name, struct bruit_bytes
                     char why[BR_WHY_MAX])
 {
     struct br_request request = {.agent = agent, .out = answer};
-    bool is_valid = decode_command(&request, name, body);
+    bool is_valid = br_api_decode(&request, name, body);
     BR_ASSERT(is_valid);
     const char *error = request.command->execute(&request);
     if (error == NULL && answer->failed)
@@ -115,33 +113,11 @@ bool br_api_execute(struct br_agent *agent, const char *name, struct bruit_bytes
     return error == NULL;
 }
 
-static void answer_at_once(struct br_http_request *request, const struct br_api_command *command,
-                           struct bruit_bytes body)
-{
-    struct br_blob answer = BR_BLOB_EMPTY;
-    struct br_reader r;
-    char why[BR_WHY_MAX];
-    if (!br_api_execute(request->agent, command->name, body, &answer, why)) {
-        br_http_fail(request, answer.failed ? 503 : command->error_status, "%s", why);
-    } else if (answer.size == 0) {
-        br_json_object(&request->json, NULL);
-    } else {
-        br_reader_init(&r, br_blob_bytes(&answer));
-        br_api_write_json(&request->json, NULL, &r);
-    }
-    br_blob_release(&answer);
-}
-
-void br_api_serve_command(struct br_http_request *request, const struct br_api_command *command,
-                          struct br_list *waiting)
+void br_api_serve_command(struct br_http_request *request, const struct br_api_command *command)
 {
     struct br_blob body = BR_BLOB_EMPTY;
-    if (pack_body(&body, request, command)) {
-        if (command->reply == BR_API_AT_ONCE)
-            answer_at_once(request, command, br_blob_bytes(&body));
-        else
-            br_api_relay(request, command, br_blob_bytes(&body), waiting);
-    }
+    if (pack_body(&body, request, command))
+        br_api_call(request, command, br_blob_bytes(&body));
     br_blob_release(&body);
 }
 
@@ -155,9 +131,14 @@ void br_api_write_json(struct br_json *json, const char *key, struct br_reader *
         br_json_object(json, key);
         for (uint32_t left = br_mp_read_map(r); left > 0; left--) {
             struct bruit_bytes field = br_mp_read_bytes(r);
-            BR_ASSERT(field.size < sizeof name); /* no served command has user text as keys */
-            (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(field));
-            br_api_write_json(json, name, r);
+            if (br_mp_peek(r) == BR_MP_BINARY) { /* its key may get a suffix */
+                BR_ASSERT(field.size < sizeof name);
+                (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(field));
+                br_api_write_json(json, name, r);
+            } else {
+                br_json_key(json, field);
+                br_api_write_json(json, NULL, r);
+            }
         }
         br_json_close(json);
         break;

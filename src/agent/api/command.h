@@ -29,28 +29,38 @@ struct br_api_field {
 
 struct br_api_command {
     const char *name;
-    enum {
-        BR_API_AT_ONCE, /* the command never uses its client */
-        BR_API_LATER,   /* it may open a call, and its answer has no body */
-        BR_API_RECORDS, /* records follow its answer, up to one of the Type "done" */
-    } reply;
     unsigned error_status;
     const struct br_api_field *fields;
+
+    /* The rest is optional. */
+    enum {
+        BR_API_NO_RECORDS, /* the command opens no stream */
+        BR_API_COLLECTED,  /* its records become the array "Answers", without the last one */
+        BR_API_EVENTS,     /* each record is a server-sent event, named after the command */
+        BR_API_LINES,      /* write_record() sends plain text */
+    } records;
+    /* These replace the conversion to JSON. `error` is NULL after a success, and `body` may be empty. */
+    void (*write_answer)(struct br_http_request *request, const char *error, struct bruit_bytes body);
+    void (*write_record)(struct br_http_request *request, struct bruit_bytes body);
+    bruit_time timeout; /* as in br_http_suspend() */
+    br_http_fn *on_timeout;
 };
 
-/* Answers the request, or suspends it in the list `waiting`. */
-void br_api_serve_command(struct br_http_request *request, const struct br_api_command *command,
-                          struct br_list *waiting);
+/* In a handler: executes the command with the request's parameters. The answer follows now or later. */
+void br_api_serve_command(struct br_http_request *request, const struct br_api_command *command);
 
-/* Executes a BR_API_AT_ONCE command; an empty `body` has all fields zero. Returns false with a sentence in `why`. */
+/* reply.c: the same with a `body` in MessagePack that the handler has built. An empty one has all fields zero. */
+void br_api_call(struct br_http_request *request, const struct br_api_command *command,
+                 struct bruit_bytes body);
+
+/* Executes a command that never uses its client. Returns false with a sentence in `why`. */
 bool br_api_execute(struct br_agent *agent, const char *name, struct bruit_bytes body, struct br_blob *answer,
                     char why[BR_WHY_MAX]);
 
+/* Finds a command and decodes its body into `request`. Returns false if a number does not fit its field. */
+bool br_api_decode(struct br_request *request, const char *name, struct bruit_bytes body);
+
 /* Converts one value of an answer. `key` is as in text/json.h. */
 void br_api_write_json(struct br_json *json, const char *key, struct br_reader *r);
-
-/* relay.c: sends a command that may answer later to the RPC server. */
-void br_api_relay(struct br_http_request *request, const struct br_api_command *command,
-                  struct bruit_bytes body, struct br_list *waiting);
 
 #endif

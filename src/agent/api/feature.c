@@ -6,6 +6,8 @@
 #include "agent/catalog/feature.h"
 #include "agent/http/feature.h"
 
+#define DATAGRAM_SIZE_MAX 65536
+
 enum variant {
     WHY,
     EVENT,
@@ -23,42 +25,42 @@ enum variant {
 };
 
 /* clang-format off */
-#define FIELDS(...) (const struct br_api_field[]){__VA_ARGS__, {0}}
+#define FIELDS(...) .fields = (const struct br_api_field[]){__VA_ARGS__, {0}}
 #define NAME {"name", "Name", BR_API_NAME, NULL}
 #define ANY_NAME {"name", "Name", BR_API_NAME, ""}
 #define PAYLOAD {NULL, "Payload", BR_API_BODY, NULL}
 
 static const struct br_api_command commands[VARIANTS] = {
-    [WHY] = {"why", BR_API_AT_ONCE, 400, FIELDS(ANY_NAME)},
-    [EVENT] = {"event", BR_API_LATER, 400, FIELDS(NAME, PAYLOAD,
+    [WHY] = {"why", 400, FIELDS(ANY_NAME)},
+    [EVENT] = {"event", 400, FIELDS(NAME, PAYLOAD,
         {"coalesce", "Coalesce", BR_API_FLAG, "false"})},
-    [QUERY] = {"query", BR_API_RECORDS, 400, FIELDS(NAME, PAYLOAD,
+    [QUERY] = {"query", 400, FIELDS(NAME, PAYLOAD,
         {"ack", "RequestAck", BR_API_FLAG, "true"},
         {"node", "FilterNodes", BR_API_LIST, NULL},
         {"tag", "FilterTags", BR_API_PAIRS, NULL},
         {"relay-factor", "RelayFactor", BR_API_COUNT, "0"},
         {"timeout", "Timeout", BR_API_DURATION, "0"},
-        {"until", "Until", BR_API_TEXT, "responded"})},
-    [OWNERS] = {"owner", BR_API_AT_ONCE, 400, FIELDS(
+        {"until", "Until", BR_API_TEXT, "responded"}), .records = BR_API_COLLECTED},
+    [OWNERS] = {"owner", 400, FIELDS(
         {"key", "Keys", BR_API_LIST, NULL},
         {"count", "Count", BR_API_COUNT, "1"})},
-    [SHARES] = {"owner-shares", BR_API_AT_ONCE, 503, FIELDS({0})},
-    [VALUES] = {"agg-list", BR_API_AT_ONCE, 400, FIELDS(ANY_NAME)},
-    [AGGREGATE] = {"agg-ask", BR_API_AT_ONCE, 400, FIELDS(NAME,
+    [SHARES] = {"owner-shares", 503, FIELDS({0})},
+    [VALUES] = {"agg-list", 400, FIELDS(ANY_NAME)},
+    [AGGREGATE] = {"agg-ask", 400, FIELDS(NAME,
         {"what", "What", BR_API_TEXT, "mean"},
         {"quantile", "Argument", BR_API_NUMBER, "0.5"})},
-    [PUBLISH] = {"agg-publish", BR_API_AT_ONCE, 400, FIELDS(NAME,
+    [PUBLISH] = {"agg-publish", 400, FIELDS(NAME,
         {"number", "Number", BR_API_NUMBER, "nan"},
         {"text", "Text", BR_API_TEXT, ""})},
-    [WITHDRAW] = {"agg-withdraw", BR_API_AT_ONCE, 404, FIELDS(NAME)},
-    [TOP] = {"agg-top", BR_API_AT_ONCE, 400, FIELDS(NAME,
+    [WITHDRAW] = {"agg-withdraw", 404, FIELDS(NAME)},
+    [TOP] = {"agg-top", 400, FIELDS(NAME,
         {"count", "Count", BR_API_COUNT, "10"})},
-    [KEYS] = {"kv-list", BR_API_AT_ONCE, 400, FIELDS(
+    [KEYS] = {"kv-list", 400, FIELDS(
         {"prefix", "Prefix", BR_API_TEXT, ""},
         {"after", "After", BR_API_TEXT, ""},
         {"limit", "Limit", BR_API_COUNT, "0"},
         {"values", "Values", BR_API_FLAG, "false"})},
-    [KEY] = {"kv-get", BR_API_AT_ONCE, 404, FIELDS(
+    [KEY] = {"kv-get", 404, FIELDS(
         {"key", "Key", BR_API_NAME, NULL},
         {"all", "All", BR_API_FLAG, "true"})},
 };
@@ -70,14 +72,22 @@ static bool needs_sync(const struct br_http_request *request)
     return variant == OWNERS || variant == KEYS || variant == KEY;
 }
 
+static bool is_gossiped(const struct br_http_request *request)
+{
+    return request->route->variant == EVENT || request->route->variant == QUERY;
+}
+
 static void serve_command(struct br_http_request *request)
 {
     BR_ASSERT(request->route->variant < VARIANTS);
     const char *until = request->route->variant == QUERY ? br_http_param(request, "until") : NULL;
     if (until != NULL && !br_word_is_one_of(until, "responded|acked|timeout"))
         br_http_fail(request, 400, "The parameter 'until' must be responded, acked or timeout");
+    else if (is_gossiped(request) && request->body.size > DATAGRAM_SIZE_MAX)
+        br_http_fail(request, 413, "The %s must fit into one datagram: put large data into a key",
+                     commands[request->route->variant].name);
     else if (!needs_sync(request) || br_gate_http(request))
-        br_api_serve_command(request, &commands[request->route->variant], request->state);
+        br_api_serve_command(request, &commands[request->route->variant]);
 }
 
 static void serve_members(struct br_http_request *request)
@@ -93,12 +103,6 @@ static void serve_members(struct br_http_request *request)
     br_json_array(json, "Members");
     for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
         br_api_write_member(json, agent, catalog, member.name);
-}
-
-static int open_api(struct br_agent *agent)
-{
-    br_list_init(br_feature_state(agent, &br_feature_api));
-    return 0;
 }
 
 #define COMMAND(allowed, name, which)                                                                \
@@ -131,6 +135,4 @@ static const struct br_http_route routes[] = {
     {0},
 };
 
-/* The state is the list of requests that wait for their command. */
-const struct br_feature br_feature_api = {
-    .state_size = sizeof(struct br_list), .routes = routes, .open = open_api};
+const struct br_feature br_feature_api = {.routes = routes};

@@ -12,7 +12,6 @@ const char *br_gate_command(struct br_request *request, bruit_time patience)
 {
     if (br_agent_is_synced(request->agent))
         return NULL;
-    if (request->client != NULL)
-        br_request_postpone(request, patience);
+    br_request_postpone(request, patience);
     return BR_GATE_UNSYNCED;
 }

@@ -90,7 +90,7 @@ static void list_members(struct br_request *request, struct filter *filter)
             br_rpc_write_member(request->out, &member);
     br_rpc_end_array(request->out, list);
     if (filter->cost > COST_MAX)
-        br_client_reject_oversized(request->client, "a filter whose patterns take too long");
+        br_caller_reject(request->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
 }
 
 /* `members`: lists all members. */
@@ -108,9 +108,9 @@ static const char *execute_members_filtered(struct br_request *request)
     if (compile_filter(&filter, request->args)) {
         list_members(request, &filter);
     } else {
-        br_client_close(request->client);
-        br_client_log_refusal(request->client, "Failed to compile regex: a pattern is invalid or too large, "
-                                               "or there are more than 64 for tags");
+        br_caller_reject(request->client, BR_REJECT_INVALID,
+                         "Failed to compile regex: a pattern is invalid or too large, "
+                         "or there are more than 64 for tags");
     }
     br_pattern_free(filter.name);
     br_pattern_free(filter.status);

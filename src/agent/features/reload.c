@@ -8,6 +8,7 @@
  */
 #include "agent/features/reload.h"
 
+#include "agent/api/command.h"
 #include "agent/config/changes.h"
 #include "agent/dns/feature.h"
 #include "agent/dns/zone.h"
@@ -16,6 +17,7 @@
 #include "agent/http/server.h"
 #include "agent/service/feature.h"
 #include "agent/service/state.h"
+#include "text/reply.h"
 
 #include <stdlib.h>
 
@@ -29,7 +31,6 @@ struct br_reload_attempt {
     struct br_options fresh;
     struct br_blob tokens;
     struct br_blob warnings; /* each ends with a zero byte */
-    struct br_list requests;
     char why[BR_WHY_MAX]; /* the first failure, or empty */
 };
 
@@ -109,17 +110,6 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
             br_pack_string(&body, NULL, warning);
         br_call_finish(call, failure, &body);
     }
-    BR_LIST_EACH_SAFE(link, &attempt->requests)
-    {
-        struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
-        if (warning_count > 0)
-            request->content_type = BR_HTTP_TEXT;
-        for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
-            br_blob_printf(&request->json.out, "%s\n", warning);
-        if (failure != NULL)
-            br_http_fail(request, 500, "%s", failure);
-        br_http_finish(request);
-    }
 }
 
 static void on_options_read(void *context)
@@ -160,7 +150,7 @@ void br_reload_start(struct br_agent *agent)
     br_log_note(&agent->log, "Reloading configuration...");
     struct br_reload_attempt *attempt = reload->attempt = calloc(1, sizeof *attempt);
     reload->started_count++;
-    if (attempt == NULL) { /* requests over HTTP time out */
+    if (attempt == NULL) {
         br_log_note(&agent->log, "Failed to reload configs: out of memory");
         while (reload->calls.first != NULL)
             br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
@@ -168,9 +158,6 @@ void br_reload_start(struct br_agent *agent)
     }
     attempt->agent = agent;
     attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
-    br_list_init(&attempt->requests);
-    while (!br_list_is_empty(&reload->next_requests))
-        br_list_push_back(&attempt->requests, br_list_pop_front(&reload->next_requests));
     attempt->job = (struct br_job){.disk = &agent->disk,
                                    .name = "the configuration",
                                    .work = read_fresh_options,
@@ -195,21 +182,31 @@ static void on_request_timeout(struct br_http_request *request)
     br_http_fail(request, 500, "The reload has not ended yet: check the disk of the configuration");
 }
 
-static void handle_reload(struct br_http_request *request)
+/* The warnings are the lines of the answer. */
+static void write_warnings(struct br_http_request *request, const char *error, struct bruit_bytes body)
 {
-    struct br_reload *reload = request->state;
-    if (request->agent->state >= BR_AGENT_LEAVING) {
-        br_http_fail(request, 503, LEAVING);
+    struct br_decoder decoder = {.lists = NULL};
+    if (error != NULL) {
+        br_http_fail(request, request->agent->state >= BR_AGENT_LEAVING ? 503 : 500, "%s", error);
         return;
     }
-    br_http_suspend(request, &reload->next_requests, HTTP_TIMEOUT, on_request_timeout);
-    br_log_file_reopen(request->agent->log.file);
-    br_reload_start(request->agent);
+    struct br_replies warnings =
+        br_reply_list((struct br_reply){.decoder = &decoder, .encoded = body}, "Warnings");
+    for (size_t i = 0; i < warnings.count; i++) {
+        struct bruit_bytes warning = br_reply_text(warnings.items[i], NULL);
+        request->content_type = BR_HTTP_TEXT;
+        br_blob_printf(&request->json.out, "%.*s\n", BR_PRINT_BYTES(warning));
+    }
+    br_decoder_release(&decoder);
 }
 
-void br_reload_init(struct br_reload *reload)
+static void handle_reload(struct br_http_request *request)
 {
-    br_list_init(&reload->next_requests);
+    static const struct br_api_command command = {.name = "reload",
+                                                  .write_answer = write_warnings,
+                                                  .timeout = HTTP_TIMEOUT,
+                                                  .on_timeout = on_request_timeout};
+    br_api_call(request, &command, br_bytes(NULL, 0));
 }
 
 const struct br_rpc_command br_reload_commands[] = {{"reload", execute_reload, BR_RPC_NO_BODY}, {0}};

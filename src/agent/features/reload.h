@@ -10,14 +10,11 @@ struct br_reload {
     struct br_reload_attempt *attempt; /* or NULL */
     uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
     bool must_repeat;                  /* another reload was requested during the attempt */
-    struct br_list next_requests;      /* wait for the next attempt */
     struct br_calls calls;
 };
 
 extern const struct br_rpc_command br_reload_commands[];
 extern const struct br_http_route br_reload_routes[];
-
-void br_reload_init(struct br_reload *reload);
 
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);

@@ -73,7 +73,6 @@ static int prepare_signals(struct br_agent *agent, struct br_engine_setup *setup
 {
     struct signals *signals = br_feature_state(agent, &br_feature_signals);
     (void)setup;
-    br_reload_init(&signals->reload);
     int error = br_agent_watch_signal(agent, &signals->interrupt, on_signal, SIGINT);
     if (error == 0)
         error = br_agent_watch_signal(agent, &signals->terminate, on_signal, SIGTERM);

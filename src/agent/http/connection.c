@@ -127,7 +127,7 @@ static void reset_request(struct br_http_connection *connection)
     br_blob_release(&connection->request.json.out);
     br_http_answer_release(connection->answer);
     connection->answer = NULL;
-    connection->was_postponed = false;
+    connection->was_postponed = connection->is_stream = false;
     connection->http->held -= connection->held;
     connection->held = connection->discarded = connection->backlog_sent = connection->static_body.size = 0;
     connection->request = (struct br_http_request){.agent = connection->http->options.agent,
@@ -433,40 +433,78 @@ static void on_keep_alive_timer(uv_timer_t *timer)
     unpark_connection(connection);
 }
 
-void br_http_stream(struct br_http_request *request, struct br_list *list)
+void br_http_stream_text(struct br_http_request *request, struct br_list *list)
 {
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
     set_state(connection, BR_HTTP_STREAMING);
     br_list_push_back(list, &request->link);
-    request->content_type = BR_HTTP_EVENTS;
+    connection->is_stream = true;
+    request->content_type = BR_HTTP_TEXT;
     br_http_add_header(request, "Cache-Control", "no-store");
     br_http_add_header(request, "X-Accel-Buffering", "no"); /* or nginx would hold events back */
+}
+
+void br_http_stream(struct br_http_request *request, struct br_list *list)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    br_http_stream_text(request, list);
+    request->content_type = BR_HTTP_EVENTS;
     br_blob_text(&connection->backlog, ":\n\n");            /* a comment, which pushes the headers out */
     (void)uv_timer_start(&connection->timer, on_keep_alive_timer, KEEP_ALIVE_MS, KEEP_ALIVE_MS);
+}
+
+/* Returns whether a stream takes more. Cuts it off if it is too far behind. */
+static bool begin_sending(struct br_http_connection *connection)
+{
+    if (connection->state != BR_HTTP_STREAMING)
+        return false;
+    if (connection->backlog_sent > 0)
+        br_blob_consume(&connection->backlog, connection->backlog_sent);
+    connection->backlog_sent = 0;
+    if (connection->backlog.size > BR_HTTP_BACKLOG_MAX)
+        abort_connection(connection);
+    return connection->state == BR_HTTP_STREAMING;
+}
+
+static void end_sending(struct br_http_connection *connection)
+{
+    if (connection->backlog.failed)
+        abort_connection(connection);
+    unpark_connection(connection);
 }
 
 void br_http_send_event(struct br_http_request *request, const char *name, struct bruit_bytes data)
 {
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    struct br_blob *backlog = &connection->backlog;
-    if (connection->state != BR_HTTP_STREAMING)
-        return;
     BR_ASSERT_SLOW(data.size == 0 || memchr(data.data, '\n', data.size) == NULL);
-    if (connection->backlog_sent > 0)
-        br_blob_consume(backlog, connection->backlog_sent);
-    connection->backlog_sent = 0;
-    bool is_behind = backlog->size > BR_HTTP_BACKLOG_MAX;
-    if (!is_behind)
-        br_blob_printf(backlog, "event: %s\ndata: %.*s\n\n", name, BR_PRINT_BYTES(data));
-    if (is_behind || backlog->failed)
-        abort_connection(connection);
-    unpark_connection(connection);
+    if (!begin_sending(connection))
+        return;
+    br_blob_printf(&connection->backlog, "event: %s\ndata: %.*s\n\n", name, BR_PRINT_BYTES(data));
+    end_sending(connection);
+}
+
+void br_http_send_text(struct br_http_request *request, struct bruit_bytes text)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    if (!begin_sending(connection))
+        return;
+    br_blob_add(&connection->backlog, text);
+    end_sending(connection);
+}
+
+bool br_http_is_writable(const struct br_http_request *request)
+{
+    const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    return connection->backlog.size - connection->backlog_sent < BR_HTTP_BACKLOG_MAX / 16;
 }
 
 ssize_t br_http_on_stream_writable(void *context, uint64_t position, char *buffer, size_t capacity)
 {
     struct br_http_connection *connection = context;
     (void)position;
+    if (connection->state == BR_HTTP_STREAMING && connection->backlog.size == connection->backlog_sent &&
+        connection->request.on_drained != NULL)
+        connection->request.on_drained(&connection->request);
     if (connection->state == BR_HTTP_ABORTED)
         return BR_MHD_CONTENT_READER_END_WITH_ERROR;
     size_t size = connection->backlog.size - connection->backlog_sent;

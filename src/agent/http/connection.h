@@ -77,6 +77,7 @@ struct br_http_connection {
     bool was_postponed;
     struct br_blob headers; /* of the answer: names and values as C strings */
     struct bruit_bytes static_body;
+    bool is_stream;
     struct br_blob backlog; /* of a stream */
     size_t backlog_sent;
     struct br_http_answer *answer;

@@ -117,7 +117,7 @@ static struct MHD_Response *create_response(struct br_http_connection *connectio
 {
     struct br_http_request *request = &connection->request;
     struct br_blob *body = &request->json.out;
-    if (strcmp(request->content_type, BR_HTTP_EVENTS) == 0)
+    if (connection->is_stream && request->status == 200)
         return br_mhd.create_response_from_callback(UINT64_MAX, STREAM_BLOCK_SIZE, br_http_on_stream_writable,
                                                     connection, NULL);
     br_json_close_all(&request->json);

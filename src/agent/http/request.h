@@ -61,6 +61,7 @@ struct br_http_request {
     void *context;       /* the feature's */
     /* Optional. Called once before the request is freed, at the latest in the agent's stop. */
     br_http_fn *on_close;
+    br_http_fn *on_drained; /* optional: the library has taken all that a stream has sent */
 };
 
 /* ------------------------------------------------------------------ reading the request */
@@ -127,6 +128,13 @@ void br_http_stream(struct br_http_request *request, struct br_list *list);
  * leaves its list; a browser then connects again. Events for a finished stream are ignored.
  */
 void br_http_send_event(struct br_http_request *request, const char *name, struct bruit_bytes data);
+
+/* The same two for a stream of plain text. */
+void br_http_stream_text(struct br_http_request *request, struct br_list *list);
+void br_http_send_text(struct br_http_request *request, struct bruit_bytes text);
+
+/* Whether a stream has so little unsent that a sender that can wait for `on_drained` should go on. */
+bool br_http_is_writable(const struct br_http_request *request);
 
 /* Sends the answer of a suspended request, or ends a stream after its last event. The request leaves its list. */
 void br_http_finish(struct br_http_request *request);

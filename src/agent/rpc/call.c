@@ -1,57 +1,79 @@
-/* Requests that stay open; see call.h. */
-#include "agent/rpc/client.h"
+/* Requests that stay open; see call.h and caller.h. */
+#include "agent/rpc/caller.h"
+
+#include "base/check.h"
 
 #include <stdlib.h>
 
-struct br_call *br_call_open(struct br_request *request, struct br_calls *list, enum br_call_kind kind,
-                             uint64_t id)
+void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, struct br_agent *agent)
 {
-    struct br_client *client = request->client;
+    *caller = (struct br_caller){.ops = ops, .agent = agent};
+    br_list_init(&caller->calls);
+}
+
+void br_caller_fini(struct br_caller *caller)
+{
+    br_caller_cancel_calls(caller, NULL);
+    for (size_t i = 0; i < BR_RPC_GROUPS_MAX; i++)
+        free(caller->feature_states[i]);
+}
+
+void br_caller_reject(struct br_caller *caller, enum br_rejection rejection, const char *reason)
+{
+    caller->ops->reject(caller, rejection, reason);
+}
+
+void br_request_postpone(struct br_request *request, bruit_time patience)
+{
+    if (request->client != NULL && request->client->ops->postpone != NULL)
+        request->client->ops->postpone(request, patience);
+}
+
+static struct br_call *open_call(struct br_request *request, struct br_calls *list, enum br_call_kind kind,
+                                 uint64_t id, struct bruit_bytes filter)
+{
+    struct br_caller *client = request->client;
+    struct br_blob copy = BR_BLOB_EMPTY;
     BR_ASSERT(!request->has_call);
-    BR_ASSERT(client->blocking_call == NULL);
-    struct br_call *call = malloc(sizeof *call);
+    if (filter.size > 0)
+        br_blob_add(&copy, filter);
+    struct br_call *call = copy.failed ? NULL : malloc(sizeof *call);
     if (call == NULL) {
-        br_client_close(client);
+        br_blob_release(&copy);
+        br_caller_reject(client, BR_REJECT_NO_MEMORY, NULL);
         return NULL;
     }
     *call = (struct br_call){.previous = list->last, .list = list, .client = client, .kind = kind, .id = id};
     call->command = request->command;
     call->group = request->group;
     call->seq = request->seq;
+    call->filter = copy;
     *(list->last == NULL ? &list->first : &list->last->next) = call;
     list->last = call;
     list->count++;
     br_list_push_back(&client->calls, &call->client_link);
     request->has_call = true;
-    if (kind == BR_CALL_BLOCKING)
-        client->blocking_call = call;
-    else if (kind == BR_CALL_STREAM)
-        br_client_answer(client, NULL, call->seq, NULL, NULL);
+    client->ops->opened(call);
     return call;
 }
 
-/* The bytes of a filter that count as held for its client. The number of streams bounds the short ones. */
-static size_t filter_cost(const struct br_call *call)
+struct br_call *br_call_open(struct br_request *request, struct br_calls *list, enum br_call_kind kind,
+                             uint64_t id)
 {
-    return call->filter.size > 256 ? call->filter.capacity : 0;
+    return open_call(request, list, kind, id, br_bytes(NULL, 0));
 }
 
 struct br_call *br_call_open_filtered(struct br_request *request, struct br_calls *list,
                                       struct bruit_bytes filter)
 {
-    struct br_call *call = br_call_open(request, list, BR_CALL_STREAM, request->seq);
-    if (call == NULL)
-        return NULL;
-    br_blob_add(&call->filter, filter);
-    if (!br_client_account(call->client, 0, filter_cost(call)) || call->filter.failed)
-        br_client_reject_oversized(call->client, "the filters of all clients take too much memory");
-    return call;
+    return open_call(request, list, BR_CALL_STREAM, request->seq, filter);
 }
 
 void br_call_finish(struct br_call *call, const char *error, struct br_blob *body)
 {
+    struct br_blob empty = BR_BLOB_EMPTY;
     if (call != NULL)
-        br_client_answer(call->client, call->command, call->seq, error, body);
+        call->client->ops->answer(call, error, body != NULL ? body : &empty);
     else if (body != NULL)
         br_blob_release(body);
     br_call_close(call);
@@ -68,40 +90,54 @@ void br_call_close(struct br_call *call)
     call->list->count--;
     call->list = NULL;
     br_list_remove(&call->client_link);
-    (void)br_client_account(call->client, filter_cost(call), 0);
-    br_blob_release(&call->filter);
-    if (call->client->blocking_call == call) {
-        call->client->blocking_call = NULL;
-        br_client_unblock(call->client);
-    }
-    if (call->queued == 0)
-        free(call);
+    call->client->ops->closed(call);
 }
 
-void br_client_cancel_calls(struct br_client *client, const char *error)
+void br_call_send_shared(struct br_call *call, struct br_record *record)
 {
-    BR_LIST_EACH_SAFE(link, &client->calls)
+    BR_ASSERT(call->kind == BR_CALL_STREAM);
+    BR_ASSERT(call->list != NULL);
+    call->client->ops->send(call, record);
+}
+
+bool br_call_is_writable(const struct br_call *call)
+{
+    return call->client->ops->is_writable(call);
+}
+
+void br_caller_resume_calls(struct br_caller *caller)
+{
+    BR_LIST_EACH_SAFE(link, &caller->calls)
+    {
+        struct br_call *call = BR_LIST_OF(link, struct br_call, client_link);
+        if (call->command->resume != NULL && br_call_is_writable(call))
+            call->command->resume(caller->agent, call);
+    }
+}
+
+void br_caller_cancel_calls(struct br_caller *caller, const char *error)
+{
+    BR_LIST_EACH_SAFE(link, &caller->calls)
     {
         struct br_call *call = BR_LIST_OF(link, struct br_call, client_link);
         if (call->command->cancel != NULL)
-            call->command->cancel(client->rpc->options.agent, call);
+            call->command->cancel(caller->agent, call);
         if (error != NULL && call->kind != BR_CALL_STREAM)
             br_call_finish(call, error, NULL);
         else
             br_call_close(call);
     }
-    BR_ASSERT(client->blocking_call == NULL);
 }
 
-void *br_client_feature_state(struct br_client *client, size_t group, size_t size)
+void *br_client_feature_state(struct br_caller *client, size_t group, size_t size)
 {
-    BR_ASSERT(group < client->rpc->options.table.count);
+    BR_ASSERT(group < BR_RPC_GROUPS_MAX);
     if (client->feature_states[group] == NULL)
         client->feature_states[group] = calloc(1, size);
     return client->feature_states[group];
 }
 
-struct br_call *br_calls_find(const struct br_calls *list, const struct br_client *client, uint64_t id)
+struct br_call *br_calls_find(const struct br_calls *list, const struct br_caller *client, uint64_t id)
 {
     struct br_call *call = list->first;
     while (call != NULL && (call->id != id || (client != NULL && call->client != client)))
@@ -109,7 +145,7 @@ struct br_call *br_calls_find(const struct br_calls *list, const struct br_clien
     return call;
 }
 
-size_t br_calls_count(const struct br_calls *list, const struct br_client *client)
+size_t br_calls_count(const struct br_calls *list, const struct br_caller *client)
 {
     size_t count = 0;
     for (const struct br_call *call = list->first; call != NULL; call = call->next)
@@ -118,7 +154,7 @@ size_t br_calls_count(const struct br_calls *list, const struct br_client *clien
     return count;
 }
 
-bool br_calls_have_room(const struct br_calls *list, const struct br_client *client, size_t max)
+bool br_calls_have_room(const struct br_calls *list, const struct br_caller *client, size_t max)
 {
     size_t all = list->count + 1;
     return 2 * all <= max || br_calls_count(list, client) + 1 + all <= max;

@@ -1,7 +1,7 @@
 /*
  * Calls: requests that stay open after their command has returned, for a later answer or for a stream of records.
  *
- * A call is in two lists, its feature's and its client's. When a client goes or the agent stops, the server closes
+ * A call is in two lists, its feature's and its client's (caller.h). When a client goes or the agent stops, the server closes
  * the calls, so features need no cleanup. Sending never closes a call and never executes a command, so a feature may
  * send while it walks its list.
  */
@@ -30,7 +30,7 @@ struct br_call {
     struct br_call *next, *previous;
     struct br_calls *list; /* NULL: closed, and freed once its queued records are written */
     struct br_list client_link;
-    struct br_client *client;
+    struct br_caller *client;
     const struct br_rpc_command *command;
     size_t group;
     enum br_call_kind kind;
@@ -43,7 +43,7 @@ struct br_call {
     struct br_blob filter; /* set by br_call_open_filtered(); read only */
 };
 
-/* Appends a call for `request` to `list`. Without memory it closes the connection and returns NULL. */
+/* Appends a call for `request` to `list`. Without memory it rejects the client and returns NULL. */
 struct br_call *br_call_open(struct br_request *request, struct br_calls *list, enum br_call_kind kind,
                              uint64_t id);
 
@@ -76,15 +76,27 @@ void br_record_release(struct br_record *record);
 bool br_call_is_writable(const struct br_call *call);
 
 /* The state of a command group for one client: `size` zeroed bytes, freed with the client. NULL without memory. */
-void *br_client_feature_state(struct br_client *client, size_t group, size_t size);
+void *br_client_feature_state(struct br_caller *client, size_t group, size_t size);
 
 /* The oldest call with this id, of `client` or, if that is NULL, of any client. NULL if there is none. */
-struct br_call *br_calls_find(const struct br_calls *list, const struct br_client *client, uint64_t id);
+struct br_call *br_calls_find(const struct br_calls *list, const struct br_caller *client, uint64_t id);
 
 /* The number of calls in `list` that belong to `client`. */
-size_t br_calls_count(const struct br_calls *list, const struct br_client *client);
+size_t br_calls_count(const struct br_calls *list, const struct br_caller *client);
 
 /* Whether `client` may open another of at most `max` calls. It must leave as many places free as it uses itself. */
-bool br_calls_have_room(const struct br_calls *list, const struct br_client *client, size_t max);
+bool br_calls_have_room(const struct br_calls *list, const struct br_caller *client, size_t max);
+
+enum br_rejection { BR_REJECT_NO_MEMORY, BR_REJECT_TOO_BIG, BR_REJECT_INVALID };
+
+/* Ends the client's connection or request, and discards the answer. Its calls stay valid until the loop turns. */
+void br_caller_reject(struct br_caller *caller, enum br_rejection rejection, const char *reason);
+
+/*
+ * In a command that has changed nothing: the RPC server discards its answer, and executes it again after each
+ * br_rpc_resume_postponed(). The client's later commands wait. Does nothing once the command has waited `patience`,
+ * and nothing over HTTP, where the route waits before it calls the command.
+ */
+void br_request_postpone(struct br_request *request, bruit_time patience);
 
 #endif

@@ -74,7 +74,7 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
     client->is_authenticated = rpc->options.auth == NULL || rpc->options.auth[0] == 0;
     br_rpc_decoder_init(&client->decoder, &rpc->options.table);
     br_list_init(&client->turn_link);
-    br_list_init(&client->calls);
+    br_caller_init(&client->caller, &br_client_ops, rpc->options.agent);
     br_list_push_back(&rpc->clients, &client->link);
     client->is_surplus = is_surplus;
     *(is_surplus ? &rpc->surplus_count : &rpc->stats.clients) += 1;
@@ -104,13 +104,11 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
 static void on_client_closed(uv_handle_t *handle)
 {
     struct br_client *client = handle->data;
-    br_client_cancel_calls(client, NULL);
+    br_caller_fini(&client->caller);
     br_list_remove(&client->link);
     (void)br_client_account(client, client->input_held, 0);
     BR_ASSERT(client->held == 0);
     br_blob_release(&client->input);
-    for (size_t i = 0; i < BR_RPC_GROUPS_MAX; i++)
-        free(client->feature_states[i]);
     br_rpc_release(client->rpc);
     free(client);
 }
@@ -160,7 +158,7 @@ void br_client_drain(struct br_client *client)
     if (client->state == BR_CLIENT_CLOSED)
         return;
     set_client_state(client, BR_CLIENT_DRAINING);
-    br_client_cancel_calls(client, NULL);
+    br_caller_cancel_calls(&client->caller, NULL);
     if (uv_shutdown(&client->shutdown, (uv_stream_t *)&client->tcp, on_shutdown) != 0)
         br_client_close(client);
 }
@@ -175,15 +173,6 @@ void br_client_unblock(struct br_client *client)
 {
     if (client->state == BR_CLIENT_BLOCKED && !must_block(client))
         set_client_state(client, client->input.size > 0 ? BR_CLIENT_QUEUED : BR_CLIENT_READING);
-}
-
-void br_request_postpone(struct br_request *request, bruit_time patience)
-{
-    struct br_client *client = request->client;
-    bruit_time now = uv_hrtime();
-    if (client->postponed_at == 0)
-        client->postponed_at = now;
-    client->is_postponed = request->is_postponed = now - client->postponed_at < patience;
 }
 
 void br_rpc_resume_postponed(struct br_rpc *rpc)

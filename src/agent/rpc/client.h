@@ -2,6 +2,7 @@
 #ifndef BR_AGENT_RPC_CLIENT_H
 #define BR_AGENT_RPC_CLIENT_H
 
+#include "agent/rpc/caller.h"
 #include "agent/rpc/server.h"
 #include "base/check.h"
 #include "driver/uv/listener.h"
@@ -41,6 +42,7 @@ enum br_client_state {
 struct br_client {
     uv_tcp_t tcp;
     uv_shutdown_t shutdown;
+    struct br_caller caller;
     struct br_rpc *rpc;
     struct br_list link, turn_link;
     enum br_client_state state;
@@ -55,13 +57,16 @@ struct br_client {
     size_t held, input_held; /* this client's part of stats.held, and the input's part of that */
     size_t last_read;        /* bytes */
     size_t discarded;        /* bytes of input while draining */
-    struct br_list calls;
     struct br_call *blocking_call;
     uint64_t dropped;        /* records, since the log last reported their number */
     uint64_t stalled_ms;     /* the loop's time of the first dropped record, or of a later read */
     uint64_t next_report_ms; /* the log does not report that number earlier */
-    void *feature_states[BR_RPC_GROUPS_MAX];
 };
+
+#define BR_CLIENT_OF(pointer) BR_LIST_OF(pointer, struct br_client, caller)
+
+/* reply.c */
+extern const struct br_caller_ops br_client_ops;
 
 /* server.c: a handle has closed. The last one frees the server. */
 void br_rpc_release(struct br_rpc *rpc);
@@ -87,8 +92,18 @@ void br_client_drain(struct br_client *client);
 /* client.c: lets a blocked client continue if nothing blocks it any more. No command executes within this function. */
 void br_client_unblock(struct br_client *client);
 
-/* call.c: closes all calls of a client. Unanswered ones get `error`, unless that is NULL. */
-void br_client_cancel_calls(struct br_client *client, const char *error);
+/* client.c: closes a connection without an answer. The client and its calls stay valid until the loop turns. */
+void br_client_close(struct br_client *client);
+
+/* client.c: the same for a request that exceeds a limit: counts the disconnection, and logs `reason`. */
+void br_client_reject_oversized(struct br_client *client, const char *reason);
+
+/* client.c: logs, in Serf's words, why a request ends its connection. */
+void br_client_log_refusal(const struct br_client *client, const char *reason);
+
+/* output.c: br_call_send_shared() and br_call_is_writable() for an RPC client. */
+void br_client_send_record(struct br_call *call, struct br_record *record);
+bool br_client_is_writable(const struct br_call *call);
 
 /* output.c: sends an answer and releases `body`. `command`, `error` and `body` may be NULL. */
 void br_client_answer(struct br_client *client, const struct br_rpc_command *command, uint64_t seq,

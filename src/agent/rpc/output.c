@@ -91,9 +91,10 @@ bool br_client_is_output_full(const struct br_client *client)
     return queued_bytes(client) > OUTPUT_FULL;
 }
 
-bool br_call_is_writable(const struct br_call *call)
+bool br_client_is_writable(const struct br_call *call)
 {
-    return call->client->state < BR_CLIENT_DRAINING && call->queued == 0 && queued_bytes(call->client) == 0;
+    const struct br_client *client = BR_CLIENT_OF(call->client);
+    return client->state < BR_CLIENT_DRAINING && call->queued == 0 && queued_bytes(client) == 0;
 }
 
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size)
@@ -124,12 +125,7 @@ static void resume_after_write(struct br_client *client)
         client->next_report_ms = client->stalled_ms + REPORT_INTERVAL_MS;
         br_client_report_drops(client, "reads again");
     }
-    BR_LIST_EACH(link, &client->calls)
-    {
-        struct br_call *call = BR_LIST_OF(link, struct br_call, client_link);
-        if (call->command->resume != NULL && br_call_is_writable(call))
-            call->command->resume(client->rpc->options.agent, call);
-    }
+    br_caller_resume_calls(&client->caller);
 }
 
 /* Frees a queued write that has completed or failed. */
@@ -258,11 +254,9 @@ static void drop_record(struct br_client *client)
     }
 }
 
-void br_call_send_shared(struct br_call *call, struct br_record *record)
+void br_client_send_record(struct br_call *call, struct br_record *record)
 {
-    struct br_client *client = call->client;
-    BR_ASSERT(call->kind == BR_CALL_STREAM);
-    BR_ASSERT(call->list != NULL);
+    struct br_client *client = BR_CLIENT_OF(call->client);
     if (client->state >= BR_CLIENT_DRAINING)
         return;
     /* A client that keeps up loses nothing, however much the others hold. */

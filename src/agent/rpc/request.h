@@ -63,7 +63,7 @@ struct br_request {
     void *state; /* of the group */
     void *args;  /* the struct that command->fields describes, otherwise zero; it borrows from the input */
     struct br_agent *agent;
-    struct br_client *client;
+    struct br_caller *client; /* NULL: the agent itself, which calls only commands that answer at once */
     struct br_blob *out;  /* the body of the answer */
     bool has_call;        /* a call answers instead of the server */
     bool is_postponed;    /* br_request_postpone() */

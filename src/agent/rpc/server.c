@@ -38,23 +38,6 @@ static void on_connection(void *owner, int fd)
         (void)close(fd);
 }
 
-int br_rpc_connect_local(struct br_rpc *rpc)
-{
-    int pair[2];
-    /* Such a client has two descriptors here, and must leave places for the command line. */
-    if (rpc->stats.clients >= rpc->clients_max / 4 ||
-        uv_socketpair(SOCK_STREAM, 0, pair, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE) != 0)
-        return -1;
-    struct br_client *client = br_client_new(rpc, pair[0], false);
-    if (client == NULL) {
-        (void)close(pair[0]);
-        (void)close(pair[1]);
-        return -1;
-    }
-    client->is_authenticated = client->decoder.has_handshake = true;
-    return pair[1];
-}
-
 /* Clients get at most half of the descriptors. Gossip, handlers and the disk need the others. */
 static size_t client_limit(void)
 {
@@ -135,7 +118,7 @@ void br_rpc_close(struct br_rpc *rpc)
     BR_LIST_EACH(link, &rpc->clients)
     {
         struct br_client *client = BR_LIST_OF(link, struct br_client, link);
-        br_client_cancel_calls(client, "agent is shutting down");
+        br_caller_cancel_calls(&client->caller, "agent is shutting down");
         br_client_close(client);
     }
     BR_ASSERT(rpc->stats.clients == 0);

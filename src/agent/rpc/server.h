@@ -47,28 +47,12 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
 /* Answers open calls with an error and closes every connection. A later turn of the loop frees the server. */
 void br_rpc_close(struct br_rpc *rpc);
 
-/* Connects a client in this process, which needs neither handshake nor token. Returns its socket, or -1 at a limit. */
-int br_rpc_connect_local(struct br_rpc *rpc);
-
 /* The listening address, with its port. */
 struct bruit_addr br_rpc_bound(const struct br_rpc *rpc);
 
 void br_rpc_stats_get(const struct br_rpc *rpc, struct br_rpc_stats *out);
 
-/*
- * In a command that has changed nothing: the server discards its answer, and executes it again after each
- * br_rpc_resume_postponed(). The client's later commands wait. Does nothing once the command has waited `patience`.
- */
-void br_request_postpone(struct br_request *request, bruit_time patience);
+/* Executes the commands of br_request_postpone() again. */
 void br_rpc_resume_postponed(struct br_rpc *rpc);
-
-/* Closes a connection without an answer. The client and its calls stay valid until the loop turns. */
-void br_client_close(struct br_client *client);
-
-/* The same for a request that exceeds a limit: counts the disconnection, and logs `reason`. */
-void br_client_reject_oversized(struct br_client *client, const char *reason);
-
-/* Logs, in Serf's words, why a request ends its connection. */
-void br_client_log_refusal(const struct br_client *client, const char *reason);
 
 #endif

@@ -18,9 +18,9 @@ static const char *execute_handshake(struct br_request *request)
     const struct session_args *args = request->args;
     if (args->version != 1)
         return "Unsupported IPC version";
-    if (request->client->decoder.has_handshake)
+    if (BR_CLIENT_OF(request->client)->decoder.has_handshake)
         return "Handshake already performed";
-    request->client->decoder.has_handshake = true;
+    BR_CLIENT_OF(request->client)->decoder.has_handshake = true;
     return NULL;
 }
 
@@ -28,14 +28,14 @@ static const char *execute_handshake(struct br_request *request)
 static const char *execute_auth(struct br_request *request)
 {
     const struct session_args *args = request->args;
-    const char *auth = request->client->rpc->options.auth;
+    const char *auth = BR_CLIENT_OF(request->client)->rpc->options.auth;
     struct bruit_bytes wanted = br_bytes_string(auth == NULL ? "" : auth);
     unsigned difference = args->token.size != wanted.size;
     for (size_t i = 0; i < args->token.size && wanted.size > 0; i++)
         difference |= (unsigned)(args->token.data[i] ^ wanted.data[i % wanted.size]);
     if (difference != 0)
         return "Invalid authentication token";
-    request->client->is_authenticated = true;
+    BR_CLIENT_OF(request->client)->is_authenticated = true;
     return NULL;
 }
 
@@ -65,7 +65,7 @@ static void dispatch_request(struct br_client *client, struct br_request *reques
 {
     struct br_blob body = BR_BLOB_EMPTY;
     request->agent = client->rpc->options.agent;
-    request->client = client;
+    request->client = &client->caller;
     request->out = &body;
     request->has_call = false;
     const char *error = request->command->execute(request);

@@ -1,0 +1,165 @@
+/*
+ * An HTTP request as the caller of one command (agent/rpc/caller.h).
+ *
+ * The request waits while the command's call is open. A client that goes away cancels the call.
+ */
+#include "agent/api/command.h"
+
+#include "agent/rpc/caller.h"
+
+#include <stdlib.h>
+
+struct http_caller {
+    struct br_caller caller;
+    struct br_http_request *request;
+    const struct br_api_command *command;
+    struct br_list waiting; /* only `request` */
+};
+
+#define HTTP_CALLER_OF(pointer) BR_LIST_OF(pointer, struct http_caller, caller)
+
+/* Writes the answer of the command, unless the request has failed already. */
+static void write_answer(struct http_caller *http, const char *error, const struct br_blob *body)
+{
+    const struct br_api_command *command = http->command;
+    struct br_http_request *request = http->request;
+    struct br_reader r;
+    if (request->status != 200)
+        return;
+    error = error != NULL && error[0] == 0 ? NULL : error;
+    if (body->failed) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+    } else if (command->write_answer != NULL) {
+        command->write_answer(request, error, br_blob_bytes(body));
+    } else if (error != NULL) {
+        br_http_fail(request, command->error_status, "%s", error);
+    } else if (command->records == BR_API_NO_RECORDS && body->size == 0) {
+        br_json_object(&request->json, NULL);
+    } else if (command->records == BR_API_NO_RECORDS) {
+        br_reader_init(&r, br_blob_bytes(body));
+        br_api_write_json(&request->json, NULL, &r);
+    }
+}
+
+static void on_http_call_opened(struct br_call *call)
+{
+    struct http_caller *http = HTTP_CALLER_OF(call->client);
+    const struct br_api_command *command = http->command;
+    BR_ASSERT((call->kind == BR_CALL_STREAM) == (command->records != BR_API_NO_RECORDS));
+    if (command->records == BR_API_EVENTS)
+        br_http_stream(http->request, &http->waiting);
+    else if (command->records == BR_API_LINES)
+        br_http_stream_text(http->request, &http->waiting);
+    else
+        br_http_suspend(http->request, &http->waiting, command->timeout, command->on_timeout);
+    if (command->records == BR_API_COLLECTED) {
+        br_json_object(&http->request->json, NULL);
+        br_json_array(&http->request->json, "Answers");
+    }
+}
+
+static void answer_http_call(struct br_call *call, const char *error, struct br_blob *body)
+{
+    struct http_caller *http = HTTP_CALLER_OF(call->client);
+    if (!br_list_is_empty(&http->waiting)) /* else the request has timed out */
+        write_answer(http, error, body);
+    br_blob_release(body);
+}
+
+static void send_http_record(struct br_call *call, struct br_record *record)
+{
+    struct http_caller *http = HTTP_CALLER_OF(call->client);
+    struct br_json event = {.layout = BR_JSON_COMPACT};
+    struct br_reader r;
+    if (br_list_is_empty(&http->waiting))
+        return;
+    br_reader_init(&r, br_blob_bytes(&record->body));
+    bool is_complete = !record->body.failed;
+    if (is_complete && http->command->write_record != NULL) {
+        http->command->write_record(http->request, br_blob_bytes(&record->body));
+    } else if (is_complete && http->command->records == BR_API_COLLECTED) {
+        br_api_write_json(&http->request->json, NULL, &r);
+    } else if (is_complete) {
+        br_api_write_json(&event, NULL, &r);
+        is_complete = !event.out.failed;
+        if (is_complete)
+            br_http_send_event(http->request, http->command->name, br_blob_bytes(&event.out));
+        br_blob_release(&event.out);
+    }
+    if (!is_complete) /* the client must not miss a record unawares */
+        br_caller_reject(call->client, BR_REJECT_NO_MEMORY, NULL);
+}
+
+static bool is_http_call_writable(const struct br_call *call)
+{
+    const struct http_caller *http = HTTP_CALLER_OF(call->client);
+    return !br_list_is_empty(&http->waiting) && br_http_is_writable(http->request);
+}
+
+static void on_http_call_closed(struct br_call *call)
+{
+    br_http_finish(HTTP_CALLER_OF(call->client)->request);
+    br_blob_release(&call->filter);
+    free(call);
+}
+
+static void reject_http_caller(struct br_caller *caller, enum br_rejection rejection, const char *reason)
+{
+    struct br_http_request *request = HTTP_CALLER_OF(caller)->request;
+    if (rejection == BR_REJECT_NO_MEMORY)
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+    else
+        br_http_fail(request, rejection == BR_REJECT_TOO_BIG ? 413 : 400, "%s", reason);
+    br_http_finish(request);
+}
+
+static const struct br_caller_ops http_caller_ops = {
+    .opened = on_http_call_opened,
+    .answer = answer_http_call,
+    .send = send_http_record,
+    .is_writable = is_http_call_writable,
+    .closed = on_http_call_closed,
+    .reject = reject_http_caller,
+};
+
+static void resume_http_caller(struct br_http_request *request)
+{
+    br_caller_resume_calls(request->context);
+}
+
+static void free_http_caller(struct br_http_request *request)
+{
+    request->on_drained = NULL;
+    br_caller_fini(request->context);
+    free(HTTP_CALLER_OF(request->context));
+}
+
+void br_api_call(struct br_http_request *request, const struct br_api_command *command,
+                 struct bruit_bytes body)
+{
+    struct br_blob answer = BR_BLOB_EMPTY;
+    struct br_request call = {.agent = request->agent, .out = &answer};
+    if (!br_api_decode(&call, command->name, body)) {
+        br_http_fail(request, 400, "A number in the query is too large");
+        return;
+    }
+    struct http_caller *http = malloc(sizeof *http);
+    if (http == NULL) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
+    *http = (struct http_caller){.request = request, .command = command};
+    br_caller_init(&http->caller, &http_caller_ops, request->agent);
+    br_list_init(&http->waiting);
+    call.client = &http->caller;
+    const char *error = call.command->execute(&call);
+    if (!call.has_call)
+        write_answer(http, error, &answer);
+    br_blob_release(&answer);
+    /* Only now, because a command that stops the agent closes the request. */
+    request->context = &http->caller;
+    request->on_close = free_http_caller;
+    request->on_drained = resume_http_caller;
+    if (call.has_call) /* the server does this only after a write */
+        br_agent_kick(request->agent);
+}

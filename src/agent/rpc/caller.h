@@ -1,0 +1,41 @@
+/*
+ * The caller of a command: the side that takes its replies (docs/internals/decisions/0050-one-way-in.md).
+ *
+ * An RPC connection is a caller (client.h), and so is an HTTP request (agent/api/reply.c). Commands use the functions
+ * of call.h, and never see which one they have.
+ */
+#ifndef BR_AGENT_RPC_CALLER_H
+#define BR_AGENT_RPC_CALLER_H
+
+#include "agent/rpc/call.h"
+
+/* None of these executes a command, closes a call or frees the caller. */
+struct br_caller_ops {
+    void (*opened)(struct br_call *call);
+    void (*answer)(struct br_call *call, const char *error, struct br_blob *body); /* releases `body` */
+    void (*send)(struct br_call *call, struct br_record *record);
+    bool (*is_writable)(const struct br_call *call);
+    void (*closed)(struct br_call *call); /* frees the call, now or after its queued records */
+    void (*reject)(struct br_caller *caller, enum br_rejection rejection, const char *reason);
+    void (*postpone)(struct br_request *request, bruit_time patience); /* optional */
+};
+
+struct br_caller {
+    const struct br_caller_ops *ops;
+    struct br_agent *agent;
+    struct br_list calls;
+    void *feature_states[BR_RPC_GROUPS_MAX];
+};
+
+void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, struct br_agent *agent);
+
+/* Cancels the open calls, and frees the states of the features. */
+void br_caller_fini(struct br_caller *caller);
+
+/* Closes all calls of a caller. Unanswered ones get `error`, unless that is NULL. */
+void br_caller_cancel_calls(struct br_caller *caller, const char *error);
+
+/* The caller has taken all its output: calls the `resume` hooks of its streams. */
+void br_caller_resume_calls(struct br_caller *caller);
+
+#endif
