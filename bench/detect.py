@@ -1,0 +1,220 @@
+#!/usr/bin/env python3
+"""Time from a fault until the last survivor knows, for bruit, Serf and Erlang in turns.
+
+    bench/detect.py crash --n 5,50           kill -9: the victim's kernel still answers
+    bench/detect.py silent --n 5,50          the victim's host answers nothing
+    bench/detect.py stall --kinds bruit,serf SIGSTOP
+    bench/detect.py rest --n 50              CPU and memory at rest, and the kernel's packets, with and without watching
+    bench/detect.py load --n 20              50 busy loops for ten minutes: what is said of healthy agents?
+
+Each run has a cluster of its own. The program runs itself again in a network namespace; member n1, the victim, has
+another one behind a cable. It needs ip and, for Erlang, erl (Debian: erlang-base).
+"""
+import argparse
+import collections
+import os
+import random
+import re
+import selectors
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+
+import common
+
+BRUIT_FLAGS = {"bruit": [], "window-1s": ["-watch-window=1s"], "fast": ["-watch=fast"], "off": ["-watch=off"]}
+KINDS = [*BRUIT_FLAGS, "serf", "erlang"]
+PATIENCE = 120
+SETTLE = 3
+VICTIM, VICTIM_MAC = 1, "02:00:00:00:00:02"
+JOINED = re.compile(r"EventMemberJoin: n(\d+)")
+FAILED = re.compile(r"EventMemberFailed: n(\d+)")
+CAUSE = re.compile(r"has failed: (\w+), says")
+# The node joins n0, which makes a full mesh, and prints the lines that Serf would.
+ERLANG = """net_kernel:monitor_nodes(true),
+(fun Join() -> case net_adm:ping('n0@10.79.16.1') of pong -> ok; pang -> timer:sleep(200), Join() end end)(),
+[io:format("EventMemberJoin: ~s~n", [Node]) || Node <- nodes()],
+(fun Loop() -> receive {nodeup, Up} -> io:format("EventMemberJoin: ~s~n", [Up]);
+                       {nodedown, Down} -> io:format("EventMemberFailed: ~s~n", [Down]) end, Loop() end)()."""
+
+
+def address(number: int) -> str:
+    return "10.79.0.2" if number == VICTIM else f"10.79.{16 + number // 250}.{number % 250 + 1}"
+
+
+def ip(*commands: str) -> None:
+    for words in commands:
+        subprocess.run(["ip", *words.split()], check=True)
+
+
+def build_network() -> None:
+    """The permanent neighbour keeps a failed ARP request from telling that the host is gone."""
+    subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
+    ip("netns add victim", f"link add cable type veth peer name cable address {VICTIM_MAC} netns victim",
+       "link set lo up", "link set cable up", "-n victim link set lo up", "-n victim link set cable up",
+       "addr add 10.79.16.1/20 dev lo", "addr add 10.79.0.1/24 dev cable",
+       f"neigh add {address(VICTIM)} lladdr {VICTIM_MAC} dev cable nud permanent")
+
+
+def plug_in_victim() -> None:
+    ip(f"-n victim addr replace {address(VICTIM)}/24 dev cable", "-n victim route replace default via 10.79.0.1")
+
+
+def command(kind: str, number: int, bruit: str) -> list[str]:
+    host = address(number)
+    if kind == "erlang":
+        return ["erl", "-noshell", "-name", f"n{number}@{host}", "-setcookie", "bench", "+S", "1", "+sbwt", "none",
+                "-start_epmd", "false", "-erl_epmd_port", "7946", "-kernel", "inet_dist_use_interface",
+                "{%s}" % host.replace(".", ","), "prevent_overlapping_partitions", "false", "-eval", ERLANG]
+    join = [f"-retry-join={address(0)}", "-retry-interval=1s"] if number else []
+    return ["serf" if kind == "serf" else bruit, "agent", f"-node=n{number}", f"-bind={host}",
+            f"-rpc-addr={host}:7373", *join, *BRUIT_FLAGS.get(kind, [])]
+
+
+class Cluster:
+    def __init__(self, kind: str, count: int, bruit: str) -> None:
+        self.selector = selectors.DefaultSelector()
+        self.unread = [b""] * count
+        self.processes: list[subprocess.Popen[bytes]] = []
+        plug_in_victim()
+        for number in range(count):
+            place = ["ip", "netns", "exec", "victim"] if number == VICTIM else []
+            process = common.spawn(place + command(kind, number, bruit), stdin=subprocess.DEVNULL,
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            assert process.stdout is not None
+            self.selector.register(process.stdout, selectors.EVENT_READ, number)
+            self.processes.append(process)
+
+    def __enter__(self) -> "Cluster":
+        count = len(self.processes)
+        missing = {(seer, other) for seer in range(count) for other in range(count) if seer != other}
+        for _, seer, line in self.lines(PATIENCE):
+            if match := JOINED.search(line):
+                missing.discard((seer, int(match[1])))
+            if not missing:
+                return self
+        sys.exit(f"{len(missing)} pairs did not meet within {PATIENCE} s")
+
+    def __exit__(self, *_: object) -> None:
+        for process in self.processes:
+            process.kill()
+        for process in self.processes:
+            common.end(process)
+
+    def lines(self, seconds: float) -> Iterator[tuple[float, int, str]]:
+        """The time, the writer and the text of each line."""
+        end = time.monotonic() + seconds
+        while (left := end - time.monotonic()) > 0:
+            ready = self.selector.select(left)
+            now = time.monotonic()
+            for key, _ in ready:
+                data = os.read(key.fd, 65536)
+                if not data:
+                    self.selector.unregister(key.fileobj)
+                *lines, self.unread[key.data] = (self.unread[key.data] + data).split(b"\n")
+                yield from ((now, key.data, line.decode(errors="replace")) for line in lines)
+
+    def pass_time(self, seconds: float) -> None:
+        collections.deque(self.lines(seconds), maxlen=0)
+
+
+def time_verdict(cluster: Cluster, fault: str) -> float:
+    waiting = set(range(len(cluster.processes))) - {VICTIM}
+    cluster.pass_time(SETTLE + random.random())
+    if fault == "silent":
+        ip(f"-n victim addr del {address(VICTIM)}/24 dev cable")
+    start = time.monotonic()
+    if fault != "silent":
+        cluster.processes[VICTIM].send_signal(signal.SIGKILL if fault == "crash" else signal.SIGSTOP)
+    for now, seer, line in cluster.lines(PATIENCE):
+        match = FAILED.search(line) if seer != VICTIM else None
+        if match and int(match[1]) != VICTIM:
+            sys.exit(f"n{seer} has failed the healthy n{match[1]}")
+        if match:
+            waiting.discard(seer)
+        if not waiting:
+            return now - start
+    return float("inf")
+
+
+def show(name: str, values: list[float], unit: str) -> None:
+    figure = common.figure(values)
+    spread = f"{figure['min']:.3f} to {figure['max']:.3f}, {len(values)} runs"
+    print(f"{name:32} {figure['median']:9.3f} {unit:4} ({spread})", flush=True)
+
+
+def compare_verdicts(options: argparse.Namespace, count: int) -> None:
+    times: dict[str, list[float]] = {kind: [] for kind in options.kinds}
+    for _ in range(options.runs):
+        for kind in options.kinds:
+            with Cluster(kind, count, options.bruit) as cluster:
+                times[kind].append(time_verdict(cluster, options.what))
+    for kind, values in times.items():
+        show(f"{options.what}, {count} of {kind}", values, "s")
+
+
+def loopback_packets() -> int:
+    with open("/proc/net/dev", encoding="ascii") as devices:
+        return next(int(line.split(":")[1].split()[1]) for line in devices if line.strip().startswith("lo:"))
+
+
+def compare_rest(options: argparse.Namespace, count: int) -> None:
+    """The kernel sends keepalives from timers, so only the time of the whole machine shows what they cost."""
+    samples: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
+    for _ in range(options.runs):
+        for kind in options.kinds:
+            with Cluster(kind, count, options.bruit) as cluster:
+                cluster.pass_time(12)
+                pids = [process.pid for process in cluster.processes]
+                cpu, busy, packets = sum(map(common.cpu_seconds, pids)), common.machine_busy(), loopback_packets()
+                cluster.pass_time(options.seconds)
+                share = count * options.seconds
+                samples[f"{kind}: CPU", "%"].append(100 * (sum(map(common.cpu_seconds, pids)) - cpu) / share)
+                samples[f"{kind}: CPU with the kernel", "%"].append(100 * (common.machine_busy() - busy) / share)
+                samples[f"{kind}: packets", "/s"].append((loopback_packets() - packets) / share)
+                samples[f"{kind}: private memory", "MiB"].append(
+                    common.figure([common.memory(pid)["private"] for pid in pids])["median"] / 1024)
+    for (name, unit), values in samples.items():
+        show(name, values, unit)
+
+
+def count_under_load(options: argparse.Namespace, count: int) -> None:
+    for kind in options.kinds:
+        with Cluster(kind, count, options.bruit) as cluster:
+            loops = [common.spawn(["sh", "-c", "while :; do :; done"]) for _ in range(50)]
+            lines = [line for _, _, line in cluster.lines(options.seconds)]
+            for loop in loops:
+                common.end(loop)
+        causes = collections.Counter(match[1] for line in lines if (match := CAUSE.search(line)))
+        print(f"{count} of {kind}: {sum(bool(FAILED.search(line)) for line in lines)} reports of failures, "
+              f"causes {dict(causes)}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=["crash", "silent", "stall", "rest", "load"])
+    parser.add_argument("--n", default="5", help="sizes of the clusters, with commas")
+    parser.add_argument("--kinds", help="some of " + ",".join(KINDS))
+    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--seconds", type=int, help="of rest (30) or load (600)")
+    parser.add_argument("--bruit", default=os.path.join(common.HERE, "..", "build", "release", "bruit"))
+    options = parser.parse_args()
+    usual = {"rest": "bruit,off", "load": "bruit"}.get(options.what, "bruit,serf,erlang")
+    options.kinds = (options.kinds or usual).split(",")
+    options.seconds = options.seconds or (600 if options.what == "load" else 30)
+    if not set(options.kinds) <= set(KINDS):
+        parser.error("--kinds takes some of " + ",".join(KINDS))
+    if "BRUIT_BENCH_INSIDE" not in os.environ:
+        os.environ.update(BRUIT_BENCH_INSIDE="1", PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
+        os.execvp("unshare", ["unshare", "-rnm", sys.executable, *sys.argv])
+    build_network()
+    common.allow_files(8192)
+    measure = {"rest": compare_rest, "load": count_under_load}.get(options.what, compare_verdicts)
+    for count in options.n.split(","):
+        measure(options, int(count))
+
+
+if __name__ == "__main__":
+    main()
