@@ -9,6 +9,11 @@
 #define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
 /* Members that join in a burst change the ring only once. */
 #define RELINK_DELAY (20 * BRUIT_MILLISECOND)
+/*
+ * Half the period of keepalive. The kernel probes a link at whole seconds from its start, so links that start together
+ * would all notice a dead host at the same moment, up to a second later than links that take turns.
+ */
+#define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
@@ -34,6 +39,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
                            .window = window_of(&core->config),
                            .deadline = BRUIT_NEVER,
                            .relink_at = BRUIT_NEVER,
+                           .second_at = BRUIT_NEVER,
                            .beat_at = BRUIT_NEVER,
                            .recall_at = BRUIT_NEVER,
                            .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
@@ -98,6 +104,12 @@ static bool is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
     return other == 0 || ring_place(core, slot) - self < ring_place(core, other) - self;
 }
 
+static void link_with(struct br_watch *w, uint32_t slot)
+{
+    if (br_watch_takes_part(w, slot) && br_links_want(w->links, slot, BR_LINK_WATCH, 0) != 0)
+        br_watch_set_timer(w, &w->relink_at, w->window);
+}
+
 static void relink(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
@@ -115,11 +127,11 @@ static void relink(struct br_watch *w)
     for (unsigned i = 0; i < 2; i++)
         if (w->successors[i] != next[0] && w->successors[i] != next[1])
             (void)br_links_release(w->links, w->successors[i], BR_LINK_WATCH, 0);
-    for (unsigned i = 0; i < 2; i++) {
-        w->successors[i] = next[i];
-        if (next[i] != 0 && br_links_want(w->links, next[i], BR_LINK_WATCH, 0) != 0)
-            br_watch_set_timer(w, &w->relink_at, w->window);
-    }
+    w->successors[0] = next[0];
+    w->successors[1] = next[1];
+    link_with(w, next[0]);
+    if (next[1] != 0 && w->second_at == BRUIT_NEVER)
+        br_watch_set_timer(w, &w->second_at, SECOND_LINK_DELAY);
     if (w->core->config.watch == BRUIT_WATCH_FAST && next[0] != 0 && w->beat_at == BRUIT_NEVER)
         br_watch_set_timer(w, &w->beat_at, br_rng_time_below(&w->rng, BEAT_INTERVAL));
     br_verdicts_retarget(w);
@@ -261,13 +273,17 @@ void br_watch_tick(struct br_watch *w)
         return;
     if (w->relink_at <= now)
         relink(w);
+    if (w->second_at <= now) {
+        w->second_at = BRUIT_NEVER;
+        link_with(w, w->successors[1]);
+    }
     if (w->beat_at <= now)
         beat(w);
     if (w->recall_at <= now)
         recall(w);
     bruit_time next = br_call_tick(w);
     next = br_time_min(next, br_exams_tick(w));
-    next = br_time_min(next, br_verdicts_tick(w));
+    next = br_time_min(next, br_time_min(br_verdicts_tick(w), w->second_at));
     next = br_time_min(next, br_time_min(w->relink_at, br_time_min(w->beat_at, w->recall_at)));
     w->deadline = br_time_min(w->deadline, next);
 }

@@ -119,6 +119,7 @@ struct br_watch {
 
     uint32_t successors[2];
     bruit_time relink_at;
+    bruit_time second_at; /* when the link with the second successor is dialled */
     bruit_time beat_at; /* BRUIT_WATCH_FAST */
     uint32_t beaten;    /* the member that owes an ack for it */
     bruit_time recall_at;
