@@ -1,7 +1,9 @@
 // A program on plain memberlist with its defaults. It prints its address, and the coming and going of one other member.
+// It sends two user messages of that member back.
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"log"
 	"os"
@@ -12,12 +14,13 @@ import (
 
 // Answers the first ack with a change of our metadata, for which the other member waits.
 type delegate struct {
-	acks chan bool
-	meta []byte
+	acks     chan bool
+	messages chan []byte
+	meta     []byte
 }
 
 func (d *delegate) NodeMeta(int) []byte             { return d.meta }
-func (d *delegate) NotifyMsg([]byte)                { fmt.Println("unexpected user message") }
+func (d *delegate) NotifyMsg(b []byte)              { d.messages <- bytes.Clone(b) }
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (d *delegate) LocalState(bool) []byte          { return nil }
 func (d *delegate) MergeRemoteState([]byte, bool)   { fmt.Println("unexpected user state") }
@@ -28,7 +31,7 @@ func (d *delegate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 
 func main() {
 	events := make(chan memberlist.NodeEvent, 100)
-	hooks := &delegate{acks: make(chan bool, 1000)}
+	hooks := &delegate{acks: make(chan bool, 1000), messages: make(chan []byte, 10)}
 	config := memberlist.DefaultLANConfig()
 	config.Name, config.BindAddr, config.BindPort = "go", os.Args[1], 0
 	config.Delegate, config.Ping = hooks, hooks
@@ -49,6 +52,13 @@ func main() {
 			hooks.meta = []byte("probed")
 			if err := list.UpdateNode(time.Millisecond); err != nil {
 				log.Print(err) // the news spreads anyway
+			}
+			for range 2 {
+				message := <-hooks.messages
+				fmt.Println("message", len(message))
+				if err := list.SendReliable(event.Node, message); err != nil {
+					log.Fatal(err)
+				}
 			}
 		}
 	}

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Tries bruit_config_memberlist() against real memberlist: join, probe, metadata in both directions, leave.
+# Tries bruit_config_memberlist() against real memberlist: join, probe, metadata and user messages in both directions,
+# leave.
 #
 #   tests/memberlist/run.sh BUILD
 set -eu
@@ -26,6 +27,6 @@ peer=$!
     timeout 200 ./c-member 127.113.0.2:0 "$address"
     cat >seen
 } <output
-printf 'joined c hello\ngone c\n' | diff - seen
+printf 'joined c hello\nmessage 5\nmessage 8388608\ngone c\n' | diff - seen
 if grep 'Marking c as failed' log; then exit 1; fi
-echo "memberlist $version: joined, probed, left"
+echo "memberlist $version: joined, probed, exchanged messages, left"

@@ -71,6 +71,11 @@ static int complete_config(struct setup *setup)
         config->name = bruit_text(setup->host_name);
     if (config->module_count == 0 && config->delegate_max != 0)
         bruit_config_standard_modules(config);
+    if (config->module_count == 0) {
+        static const struct bruit_module *const plain_modules[] = {&bruit_direct_module};
+        config->modules = plain_modules;
+        config->module_count = 1;
+    }
     if (config->meta.size == 0 && config->delegate_max != 0)
         config->meta = bruit_text("\xff\x80"); /* no tags; agents show empty metadata as "role=" */
     return setup->options.tags == NULL ? 0 : encode_tags(setup);

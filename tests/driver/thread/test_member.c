@@ -354,6 +354,82 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     assert_int_equal(rmdir(folder), 0);
 }
 
+static uint8_t large[BRUIT_TOPIC_MESSAGE_MAX];
+
+static void test_a_publisher_waits_for_room_and_a_reader_gets_copies(void **state)
+{
+    struct program a = {0}, b = {0};
+    struct bruit_topic_message *message;
+    uint64_t cursor;
+    (void)state;
+    start_pair(&a, &b);
+    assert_int_equal(bruit_thread_subscribe(b.member, &cursor), 0);
+    assert_int_equal(bruit_thread_read(b.member, &cursor, "", 0, &message), BRUIT_ETIMEOUT);
+    assert_int_equal(bruit_thread_publish(a.member, "", KEY, 0), BRUIT_EINVAL);
+    assert_int_equal(bruit_thread_publish(a.member, "other", KEY, 0), 0);
+    for (large[0] = 0; large[0] < 3; large[0]++)
+        assert_int_equal(
+            bruit_thread_publish(a.member, "big", (struct bruit_bytes){large, 5 << 20}, PATIENCE), 0);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(bruit_thread_read(b.member, &cursor, "b", PATIENCE, &message), 0);
+        assert_string_equal(message->topic.data, "big");
+        assert_string_equal(message->publisher.data, "a");
+        assert_int_equal(message->payload.size, 5 << 20);
+        assert_int_equal(message->payload.data[0], i);
+        free(message);
+    }
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
+/* Takes three messages, answers a request, and fails one. */
+static void serve_inbox(void *member)
+{
+    struct bruit_direct_message *message;
+    for (int i = 0; i < 5 && bruit_thread_receive(member, PATIENCE, &message) == 0; i++) {
+        if (i == 3)
+            bruit_thread_answer(member, message->handle, message->from);
+        if (i == 4)
+            bruit_thread_fail(member, message->handle, "no");
+        free(message);
+    }
+}
+
+static void tell_large(void *context)
+{
+    struct program *a = context;
+    a->result += bruit_thread_tell(a->member, "b", (struct bruit_bytes){large, sizeof large}, PATIENCE);
+}
+
+static void test_senders_wait_for_room_and_for_their_answers(void **state)
+{
+    struct program a = {0}, b = {0};
+    struct bruit_bytes *answer;
+    uv_thread_t server, senders[3];
+    (void)state;
+    start_pair(&a, &b);
+    assert_int_equal(bruit_thread_tell(a.member, "b", KEY, PATIENCE), BRUIT_EREFUSED);
+    assert_int_equal(bruit_thread_tell(a.member, "nobody", KEY, PATIENCE), BRUIT_EUNREACHABLE);
+    assert_int_equal(bruit_thread_listen(b.member, true), 0);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(uv_thread_create(&senders[i], tell_large, &a), 0);
+    assert_int_equal(uv_thread_create(&server, serve_inbox, b.member), 0);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(uv_thread_join(&senders[i]), 0);
+    assert_int_equal(a.result, 0);
+    assert_int_equal(bruit_thread_request(a.member, "b", KEY, PATIENCE, &answer), 0);
+    assert_string_equal(answer->data, "a");
+    free(answer);
+    assert_int_equal(bruit_thread_request(a.member, "b", KEY, PATIENCE, &answer), BRUIT_EREMOTE);
+    assert_string_equal(answer->data, "no");
+    free(answer);
+    assert_int_equal(uv_thread_join(&server), 0);
+    assert_int_equal(bruit_thread_request(a.member, "b", KEY, SHORT, &answer), BRUIT_ETIMEOUT);
+    assert_null(answer);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +440,8 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
+        cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
+        cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
