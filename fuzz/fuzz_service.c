@@ -21,12 +21,13 @@ static void write_record(struct br_kv *kv, struct bruit_bytes body)
         memcpy(key.bytes + BR_KV_RESERVED_SIZE, body.data, body.size);
         key.size = BR_KV_RESERVED_SIZE + body.size;
     }
-    br_store_u64(value + 1, br_kv_hash(br_service_key_bytes(&key)) ^ kv->store.actor);
-    struct br_kv_put put = {.key = br_service_key_bytes(&key),
-                            .value = br_bytes(value, BR_SERVICE_HEAD_SIZE + body.size),
-                            .hlc = 1,
-                            .replaces_all = true};
-    BR_ASSERT(br_kv_put_local(kv, &put, 0) == 0);
+    uint64_t seal = 0;
+    bool has_seal = br_kv_reserved_next_seal(kv, br_service_key_bytes(&key), &seal);
+    BR_ASSERT(has_seal);
+    br_store_u64(value + 1, seal);
+    int status = br_kv_reserved_write(kv, br_service_key_bytes(&key),
+                                      br_bytes(value, BR_SERVICE_HEAD_SIZE + body.size));
+    BR_ASSERT(status == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

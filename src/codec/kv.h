@@ -28,6 +28,16 @@
 #define BR_KV_VALUE_MAX 65536
 #define BR_KV_SIBLINGS_MAX 64 /* of one key, tombstones included */
 
+/* Keys with this prefix belong to module/service. They are replicated like all others, but programs never see them. */
+#define BR_KV_RESERVED "\377bruit:s"
+#define BR_KV_RESERVED_END "\377bruit:t" /* the first key after them */
+#define BR_KV_RESERVED_SIZE (sizeof BR_KV_RESERVED - 1)
+
+static inline bool br_kv_is_reserved(struct bruit_bytes key)
+{
+    return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
+}
+
 /* What one write may say that it replaces: all siblings of a key, and as much inherited from them. */
 #define BR_KV_PAST_MAX 128
 

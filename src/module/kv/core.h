@@ -14,6 +14,7 @@
  *     expiry.c        expired values, values of members that are gone, tombstones
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
+ *     reserved.c      the keys of module/service, which includes only reserved.h
  *     api.c           the functions of <bruit/kv.h>
  *
  * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
@@ -33,6 +34,7 @@
 #include "module/kv/fork.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
+#include "module/kv/reserved.h"
 #include "module/kv/upgrade.h"
 #include "module/kv/waits.h"
 
@@ -77,9 +79,6 @@ struct br_kv {
 
     uint64_t writes, merged, resets, forks, clock_ahead, bytes_out, bytes_in;
 };
-
-/* NULL if the engine has no kv module. */
-struct br_kv *br_kv_of(const struct bruit_engine *engine);
 
 /* At least `size` bytes, valid until the next call, which keeps their contents. NULL without memory. */
 uint8_t *br_kv_scratch(struct br_kv *kv, size_t size);

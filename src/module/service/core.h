@@ -15,9 +15,13 @@
 #ifndef BR_MODULE_SERVICE_CORE_H
 #define BR_MODULE_SERVICE_CORE_H
 
+#include "base/buf.h"
+#include "base/bytes.h"
 #include "base/check.h"
+#include "base/time.h"
 #include "codec/service.h"
-#include "module/kv/core.h"
+#include "module/host.h"
+#include "module/kv/reserved.h"
 
 #include <bruit/status.h>
 
@@ -61,6 +65,7 @@ struct br_absence {
 
 struct br_services {
     struct bruit_host *host;
+    struct br_alloc *alloc;
     struct br_kv *kv;
     struct br_buf **own; /* owned; the values that our records should have, sorted by ID */
     uint32_t own_count, own_capacity;
@@ -73,6 +78,8 @@ struct br_services {
     bruit_time returned_at; /* when a member last joined */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
+    uint32_t write_count;  /* may wrap */
+    bool is_leaving;
     bool is_unannounced;   /* we wrote while no peer could hear it */
     bool is_unhealthy;     /* a check in the member's own record does not pass */
     bool is_withdrawn;     /* that record does not fit either, so our services stay unpublished */
@@ -86,6 +93,12 @@ static inline struct bruit_bytes br_service_key_bytes(const struct br_service_ke
     return br_bytes(key->bytes, key->size);
 }
 
+static inline struct bruit_bytes br_service_own_name(const struct br_services *services)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    return bruit_member_name(engine, bruit_member_self(engine));
+}
+
 void br_service_key_make(struct br_service_key *key, struct bruit_bytes member, const char *id);
 
 /* Returns the member of a reserved key, and sets `id`. Both are empty if the key is malformed. */
@@ -97,9 +110,6 @@ bool br_service_key_next(const struct br_services *services, struct bruit_bytes 
 
 /* The encoded service in the newest sealed value of a key; empty if there is none. */
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key);
-
-/* Orders the writes of one member. The record must exist. */
-uint64_t br_service_record_stamp(const struct br_services *services, struct bruit_bytes key);
 
 /* Deletes a record, if it exists. Returns whether it is gone. */
 bool br_service_delete(struct br_services *services, struct bruit_bytes key);

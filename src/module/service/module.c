@@ -30,7 +30,7 @@ static enum bruit_status status_of_name(const struct br_services *services, stru
 
 static void schedule_service_sweep(struct br_services *services)
 {
-    if (services->sweep_at != BRUIT_NEVER || services->kv->store.reserved.live_keys == 0)
+    if (services->sweep_at != BRUIT_NEVER || !br_kv_reserved_exists(services->kv))
         return;
     bruit_time spread = SWEEP_SPREAD * bruit_member_alive_count(bruit_host_engine(services->host));
     services->sweep_at = br_time_add(bruit_host_now(services->host),
@@ -76,7 +76,7 @@ static void on_service_record(void *self, struct bruit_bytes key)
     br_service_follow_record(services, name);
     if (services->is_writing)
         return;
-    if (br_bytes_equal(name, br_kv_own_name(services->kv)))
+    if (br_bytes_equal(name, br_service_own_name(services)))
         br_service_repair_soon(services);
     else if (services->sweep_at == BRUIT_NEVER && status_of_name(services, name) != BRUIT_STATUS_ALIVE)
         schedule_service_sweep(services);
@@ -96,7 +96,7 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
 static void on_serviceless(void *self, bruit_node node)
 {
     struct br_services *services = self;
-    if (services->kv->store.reserved.live_keys == 0)
+    if (!br_kv_reserved_exists(services->kv))
         return;
     struct br_service_key key = {.size = 0};
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
@@ -128,9 +128,11 @@ static void on_service_time(void *self)
 
 static bool on_service_leave(void *self)
 {
-    ((struct br_services *)self)->hold_until = 0;
-    br_service_own_fini(self);
-    br_service_repair(self);
+    struct br_services *services = self;
+    services->is_leaving = true;
+    services->hold_until = 0;
+    br_service_own_fini(services);
+    br_service_repair(services);
     return false;
 }
 
@@ -138,14 +140,13 @@ static int init_services(void *self, struct bruit_host *host)
 {
     struct br_services *services = self;
     services->host = host;
+    services->alloc = br_host_alloc(host);
     services->kv = br_kv_of(bruit_host_engine(host));
     if (services->kv == NULL || bruit_engine_module(bruit_host_engine(host), &bruit_status_module) == NULL)
         return BRUIT_ENOENT;
-    BR_ASSERT(services->kv->store.reserved.on_change == NULL);
     services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
-    services->kv->store.reserved.on_change = on_service_record;
-    services->kv->store.reserved.context = services;
+    br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_non_peer = on_serviceless});
 }
@@ -155,7 +156,7 @@ static void fini_services(void *self)
     struct br_services *services = self;
     if (services->kv == NULL)
         return;
-    services->kv->store.reserved.on_change = NULL;
+    br_kv_reserved_listen(services->kv, NULL, NULL);
     br_service_own_fini(services);
     br_service_reader_fini(services);
     br_service_absences_fini(services);

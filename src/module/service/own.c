@@ -36,33 +36,20 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
     return false;
 }
 
-static uint32_t count_record_values(const struct br_services *services, struct bruit_bytes key)
-{
-    const struct br_kv_store *store = &services->kv->store;
-    uint32_t slot = br_kv_store_find(store, key);
-    return slot == BR_KV_NONE ? 0 : br_kv_store_live_count(store, slot);
-}
-
 /* An empty value deletes the record. */
 static int write_service_record(struct br_services *services, struct bruit_bytes key,
                                 struct bruit_bytes value)
 {
-    struct br_kv *kv = services->kv;
-    BR_ASSERT(br_kv_is_reserved(key));
-    struct br_kv_put put = {.key = key,
-                            .value = value,
-                            .is_delete = value.size == 0,
-                            .replaces_all = true,
-                            .hlc = br_kv_clock_tick(&kv->clock, br_kv_now(kv))};
     services->is_writing = true;
-    int error = br_kv_put_local(kv, &put, 0);
+    int error = br_kv_reserved_write(services->kv, key, value);
     services->is_writing = false;
+    services->write_count += error == 0;
     return error;
 }
 
 bool br_service_delete(struct br_services *services, struct bruit_bytes key)
 {
-    return count_record_values(services, key) == 0 ||
+    return br_kv_reserved_count_values(services->kv, key) == 0 ||
            write_service_record(services, key, br_bytes(NULL, 0)) == 0;
 }
 
@@ -73,7 +60,7 @@ static void withdraw_own_services(struct br_services *services)
     BR_ASSERT(own_id(services->own[0])[0] == 0);
     services->is_withdrawn = true;
     for (uint32_t i = 1; i < services->own_count; i++) {
-        br_service_key_make(&key, br_kv_own_name(services->kv), own_id(services->own[i]));
+        br_service_key_make(&key, br_service_own_name(services), own_id(services->own[i]));
         (void)br_service_delete(services, br_service_key_bytes(&key)); /* the next repair repeats it */
     }
 }
@@ -82,21 +69,22 @@ static void withdraw_own_services(struct br_services *services)
 static bool publish_own_service(struct br_services *services, struct br_buf *value, bool repeats)
 {
     struct br_service_key place;
-    br_service_key_make(&place, br_kv_own_name(services->kv), own_id(value));
+    br_service_key_make(&place, br_service_own_name(services), own_id(value));
     struct bruit_bytes key = br_service_key_bytes(&place);
     bool is_member = own_id(value)[0] == 0;
     if (is_member)
         services->is_withdrawn = false;
     if (services->is_withdrawn)
         return false;
-    if (!repeats && count_record_values(services, key) == 1 &&
+    if (!repeats && br_kv_reserved_count_values(services->kv, key) == 1 &&
         br_bytes_equal(br_service_record(services, key), own_body(value)))
         return true;
-    if (!br_kv_actor_prepare_write(services->kv)) /* this may change the actor, so it precedes the seal */
+    uint64_t seal;
+    if (!br_kv_reserved_next_seal(services->kv, key, &seal))
         return false;
-    br_store_u64(value->data + 1, br_kv_hash(key) ^ services->kv->store.actor);
+    br_store_u64(value->data + 1, seal);
     int error = write_service_record(services, key, br_buf_bytes(value));
-    services->is_unannounced |= br_kv_next_peer(services->kv, 0) == 0;
+    services->is_unannounced |= !br_kv_has_peer(services->kv);
     if (error == BRUIT_EFULL && is_member && services->is_unhealthy)
         withdraw_own_services(services);
     if (error == BRUIT_EFULL) /* a missing service does less harm than an outdated "passing" */
@@ -112,15 +100,15 @@ void br_service_repair_soon(struct br_services *services)
 void br_service_repair(struct br_services *services)
 {
     struct br_service_key key = {.size = 0};
-    uint64_t root = br_kv_store_root(&services->kv->store);
+    uint32_t write_count = services->write_count;
     bool is_complete = true;
     /* A write without peers is never gossiped, and comparisons take many seconds to bring it to everybody. */
-    bool repeats = services->is_unannounced && br_kv_next_peer(services->kv, 0) != 0;
+    bool repeats = services->is_unannounced && br_kv_has_peer(services->kv);
     services->is_unannounced &= !repeats;
     services->repair_at = BRUIT_NEVER;
     if (services->hold_until <= bruit_host_now(services->host))
         services->hold_until = 0;
-    while (services->hold_until == 0 && br_service_key_next(services, br_kv_own_name(services->kv), &key)) {
+    while (services->hold_until == 0 && br_service_key_next(services, br_service_own_name(services), &key)) {
         struct bruit_bytes id;
         uint32_t index;
         (void)br_service_key_split(br_service_key_bytes(&key), &id);
@@ -129,7 +117,7 @@ void br_service_repair(struct br_services *services)
     }
     for (uint32_t i = 0; i < services->own_count; i++)
         is_complete &= publish_own_service(services, services->own[i], repeats);
-    if (!is_complete || (!repeats && root != br_kv_store_root(&services->kv->store)))
+    if (!is_complete || (!repeats && write_count != services->write_count))
         services->repair_allowed_at = br_time_add(bruit_host_now(services->host), REPAIR_PAUSE);
     if (!is_complete)
         br_service_repair_soon(services);
@@ -156,11 +144,9 @@ static int validate_own_service(const struct bruit_service *service)
 /* Opens an empty place at `index` for `value`. A full store does not refuse the member's own record. */
 static int insert_own_place(struct br_services *services, uint32_t index, const struct br_buf *value)
 {
-    const struct br_kv_store *store = &services->kv->store;
     const size_t item = sizeof(struct br_buf *);
     BR_ASSERT(index <= services->own_count);
-    if (own_id(value)[0] != 0 &&
-        (store->live_keys >= store->limits.keys_max || store->bytes + value->size > store->limits.bytes_max))
+    if (own_id(value)[0] != 0 && !br_kv_reserved_fits(services->kv, value->size))
         return BRUIT_EFULL;
     if (services->own_count == services->own_capacity) {
         uint32_t capacity = 2 * services->own_capacity + 4;
@@ -183,11 +169,11 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
     bruit_host_input(services->host, now);
-    int error = services->kv->is_leaving ? BRUIT_ECLOSED : validate_own_service(service);
+    int error = services->is_leaving ? BRUIT_ECLOSED : validate_own_service(service);
     if (error != 0)
         return error;
     struct br_buf *value =
-        br_buf_space(services->kv->alloc, BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL));
+        br_buf_space(services->alloc, BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL));
     if (value == NULL)
         return BRUIT_ENOMEM;
     value->data[0] = BR_SERVICE_VERSION;
@@ -195,7 +181,7 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     bool is_new = !find_own_service(services, br_bytes_string(own_id(value)), &index);
     if (is_new)
         error = insert_own_place(services, index, value);
-    br_buf_drop(services->kv->alloc, error != 0 ? value : services->own[index]);
+    br_buf_drop(services->alloc, error != 0 ? value : services->own[index]);
     if (error != 0)
         return error;
     services->own[index] = value;
@@ -220,10 +206,10 @@ int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time
     bruit_host_input(services->host, now);
     if (!find_own_service(services, br_bytes_string(id == NULL ? "" : id), &index))
         return BRUIT_ENOENT;
-    br_service_key_make(&key, br_kv_own_name(services->kv), own_id(services->own[index]));
+    br_service_key_make(&key, br_service_own_name(services), own_id(services->own[index]));
     if (own_id(services->own[index])[0] == 0)
         services->is_withdrawn = false; /* a repair is planned already */
-    br_buf_drop(services->kv->alloc, services->own[index]);
+    br_buf_drop(services->alloc, services->own[index]);
     memmove(services->own + index, services->own + index + 1,
             (--services->own_count - index) * sizeof(struct br_buf *));
     if (!br_service_delete(services, br_service_key_bytes(&key)))
@@ -244,8 +230,8 @@ int bruit_service_hold(struct bruit_engine *engine, bruit_time duration, bruit_t
 void br_service_own_fini(struct br_services *services)
 {
     while (services->own_count > 0)
-        br_buf_drop(services->kv->alloc, services->own[--services->own_count]);
-    br_alloc_free(services->kv->alloc, services->own, services->own_capacity * sizeof(struct br_buf *));
+        br_buf_drop(services->alloc, services->own[--services->own_count]);
+    br_alloc_free(services->alloc, services->own, services->own_capacity * sizeof(struct br_buf *));
     services->own = NULL;
     services->own_capacity = 0;
 }

@@ -96,7 +96,7 @@ static struct stamps read_stamps(const struct br_services *services, struct brui
     struct br_service_key key = {.size = 0};
     struct stamps stamps = {UINT64_MAX, 0};
     while (br_service_key_next(services, name, &key)) {
-        uint64_t stamp = br_service_record_stamp(services, br_service_key_bytes(&key));
+        uint64_t stamp = br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key));
         stamps.oldest = stamp < stamps.oldest ? stamp : stamps.oldest;
         stamps.newest = stamp > stamps.newest ? stamp : stamps.newest;
     }

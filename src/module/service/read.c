@@ -40,19 +40,14 @@ struct bruit_bytes br_service_key_split(struct bruit_bytes key, struct bruit_byt
 bool br_service_key_next(const struct br_services *services, struct bruit_bytes member,
                          struct br_service_key *key)
 {
-    const struct br_kv_store *store = &services->kv->store;
     struct bruit_bytes id;
     bool is_first = key->size == 0;
-    if (store->reserved.live_keys == 0 || member.size > BRUIT_NAME_MAX)
+    if (!br_kv_reserved_exists(services->kv) || member.size > BRUIT_NAME_MAX)
         return false;
     if (is_first)
         br_service_key_make(key, member, "");
-    uint32_t slot = br_kv_store_walk(store, br_service_key_bytes(key), is_first);
-    if (slot == BR_KV_NONE)
-        return false;
-    struct bruit_bytes found = br_kv_store_name(store, slot);
-    if (!br_kv_is_reserved(found) ||
-        (member.size > 0 && !br_bytes_equal(br_service_key_split(found, &id), member)))
+    struct bruit_bytes found = br_kv_reserved_next(services->kv, br_service_key_bytes(key), is_first);
+    if (found.size == 0 || (member.size > 0 && !br_bytes_equal(br_service_key_split(found, &id), member)))
         return false;
     memcpy(key->bytes, found.data, found.size);
     key->size = found.size;
@@ -61,25 +56,14 @@ bool br_service_key_next(const struct br_services *services, struct bruit_bytes 
 
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key)
 {
-    const struct br_kv_store *store = &services->kv->store;
-    uint32_t slot = br_kv_store_find(store, key);
-    for (uint32_t i = slot == BR_KV_NONE ? slot : br_kv_store_first(store, slot); i != BR_KV_NONE;
-         i = br_kv_store_next(store, i)) {
+    struct br_kv_reserved_value value;
+    for (uint32_t rank = 0; br_kv_reserved_get(services->kv, key, rank, &value); rank++) {
         struct br_reader r;
-        br_reader_init(&r, br_kv_store_value(store, i));
-        if (br_read_u8(&r) == BR_SERVICE_VERSION &&
-            br_read_u64(&r) == (br_kv_hash(key) ^ br_kv_store_dot(store, i).actor))
+        br_reader_init(&r, value.bytes);
+        if (br_read_u8(&r) == BR_SERVICE_VERSION && br_read_u64(&r) == value.seal)
             return br_reader_rest(&r);
     }
     return br_bytes(NULL, 0);
-}
-
-uint64_t br_service_record_stamp(const struct br_services *services, struct bruit_bytes key)
-{
-    const struct br_kv_store *store = &services->kv->store;
-    uint32_t slot = br_kv_store_find(store, key);
-    BR_ASSERT(slot != BR_KV_NONE);
-    return br_kv_store_sibling(store, br_kv_store_first(store, slot))->hlc;
 }
 
 /* ------------------------------------------------------------------ instances */
@@ -87,7 +71,7 @@ uint64_t br_service_record_stamp(const struct br_services *services, struct brui
 static struct br_service_reader *open_service_reader(struct br_services *services)
 {
     if (services->reader == NULL)
-        services->reader = br_alloc_new(services->kv->alloc, sizeof *services->reader);
+        services->reader = br_alloc_new(services->alloc, sizeof *services->reader);
     return services->reader;
 }
 
@@ -202,8 +186,8 @@ const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, str
 static void stop_tracking_changes(struct br_services *services)
 {
     for (struct br_service_reader *reader = services->reader; reader != NULL && reader->changed_count > 0;) {
-        br_buf_drop(services->kv->alloc, reader->changed[--reader->changed_count]);
-        br_buf_drop(services->kv->alloc, reader->changed_ids[reader->changed_count]);
+        br_buf_drop(services->alloc, reader->changed[--reader->changed_count]);
+        br_buf_drop(services->alloc, reader->changed_ids[reader->changed_count]);
     }
     services->is_tracking = false;
 }
@@ -215,7 +199,7 @@ static struct br_buf *append_changed_id(struct br_services *services, struct br_
     size_t size = ids == NULL ? 0 : ids->size;
     bool is_service = id.size > 0 && id.size <= BRUIT_SERVICE_ID_MAX && memchr(id.data, 0, id.size) == NULL;
     struct br_buf *longer = is_service && size + id.size < CHANGED_IDS_SIZE_MAX
-                                ? br_buf_space(services->kv->alloc, size + id.size + 1)
+                                ? br_buf_space(services->alloc, size + id.size + 1)
                                 : NULL;
     if (longer != NULL) {
         if (ids != NULL)
@@ -223,7 +207,7 @@ static struct br_buf *append_changed_id(struct br_services *services, struct br_
         memcpy(longer->data + size, id.data, id.size);
         longer->data[size + id.size] = 0;
     }
-    br_buf_drop(services->kv->alloc, ids);
+    br_buf_drop(services->alloc, ids);
     return longer;
 }
 
@@ -248,7 +232,7 @@ void br_service_note_record(struct br_services *services, struct bruit_bytes mem
         return;
     }
     bool has_room = reader != NULL && reader->changed_count < BR_SERVICE_CHANGES_MAX;
-    struct br_buf *name = has_room ? br_buf_new(services->kv->alloc, member) : NULL;
+    struct br_buf *name = has_room ? br_buf_new(services->alloc, member) : NULL;
     if (name == NULL) {
         stop_tracking_changes(services);
         return;
@@ -270,7 +254,7 @@ bool bruit_service_next_change(struct bruit_engine *engine, struct bruit_bytes *
     if (services == NULL)
         return false;
     if (services->reader != NULL) {
-        br_buf_drop(services->kv->alloc, services->reader->taken_ids);
+        br_buf_drop(services->alloc, services->reader->taken_ids);
         services->reader->taken_ids = NULL;
     }
     if (!services->is_tracking) {
@@ -282,7 +266,7 @@ bool bruit_service_next_change(struct bruit_engine *engine, struct bruit_bytes *
         services->must_notify = true;
         return false;
     }
-    br_buf_drop(services->kv->alloc, reader->taken);
+    br_buf_drop(services->alloc, reader->taken);
     reader->taken = reader->changed[--reader->changed_count];
     reader->taken_ids = reader->changed_ids[reader->changed_count];
     *member = br_buf_bytes(reader->taken);
@@ -302,8 +286,8 @@ void br_service_reader_fini(struct br_services *services)
     if (reader == NULL)
         return;
     stop_tracking_changes(services);
-    br_buf_drop(services->kv->alloc, reader->taken_ids);
-    br_buf_drop(services->kv->alloc, reader->taken);
-    br_alloc_free(services->kv->alloc, reader->lists, reader->lists_size);
-    br_alloc_free(services->kv->alloc, reader, sizeof *reader);
+    br_buf_drop(services->alloc, reader->taken_ids);
+    br_buf_drop(services->alloc, reader->taken);
+    br_alloc_free(services->alloc, reader->lists, reader->lists_size);
+    br_alloc_free(services->alloc, reader, sizeof *reader);
 }

@@ -11,6 +11,7 @@
 
 #include "base/rng.h"
 #include "engine/engine.h"
+#include "module/kv/core.h"
 #include "module/service/core.h"
 #include "support/memory.h"
 

@@ -6,16 +6,6 @@
 
 #define BR_KV_NONE UINT32_MAX
 
-/* Keys with this prefix belong to module/service. They are replicated like all others, but programs never see them. */
-#define BR_KV_RESERVED "\377bruit:s"
-#define BR_KV_RESERVED_END "\377bruit:t" /* the first key after them */
-#define BR_KV_RESERVED_SIZE (sizeof BR_KV_RESERVED - 1)
-
-static inline bool br_kv_is_reserved(struct bruit_bytes key)
-{
-    return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
-}
-
 /* Why something was refused. Also the index into br_kv_stats.refused. */
 enum br_kv_refusal {
     BR_KV_ACCEPTED,

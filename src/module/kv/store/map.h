@@ -70,7 +70,7 @@ struct br_kv_change {
     struct br_kv_dot dot; /* of the write; {0, 0} when a comparison removed it */
 };
 
-/* The reserved keys (item.h). Their changes go to `on_change` instead of the ring of changes. */
+/* The reserved keys (codec/kv.h). Their changes go to `on_change` instead of the ring of changes. */
 struct br_kv_reserved {
     uint32_t live_keys, live_siblings; /* part of the store's counts */
     /* Optional. A value comes or goes, also from the disk. The store is in mid-change: do not use it. */
