@@ -50,10 +50,10 @@ static bool renew_actor(struct br_kv *kv)
 
 void br_kv_actor_renew_if_impersonated(struct br_kv *kv)
 {
-    uint64_t actor = kv->store.actor;
-    if (!kv->store.is_impersonated || !renew_actor(kv))
+    if (!kv->store.is_impersonated)
         return;
-    br_kv_fork_mark(kv, actor);
+    (void)br_kv_fork_mark(kv, kv->store.actor); /* without room, a peer finds the fork */
+    (void)renew_actor(kv);                      /* the disk repeats it when our writes are durable */
 }
 
 bool br_kv_actor_prepare_write(struct br_kv *kv)
@@ -69,7 +69,8 @@ bool br_kv_actor_prepare_write(struct br_kv *kv)
 static bool is_idle_actor(const struct br_kv *kv, const struct br_kv_actor *actor)
 {
     return actor->is_used && actor->sibling_count == 0 && !actor->is_archived &&
-           actor->id != kv->store.actor && !br_kv_upgrade_doubts(kv, actor->id);
+           actor->id != kv->store.actor && !br_kv_actor_is_forked(actor) &&
+           !br_kv_upgrade_doubts(kv, actor->id);
 }
 
 /* Idle actors must not take the places of those with values, here or at a member of 0.1. */

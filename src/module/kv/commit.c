@@ -76,16 +76,12 @@ static void begin_change(struct change *change, struct bruit_bytes key, size_t s
 
 /* ------------------------------------------------------------------ our writes */
 
-int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+static int commit_put(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
 {
-    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
     struct br_kv_merged merged;
     struct change change;
-    br_kv_start(kv);
-    if (!br_kv_actor_prepare_write(kv))
-        return BRUIT_EFULL;
     struct br_buf *item = br_kv_item_space(kv, put);
     begin_change(&change, put->key, put->value.size + BR_KV_RECORD_MORE);
     change.put = put;
@@ -105,6 +101,46 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
                                         .is_delete = put->is_delete,
                                         .hash = put->is_delete ? br_kv_hash(write.key) : 0});
     return 0;
+}
+
+static struct bruit_bytes copy_part(struct br_writer *w, struct bruit_bytes part)
+{
+    size_t start = br_writer_size(w);
+    br_write_bytes(w, part);
+    return br_bytes(w->start + start, part.size);
+}
+
+/* Renaming frees the old values, into which `put` may point. */
+static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+{
+    BR_ASSERT(put->replaces_count <= BR_KV_SIBLINGS_MAX);
+    struct br_kv_dot replaces[BR_KV_SIBLINGS_MAX];
+    struct br_kv_put copy = *put;
+    struct br_writer w;
+    struct br_buf *bytes = br_buf_space(kv->alloc, put->key.size + put->value.size + put->owner.size);
+    if (bytes == NULL)
+        return BRUIT_ENOMEM;
+    br_writer_init(&w, bytes->data, bytes->size);
+    copy.key = copy_part(&w, put->key);
+    copy.value = copy_part(&w, put->value);
+    copy.owner = copy_part(&w, put->owner);
+    for (uint32_t i = 0; i < put->replaces_count; i++)
+        replaces[i] = put->replaces[i];
+    copy.replaces = replaces;
+    br_kv_fork_on_put(kv, &copy, replaces);
+    int status = commit_put(kv, &copy, request);
+    br_buf_drop(kv->alloc, bytes);
+    return status;
+}
+
+int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+{
+    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
+    br_kv_start(kv);
+    if (!br_kv_actor_prepare_write(kv))
+        return BRUIT_EFULL;
+    return br_kv_has_forked_value(kv, put->key) ? commit_put_over_fork(kv, put, request)
+                                                : commit_put(kv, put, request);
 }
 
 /* ------------------------------------------------------------------ the writes of others */

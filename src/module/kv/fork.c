@@ -4,44 +4,79 @@
  *
  * An actor is *forked* for us as soon as one of these shows:
  *
- *     a peer has a value under a dot that we hold with another key or timestamp
+ *     a peer has a value under a dot that we hold, or have lately held, with another key or timestamp
  *     gossip brings a write whose timestamp is later than that of a write with a higher counter
  *     a peer has seen writes under our own actor that we have not made
- *     a peer has renamed one of its values
+ *     a peer knows that it is forked
  *
- * From then on, a context is no proof that a value of this actor was deleted. A value that one side holds and the other
- * covers is *renamed*: it becomes the first write of an actor whose ID is a hash of its dot, key and timestamp, and
- * replaces its old dot. All members compute the same name, so the value is not duplicated. The price is that a value of
- * a forked actor may return if its delete has not reached everybody.
+ * The knowledge is a dot that no actor reaches, the *mark*. As a part of the context it survives a restart, and every
+ * comparison carries it before the keys. A marked actor is never archived.
+ *
+ * From then on, a dot of this actor identifies nothing. So before anything removes one of its values by that dot, the
+ * value is *renamed*: it becomes the first write of an actor whose ID is a hash of its dot, key and timestamp. So is a
+ * value of a peer whose dot we cover. All members compute the same name, so the value is not duplicated, and only a
+ * write that has seen it under that name replaces it. The price is that a value of a forked actor returns if its delete
+ * has not reached everybody.
+ *
+ * A fork cannot always be found: that would take memory for every write that was ever replaced.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
 #include "module/kv/store/merge.h"
 
-static struct br_kv_actor *listed_actor(struct br_kv *kv, uint64_t id)
+#define MARK BR_KV_COUNTER_MAX
+
+static struct br_kv_actor *listed_actor(const struct br_kv *kv, uint64_t id)
 {
     uint32_t at = br_kv_context_find(&kv->store.context, id);
     return at == BR_KV_ACTOR_NONE ? NULL : &kv->store.context.actors[at];
 }
 
-static bool is_forked(struct br_kv *kv, uint64_t id)
+bool br_kv_actor_is_forked(const struct br_kv_actor *actor)
 {
-    const struct br_kv_actor *actor = kv->forks == 0 ? NULL : listed_actor(kv, id);
-    return actor != NULL && actor->is_forked;
+    return br_kv_actor_last(actor) == MARK;
 }
 
-void br_kv_fork_mark(struct br_kv *kv, uint64_t id)
+/* A mark is a run, and a settled context has no other. */
+static bool may_have_forks(const struct br_kv *kv)
 {
-    struct br_kv_actor *actor = listed_actor(kv, id);
-    if (actor != NULL && actor->is_forked)
-        return;
-    if (actor != NULL)
-        actor->is_forked = true;
+    return kv->store.context.run_count > 0;
+}
+
+bool br_kv_is_forked(const struct br_kv *kv, uint64_t id)
+{
+    const struct br_kv_actor *actor = may_have_forks(kv) ? listed_actor(kv, id) : NULL;
+    return actor != NULL && br_kv_actor_is_forked(actor);
+}
+
+int br_kv_fork_mark(struct br_kv *kv, uint64_t id)
+{
+    struct br_kv_dot mark = {id, MARK};
+    if (br_kv_is_forked(kv, id))
+        return 0;
     kv->store.is_impersonated |= id == kv->store.actor;
+    if (br_kv_context_reserve(&kv->store.context, &mark, 1) != BR_KV_ACCEPTED)
+        return BRUIT_EFULL;
+    (void)br_kv_context_add(&kv->store.context, mark);
+    br_kv_disk_save_context(&kv->disk);
     kv->forks++;
     BR_TRACE(kv->tracer, kv_forked, .actor = id);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_IMPERSONATED);
     br_kv_sync_soon(kv, 0, BRUIT_SECOND);
+    return 0;
+}
+
+/* A newcomer takes the marks of unknown actors with the join, and does not report forks that precede it. */
+int br_kv_fork_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
+{
+    const struct br_kv_store *s = &kv->store;
+    int status = br_kv_context_last(theirs, s->actor) > s->counter ? br_kv_fork_mark(kv, s->actor) : 0;
+    for (uint32_t i = 0; i < theirs->actor_count && theirs->run_count > 0 && status == 0; i++) {
+        const struct br_kv_actor *actor = &theirs->actors[theirs->order[i]];
+        if (br_kv_actor_is_forked(actor) && listed_actor(kv, actor->id) != NULL)
+            status = br_kv_fork_mark(kv, actor->id);
+    }
+    return status;
 }
 
 /* ------------------------------------------------------------------ renaming */
@@ -81,6 +116,84 @@ static int rename_sibling(struct br_kv *kv, uint32_t sibling)
     return rename_write(kv, &write);
 }
 
+/* Writes the dots of the values of forked actors at a key to `dots`, and returns their number. */
+static uint32_t find_forked_values(const struct br_kv *kv, struct bruit_bytes key, struct br_kv_dot *dots)
+{
+    const struct br_kv_store *s = &kv->store;
+    uint32_t slot = may_have_forks(kv) ? br_kv_store_find(s, key) : BR_KV_NONE, count = 0;
+    for (uint32_t at = slot == BR_KV_NONE ? slot : br_kv_store_first(s, slot); at != BR_KV_NONE;
+         at = br_kv_store_next(s, at)) {
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
+        if (!sibling->is_delete && br_kv_actor_is_forked(&s->context.actors[sibling->actor]))
+            dots[count++] = br_kv_store_dot(s, at);
+    }
+    return count;
+}
+
+/* The live sibling of that dot at that key, or BR_KV_NONE. */
+static uint32_t find_held_value(const struct br_kv_store *s, struct bruit_bytes key, struct br_kv_dot dot)
+{
+    uint32_t slot = br_kv_store_find(s, key);
+    uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, slot, dot);
+    return at == BR_KV_NONE || br_kv_store_sibling(s, at)->is_delete ? BR_KV_NONE : at;
+}
+
+static bool is_dot_listed(const struct br_kv_dot *dots, uint32_t count, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (br_kv_dot_equal(dots[i], dot))
+            return true;
+    return false;
+}
+
+/* Could a merge of `state` remove our value with this dot and timestamp? */
+static bool threatens_value(const struct br_kv_state *state, struct br_kv_dot dot, uint64_t hlc)
+{
+    for (const struct br_kv_write *write = state->writes; write < state->writes + state->write_count;
+         write++) {
+        if (br_kv_dot_equal(write->dot, dot) && (write->is_delete || write->hlc != hlc))
+            return true;
+        for (uint32_t i = 0; i < write->past_count; i++)
+            if (br_kv_past_names(&write->past[i], dot))
+                return true;
+    }
+    return is_dot_listed(state->gone, state->gone_count, dot);
+}
+
+static int rename_threatened(struct br_kv *kv, const struct br_kv_state *state)
+{
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
+    int status = 0;
+    for (uint32_t i = find_forked_values(kv, state->key, dots); i-- > 0 && status == 0;) {
+        uint32_t at = find_held_value(&kv->store, state->key, dots[i]);
+        if (at != BR_KV_NONE && threatens_value(state, dots[i], br_kv_store_sibling(&kv->store, at)->hlc))
+            status = rename_sibling(kv, at);
+    }
+    return status;
+}
+
+bool br_kv_has_forked_value(const struct br_kv *kv, struct bruit_bytes key)
+{
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
+    return find_forked_values(kv, key, dots) > 0;
+}
+
+/* A value that cannot be renamed keeps its dot. A delete must work in a full store, even if the value may return. */
+void br_kv_fork_on_put(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_dot *replaces)
+{
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
+    for (uint32_t i = find_forked_values(kv, put->key, dots); i-- > 0;) {
+        uint32_t at = find_held_value(&kv->store, put->key, dots[i]);
+        if (at == BR_KV_NONE || !(put->replaces_all || is_dot_listed(replaces, put->replaces_count, dots[i])))
+            continue;
+        struct br_kv_dot name = new_name(put->key, dots[i], br_kv_store_sibling(&kv->store, at)->hlc);
+        if (rename_sibling(kv, at) != 0 || find_held_value(&kv->store, put->key, name) == BR_KV_NONE)
+            continue;
+        for (uint32_t j = 0; j < put->replaces_count; j++)
+            replaces[j] = br_kv_dot_equal(replaces[j], dots[i]) ? name : replaces[j];
+    }
+}
+
 /* ------------------------------------------------------------------ evidence */
 
 /* Does a sibling of the key say that it has replaced this dot? Then no context is needed to know that. */
@@ -104,12 +217,19 @@ static bool is_out_of_order(const struct br_kv_actor *actor, const struct br_kv_
                : write->dot.counter < actor->heard && write->hlc > actor->heard_hlc;
 }
 
-static void note_renamed(struct br_kv *kv, const struct br_kv_write *write)
+/* Do we hold a value with this dot at another key than `key`, or has the dot lately changed another key? */
+static bool has_twin_elsewhere(struct br_kv_store *s, uint32_t key, struct br_kv_dot dot)
+{
+    return br_kv_store_find_value(s, dot) != BR_KV_NONE || br_kv_store_changed_other_key(s, key, dot);
+}
+
+static int note_renamed(struct br_kv *kv, const struct br_kv_write *write)
 {
     for (uint32_t i = 0; write->dot.counter == 1 && i < write->past_count; i++)
         if (br_kv_dot_equal(write->dot, new_name(write->key, write->past[i].dot, write->hlc)) &&
             listed_actor(kv, write->past[i].dot.actor) != NULL)
-            br_kv_fork_mark(kv, write->past[i].dot.actor);
+            return br_kv_fork_mark(kv, write->past[i].dot.actor);
+    return 0;
 }
 
 /*
@@ -120,32 +240,36 @@ static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool
 {
     struct br_kv_store *s = &kv->store;
     uint32_t key = br_kv_store_find(s, write->key);
-    uint32_t twin = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
-    if (twin != BR_KV_NONE &&
-        (br_kv_store_sibling(s, twin)->is_delete || br_kv_store_sibling(s, twin)->hlc == write->hlc))
+    uint32_t held = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
+    if (held != BR_KV_NONE ? br_kv_store_sibling(s, held)->hlc == write->hlc
+                           : is_named_at(s, key, write->dot))
         return 0;
-    if (twin == BR_KV_NONE && is_named_at(s, key, write->dot))
-        return 0;
-    if (twin == BR_KV_NONE && (searches || is_forked(kv, write->dot.actor)))
-        twin = br_kv_store_find_value(s, write->dot);
-    if (twin != BR_KV_NONE)
-        br_kv_fork_mark(kv, write->dot.actor);
-    if (!is_forked(kv, write->dot.actor))
-        return 0;
-    int status = twin == BR_KV_NONE ? 0 : rename_sibling(kv, twin);
+    bool has_twin =
+        held != BR_KV_NONE || (searches && !write->is_delete && has_twin_elsewhere(s, key, write->dot));
+    int status = has_twin ? br_kv_fork_mark(kv, write->dot.actor) : 0;
+    if (status != 0 || write->is_delete || !br_kv_is_forked(kv, write->dot.actor))
+        return status;
+    /* The new name of the write replaces its dot, which is also that of ours. */
+    if (held != BR_KV_NONE && !br_kv_store_sibling(s, held)->is_delete)
+        status = rename_sibling(kv, held);
+    if (status == 0)
+        status = rename_threatened(
+            kv, &(struct br_kv_state){.key = write->key, .writes = write, .write_count = 1});
     return status != 0 ? status : rename_write(kv, write);
 }
 
 int br_kv_fork_on_write(struct br_kv *kv, const struct br_kv_write *write)
 {
     const struct br_kv_actor *actor = listed_actor(kv, write->dot.actor);
-    if (actor == NULL || !br_kv_context_covers(&kv->store.context, write->dot)) {
-        note_renamed(kv, write);
-        return 0;
-    }
-    if (is_out_of_order(actor, write))
-        br_kv_fork_mark(kv, write->dot.actor);
-    return write->is_delete ? 0 : check_covered(kv, write, false);
+    bool is_covered = actor != NULL && br_kv_context_covers(&kv->store.context, write->dot);
+    int status = !is_covered                     ? note_renamed(kv, write)
+                 : is_out_of_order(actor, write) ? br_kv_fork_mark(kv, write->dot.actor)
+                                                 : 0;
+    if (status == 0 && is_covered)
+        status = check_covered(kv, write, false);
+    if (status != 0)
+        return status;
+    return rename_threatened(kv, &(struct br_kv_state){.key = write->key, .writes = write, .write_count = 1});
 }
 
 void br_kv_fork_on_news(struct br_kv *kv, const struct br_kv_write *write)
@@ -160,22 +284,13 @@ void br_kv_fork_on_news(struct br_kv *kv, const struct br_kv_write *write)
 
 int br_kv_fork_on_key(struct br_kv *kv, const struct br_kv_state *state)
 {
-    const struct br_kv_store *s = &kv->store;
     int status = 0;
     for (uint32_t i = 0; i < state->write_count && status == 0; i++) {
         const struct br_kv_write *write = &state->writes[i];
-        if (!br_kv_context_covers(&s->context, write->dot))
-            note_renamed(kv, write);
-        else if (!write->is_delete)
-            status = check_covered(kv, write, true);
+        status = br_kv_context_covers(&kv->store.context, write->dot) ? check_covered(kv, write, true)
+                                                                      : note_renamed(kv, write);
     }
-    for (uint32_t i = 0; i < state->gone_count && status == 0; i++) {
-        uint32_t key = is_forked(kv, state->gone[i].actor) ? br_kv_store_find(s, state->key) : BR_KV_NONE;
-        uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, state->gone[i]);
-        if (at != BR_KV_NONE && !br_kv_store_sibling(s, at)->is_delete)
-            status = rename_sibling(kv, at);
-    }
-    return status;
+    return status != 0 ? status : rename_threatened(kv, state);
 }
 
 uint32_t br_kv_find_gone(struct br_kv *kv, uint32_t key, const struct br_kv_dot *dots, uint32_t count,
@@ -184,9 +299,9 @@ uint32_t br_kv_find_gone(struct br_kv *kv, uint32_t key, const struct br_kv_dot 
     uint32_t found = br_kv_store_gone(&kv->store, key, dots, count, gone), kept = 0;
     for (uint32_t i = 0; i < found; i++) {
         bool is_named = is_named_at(&kv->store, key, gone[i]);
-        if (!is_named && br_kv_store_find_value(&kv->store, gone[i]) != BR_KV_NONE)
-            br_kv_fork_mark(kv, gone[i].actor);
-        if (is_named || !is_forked(kv, gone[i].actor))
+        if (!is_named && has_twin_elsewhere(&kv->store, key, gone[i]))
+            (void)br_kv_fork_mark(kv, gone[i].actor); /* refused: the next comparison repeats it */
+        else if (is_named || !br_kv_is_forked(kv, gone[i].actor))
             gone[kept++] = gone[i];
     }
     return kept;

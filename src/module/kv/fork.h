@@ -6,8 +6,19 @@
 
 struct br_kv;
 
-/* Notes, counts and logs that an actor is forked. */
-void br_kv_fork_mark(struct br_kv *kv, uint64_t actor);
+bool br_kv_actor_is_forked(const struct br_kv_actor *actor);
+bool br_kv_is_forked(const struct br_kv *kv, uint64_t actor);
+/* Notes, counts and logs that an actor is forked. Returns 0, or BRUIT_EFULL if the context has no room. */
+int br_kv_fork_mark(struct br_kv *kv, uint64_t actor);
+/* Call this with the context of a peer, before its keys. Returns as br_kv_fork_mark(). */
+int br_kv_fork_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
+
+bool br_kv_has_forked_value(const struct br_kv *kv, struct bruit_bytes key);
+/*
+ * Call this before our own write of such a key. It renames the values that `put` replaces, and changes their dots in
+ * `replaces`, which is the list of `put`. The bytes of `put` must not be the store's.
+ */
+void br_kv_fork_on_put(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_dot *replaces);
 
 /* Call these before a merge. They return 0, or the error of the store; the merge must then be left out. */
 int br_kv_fork_on_write(struct br_kv *kv, const struct br_kv_write *write);

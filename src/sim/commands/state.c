@@ -194,6 +194,8 @@ static void list_figures(struct br_report *report, const uint64_t figures[BR_FIG
         {BR_STATE_CLONES, "clones", "disks that were copied to another node"},
         {BR_STATE_ROLLBACKS, "rollbacks", "machines that were rolled back while they ran"},
         {BR_STATE_TWINS, "twins", "pairs of writes with one identity that had to survive"},
+        {BR_STATE_KEPT, "kept", "writes that shared their identity, and survived"},
+        {BR_STATE_UNNOTICED, "unnoticed", "the same, lost before a holder knew of the rollback"},
     };
     struct br_sheet *sheet = br_report_sheet(report, "happened", "What happened, all runs together");
     br_sheet_column(sheet, "what", "what", 0);

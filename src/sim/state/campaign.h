@@ -56,6 +56,7 @@ struct br_write {
     bruit_time ttl;   /* 0: for ever */
     bool is_buried;   /* replaced or deleted, and everybody who ran knew it */
     bool is_forked;   /* its machine was rolled back, so that its actor has given dots twice */
+    bool has_twin;    /* another write has the same dot */
     uint64_t renamed; /* the actor of the dot that the stores have given it then, or 0 */
     uint8_t wanted;
     uint8_t held; /* as the writer was told */
@@ -134,9 +135,11 @@ enum br_state_figure {
     BR_STATE_ISOLATED, /* who went on writing while cut off from all, before an absence */
     BR_STATE_CLONES,   /* disks that were copied to another node */
     BR_STATE_ROLLBACKS,
-    BR_STATE_TWINS,    /* pairs of writes with one dot that both had to survive */
-    BR_STATE_EXCUSED,  /* writes that need not have survived, and did not */
-    BR_STATE_QUIET_MS, /* from the end of the faults to equal stores, all epochs together */
+    BR_STATE_TWINS,     /* pairs of writes with one dot that both had to survive */
+    BR_STATE_KEPT,      /* writes with a twin that have survived */
+    BR_STATE_UNNOTICED, /* writes with a twin that were lost before any of their holders knew of the fork */
+    BR_STATE_EXCUSED,   /* writes that need not have survived, and did not */
+    BR_STATE_QUIET_MS,  /* from the end of the faults to equal stores, all epochs together */
     BR_STATE_EPOCHS,
     BR_STATE_FLEETING, /* times a value was shown beside one that had replaced it */
     BR_STATE_HALF, /* values beside one that need not have survived and had replaced them, when all is quiet */
@@ -167,6 +170,7 @@ struct br_state_request {
 struct br_state_node {
     uint64_t *shown; /* bits by write: its store shows it */
     uint64_t *gone;  /* has shown it in this life, and does not any more */
+    uint64_t *guarded; /* has shown it in this life, and knew then that its actor is forked */
     size_t words;
     uint64_t cursor; /* of its changes */
     struct br_state_request *requests;
@@ -222,6 +226,8 @@ struct br_state {
     bool is_calm;         /* no new faults */
     bruit_time wipe_at;   /* no holders lose their disks before this */
     int64_t years_passed; /* on all wall clocks, between the epochs */
+    uint32_t *forked;     /* the numbers of the writes of forked actors */
+    uint32_t forked_count;
     uint64_t visitors;    /* writers that have come and gone */
     struct br_judgement *verdict;
 };
@@ -244,10 +250,10 @@ bruit_time br_state_between(struct br_state *state, bruit_time least, bruit_time
 bool br_state_chance(struct br_state *state, uint32_t percent);
 void *br_state_room(void *old, size_t count, size_t size);
 
-/* It may end by itself, or has the weaker guarantee of fork.c. The other checks do not demand it. */
+/* It may end by itself. */
 static inline bool br_write_is_mortal(const struct br_write *write)
 {
-    return write->is_owned || write->ttl != 0 || write->is_forked;
+    return write->is_owned || write->ttl != 0;
 }
 
 /* The writes that a node shows for a key, the winner first. */
@@ -303,8 +309,12 @@ void br_state_wipe_holders(struct br_state *state, uint32_t write);
 
 /* A node has started from its backup. Makes it go on under the actor that it had then, as if it had never stopped. */
 void br_state_roll_back(struct br_state *state, uint32_t node);
-/* Does a new write of this actor continue a fork? */
-bool br_state_is_forked(const struct br_state *state, uint64_t actor);
+/* Finds out whether the newest write continues a fork, and whether it has a twin. */
+void br_state_note_fork(struct br_state *state, uint32_t write);
+/* Notes the writes that `node` shows and whose actor it knows to be forked. */
+void br_state_guard_forked(struct br_state *state, uint32_t node);
+/* A node has stopped showing a write. Fails if the node had to keep it. */
+void br_state_check_guarded(struct br_state *state, uint32_t node, uint32_t write);
 /* Checks that `node` shows both writes of each dot, where both must have survived. */
 void br_state_check_twins(struct br_state *state, uint32_t node);
 

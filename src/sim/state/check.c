@@ -11,7 +11,7 @@
  * reported to hold it. Other writes may be lost: if they are shown, they exist. A delete that may exist excuses the
  * absence of what it replaced, if none of that is shown. If a write that need not survive did so only in part (its
  * value, but not the list of what it replaced), this is counted but is no error. Writes with a lifetime need not be
- * anywhere, and long after it they must be gone.
+ * anywhere, and long after it they must be gone. fork.c has the rules for writes that share a dot.
  */
 #include "base/bytes.h"
 #include "codec/kv.h"
@@ -120,6 +120,7 @@ void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key)
             of->gone[number / 64] |= bit;
             of->shown[number / 64] &= ~bit;
             has_changed = true;
+            br_state_check_guarded(state, node, number);
         }
     }
     for (uint32_t i = 0; i < count; i++)
@@ -183,7 +184,8 @@ static bool is_countable(const struct br_state *state, uint32_t number)
 {
     const struct br_key_history *of_key = &state->history.keys[state->history.writes[number].key];
     const struct br_write *write = &state->history.writes[number];
-    return !write->is_delete && !br_write_is_mortal(write) && of_key->writes[of_key->count - 1] == number;
+    return !write->is_delete && !br_write_is_mortal(write) && !write->has_twin &&
+           of_key->writes[of_key->count - 1] == number;
 }
 
 /* The writer comes first, so that it is the first to lose its disk. */
@@ -232,7 +234,7 @@ bool br_state_is_held(const struct br_state *state, const struct br_write *write
 static bool must_exist(const struct br_state *state, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];
-    if (write->outcome != BR_WRITE_DONE || write->is_forked)
+    if (write->outcome != BR_WRITE_DONE || write->has_twin)
         return false;
     if (br_state_is_held(state, write))
         return true;
@@ -261,7 +263,7 @@ void br_state_check_return(struct br_state *state, uint32_t node)
     for (uint32_t i = 0; i < history->count && !br_state_is_over(state); i++) {
         const struct br_write *write = &history->writes[i];
         bool is_owed = write->node == node && write->outcome == BR_WRITE_DONE && !write->is_delete &&
-                       !br_write_is_mortal(write) &&
+                       !br_write_is_mortal(write) && !write->has_twin &&
                        (state->nodes[node].disk_lost == 0 || state->nodes[node].disk_lost < write->done);
         if (is_owed && !has_bit(state->nodes[node].shown, i) && !br_state_is_replaced(state, i))
             br_state_fail(state, "lost", "key-%u: %s was acknowledged, and is not on its disk after a crash",
@@ -369,10 +371,11 @@ struct finding {
 static bool is_possible(const struct br_state *state, const struct finding *finding, uint32_t number)
 {
     for (uint32_t i = 0; i < finding->shown_count; i++)
-        if (br_history_covers(&state->history, number, finding->shown[i]))
+        if (br_history_covers(&state->history, number, finding->shown[i]) &&
+            !state->history.writes[finding->shown[i]].is_forked)
             return false;
     const struct br_write *write = &state->history.writes[number];
-    return (write->is_delete || br_write_is_mortal(write)) &&
+    return (write->is_delete || br_write_is_mortal(write) || write->has_twin) &&
            !is_among(finding->real, finding->real_count, number);
 }
 
@@ -410,7 +413,7 @@ static void judge_write(struct br_state *state, uint32_t number, const struct fi
     uint32_t must = who_covers(state, finding->real, finding->must_count, number);
     uint32_t cover = who_covers(state, finding->real, finding->real_count, number);
     bool is_excused = who_covers(state, finding->real, finding->possible_count, number) != BR_STATE_NONE;
-    if (is_shown && must != BR_STATE_NONE)
+    if (is_shown && must != BR_STATE_NONE && !write->is_forked)
         br_state_fail(state, state->history.writes[must].is_delete ? "resurrected" : "siblings",
                       "key-%u: all show %s, though w%u (%s at n%u) had replaced it", (unsigned)write->key,
                       tell_write(state, number).at, (unsigned)must,

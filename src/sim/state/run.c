@@ -112,6 +112,7 @@ static void read_changes(struct br_state *state, uint32_t node)
             br_state_fail(state, "siblings", "n%u has a key that nobody wrote", (unsigned)node);
     }
     of->cursor = change.cursor;
+    br_state_guard_forked(state, node);
 }
 
 static void hear_done(struct br_state *state, uint32_t node, const struct bruit_kv_done *done)
@@ -181,6 +182,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     of->down_since = BRUIT_NEVER;
     memset(of->shown, 0, of->words * sizeof *of->shown);
     memset(of->gone, 0, of->words * sizeof *of->gone);
+    memset(of->guarded, 0, of->words * sizeof *of->guarded);
 }
 
 static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
@@ -355,10 +357,12 @@ static void end(struct br_state *state)
     for (uint32_t i = 0; i < state->config->nodes; i++) {
         free(state->nodes[i].shown);
         free(state->nodes[i].gone);
+        free(state->nodes[i].guarded);
         free(state->nodes[i].requests);
     }
     free(state->nodes);
     free(state->undos);
+    free(state->forked);
     br_history_fini(&state->history);
 }
 

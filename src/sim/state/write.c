@@ -75,6 +75,8 @@ void br_state_reserve_write(struct br_state *state)
         struct br_state_node *of = &state->nodes[i];
         of->shown = br_state_room(of->shown, words, sizeof *of->shown);
         of->gone = br_state_room(of->gone, words, sizeof *of->gone);
+        of->guarded = br_state_room(of->guarded, words, sizeof *of->guarded);
+        memset(of->guarded + of->words, 0, (words - of->words) * sizeof *of->guarded);
         memset(of->shown + of->words, 0, (words - of->words) * sizeof *of->shown);
         memset(of->gone + of->words, 0, (words - of->words) * sizeof *of->gone);
         of->words = words;
@@ -168,9 +170,9 @@ static void note_write(struct br_state *state, uint32_t number, int status, uint
         return;
     }
     (void)bruit_kv_stat(bruit_sim_engine(state->sim, node), &stat);
-    write->is_forked = br_state_is_forked(state, stat.actor);
     write->actor = stat.actor;
     write->counter = stat.counter;
+    br_state_note_fork(state, number);
     check_counter(state, number);
     expect_request(state, node, request, number);
     br_state_count(state, BR_STATE_WRITES, 1);

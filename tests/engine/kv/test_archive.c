@@ -101,8 +101,8 @@ static void test_malformed_ranges_add_nothing(void **state)
     world_free(w);
 }
 
-/* n1 and n2 go on as one writer, like two copies of a running machine. `other_key` may be the same key. */
-static void expect_both_twins(uint64_t seed, const char *other_key, uint32_t values)
+/* n1 and n2 go on as one writer, like two copies of a running machine. n2 and n3 are cut off from the others. */
+static struct world *forked_cluster(uint64_t seed)
 {
     struct world *w = archiving_cluster(seed, 4);
     kv_put(w, 1, "first", "1");
@@ -112,13 +112,26 @@ static void expect_both_twins(uint64_t seed, const char *other_key, uint32_t val
     copy->waits.durable = copy->store.counter;
     copy->actors.is_drawn = true;
     world_partition(w, 2, true);
-    kv_put(w, 1, "x", "left");
-    world_run(w, S);
-    kv_put(w, 2, other_key, "right");
+    return w;
+}
+
+static void heal_after_a_minute(struct world *w)
+{
     world_run(w, 60 * S);
     world_partition(w, 2, false);
     assert_int_equal(world_join(w, 2, 0), 0);
     world_run(w, 60 * S);
+    assert_true(kv_all_equal(w));
+}
+
+/* `other_key` may be the same key. */
+static void expect_both_twins(uint64_t seed, const char *other_key, uint32_t values)
+{
+    struct world *w = forked_cluster(seed);
+    kv_put(w, 1, "x", "left");
+    world_run(w, S);
+    kv_put(w, 2, other_key, "right");
+    heal_after_a_minute(w);
     uint64_t forks = 0;
     for (uint32_t i = 0; i < 4; i++) {
         assert_int_equal(kv_stat(w, i).values, 3);
@@ -138,6 +151,56 @@ static void test_two_writes_with_one_dot_both_stay(void **state)
     (void)state;
     expect_both_twins(4, "y", 1);
     expect_both_twins(5, "x", 2);
+}
+
+/* No two values with one dot are left: each copy has replaced the twin of the other's value. */
+static void test_a_value_stays_although_its_twin_was_replaced(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 10; seed < 14; seed++) {
+        struct world *w = forked_cluster(seed);
+        kv_put(w, 2, "y", "right");
+        kv_put(w, 2, "z", "1");
+        kv_put(w, 1, "x", "1");
+        kv_put(w, 1, "x", "left");
+        world_run(w, S);
+        kv_delete(w, 3, "z");
+        heal_after_a_minute(w);
+        assert_true(kv_has(w, 0, "x", "left"));
+        assert_true(kv_has(w, 0, "y", "right"));
+        world_free(w);
+    }
+}
+
+/* The second write of n1 names all lower counters of its actor on that key. Only n2 knows of the fork in time. */
+static void test_a_known_fork_survives_restarts_and_guards_values(void **state)
+{
+    (void)state;
+    struct world *w = forked_cluster(14);
+    uint64_t actor = kv_stat(w, 1).actor;
+    kv_put(w, 2, "x", "right");
+    for (uint32_t i = 0; i < 3; i++)
+        kv_put(w, 1, "x", "left");
+    world_run(w, S);
+    assert_int_equal(br_kv_fork_mark(br_kv_of(w->nodes[2].engine), actor), 0);
+    world_settle(w, 2);
+    world_run(w, 100 * MS);
+    world_kill(w, 2);
+    kv_restart(w, 2, 3);
+    heal_after_a_minute(w);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(kv_siblings(w, i, "x"), 2);
+        assert_true(br_kv_is_forked(br_kv_of(w->nodes[i].engine), actor));
+    }
+    struct bruit_kv_entry entry; /* a write of what was read frees the bytes that it is given */
+    assert_int_equal(bruit_kv_get(w->nodes[0].engine, world_bytes("first"), 0, &entry), 0);
+    assert_int_equal(bruit_kv_put(w->nodes[0].engine, entry.key, entry.value, NULL, NULL, w->now), 0);
+    kv_delete(w, 0, "x");
+    world_run(w, 60 * S);
+    assert_true(kv_all_equal(w));
+    assert_true(kv_has(w, 3, "first", "1"));
+    assert_int_equal(kv_stat(w, 3).values, 1);
+    world_free(w);
 }
 
 /* Restarts a member with its records, and the record "a" that release 0.2 wrote a month ago. */
@@ -193,6 +256,8 @@ int main(void)
         cmocka_unit_test(test_a_comparison_of_archives_costs_their_difference),
         cmocka_unit_test(test_malformed_ranges_add_nothing),
         cmocka_unit_test(test_two_writes_with_one_dot_both_stay),
+        cmocka_unit_test(test_a_value_stays_although_its_twin_was_replaced),
+        cmocka_unit_test(test_a_known_fork_survives_restarts_and_guards_values),
         cmocka_unit_test(test_old_disks_are_checked_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

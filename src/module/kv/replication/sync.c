@@ -234,6 +234,10 @@ static void begin_keys(struct br_kv *kv)
     sync->lacks_archive |= sync->path_count > 0;
     sync->is_in_archive = false;
     sync->path_count = 0;
+    if (br_kv_fork_on_context(kv, &sync->theirs) != 0) {
+        finish_sync(kv, false, "no memory");
+        return;
+    }
     if (!br_kv_upgrade_check(kv, sync->peer_flags, &sync->theirs)) {
         finish_sync(kv, false, "the check of our old disk must wait");
         return;

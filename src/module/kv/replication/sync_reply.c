@@ -353,9 +353,23 @@ struct keys_message {
     bool is_answer, forward;
 };
 
+/* A push comes without the peer's context, which would show that our actor is forked. Our own comparison has it. */
+static void keep_own_values(const struct br_kv *kv, struct br_kv_state *key, struct br_kv_dot *gone)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < key->gone_count; i++)
+        if (key->gone[i].actor != kv->store.actor)
+            gone[count++] = key->gone[i];
+    key->gone = gone;
+    key->gone_count = count;
+}
+
 static void on_peer_key(struct br_kv *kv, struct br_kv_state *key, void *context)
 {
     const struct keys_message *message = context;
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    if (!message->is_answer)
+        keep_own_values(kv, key, gone);
     key->joining = message->is_answer ? &kv->sync.theirs : NULL;
     if (!merge_item(kv, key, message->is_answer, message->forward)) {
         kv->sync.is_incomplete = true;

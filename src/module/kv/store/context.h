@@ -32,7 +32,6 @@ struct br_kv_actor {
     bool is_used;           /* else the slot is free */
     bool is_in_archive;     /* the archive has some of its dots, */
     bool is_archived;       /* or all of them; it then does not count for the digest */
-    bool is_forked;         /* two of its writes had one dot (module/kv/fork.c) */
     uint64_t heard;         /* the counter of its newest write that came by gossip, */
     uint64_t heard_hlc;     /* and the timestamp of that write */
     uint64_t compared;      /* the base at the last comparison with somebody, */

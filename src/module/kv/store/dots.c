@@ -5,6 +5,9 @@
 #include "base/check.h"
 #include "module/kv/store/edit.h"
 
+/* Bounds the cost of a search, whatever changes_max is. */
+#define CHANGES_SEARCHED 4096
+
 struct wanted_dot {
     const struct br_kv_store *store;
     uint32_t actor;
@@ -68,4 +71,15 @@ uint32_t br_kv_store_find_value(struct br_kv_store *s, struct br_kv_dot dot)
         if (is_live_slot(s, at) && is_wanted_dot(&wanted, at))
             return at;
     return BR_KV_NONE;
+}
+
+bool br_kv_store_changed_other_key(const struct br_kv_store *s, uint32_t key, struct br_kv_dot dot)
+{
+    uint32_t count = br_ring_count(&s->changes);
+    for (uint32_t i = count > CHANGES_SEARCHED ? count - CHANGES_SEARCHED : 0; i < count; i++) {
+        const struct br_kv_change *change = br_ring_at(&s->changes, i);
+        if (br_kv_dot_equal(change->dot, dot) && change->key != key)
+            return true;
+    }
+    return false;
 }

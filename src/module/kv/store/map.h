@@ -161,6 +161,8 @@ uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct 
 /* The live sibling of that dot at any key, or BR_KV_NONE. The first call builds an index: O(siblings). */
 uint32_t br_kv_store_find_value(struct br_kv_store *s, struct br_kv_dot dot);
 void br_kv_store_drop_index(struct br_kv_store *s);
+/* Has the write of that dot made one of the last 4,096 changes, at another key than `key` (or BR_KV_NONE)? */
+bool br_kv_store_changed_other_key(const struct br_kv_store *s, uint32_t key, struct br_kv_dot dot);
 
 /*
  * Describes a sibling for a message or a record: its remaining ttl (at least 1 ms), and its pending dots in `past`
