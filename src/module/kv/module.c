@@ -282,7 +282,9 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
-    return kv->seen == NULL ? BRUIT_ENOMEM : 0;
+    struct bruit_hooks hooks = {.struct_size = sizeof hooks};
+    br_kv_link_hooks(&hooks);
+    return kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
 }
 
 static void kv_fini(void *self)

@@ -2,6 +2,7 @@
  * How writes travel between members. docs/internals/wire/kv.md has the formats.
  *
  *     replication/message.c     peers, sending, and dispatching what arrives
+ *     replication/link.c        large messages travel on links where the peer has them
  *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
  *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
  *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
@@ -76,7 +77,7 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
 /* In a BR_KV_CONTEXT to a member that has sent its sum, this byte and our sum precede the context. */
 #define BR_KV_WITH_ARCHIVE 2
 
-/* Sends a datagram, or opens a stream if the message is too long. Returns 0, or the error of the host. */
+/* Sends a datagram; a longer message on a link or a stream. Returns 0, or the error of the host. */
 int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
 int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message);
 
@@ -88,6 +89,14 @@ void br_kv_expire_broadcasts(struct br_kv *kv);
 /* The hook on_message. */
 void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                       const struct bruit_addr *from);
+/* Handles a message of our type. `sender` is the other end of its link, or 0. */
+void br_kv_dispatch(struct br_kv *kv, bruit_node sender, struct bruit_bytes message);
+
+/* ---- link.c ---- */
+
+void br_kv_link_hooks(struct bruit_hooks *hooks);
+/* A peer has sent `last_size` bytes, and will send more. Opens a link if they did not fit into a datagram. */
+void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size);
 
 /* ---- gossip.c ---- */
 

@@ -27,7 +27,7 @@
 #define SMALL_COST (5 * MS)
 #define LARGE_COST (40 * MS)
 
-/* The delay that each hop adds to a steady flow. Each batch costs a connection, so this also limits their rate. */
+/* The delay that each hop adds to a steady flow. Without a link, each batch costs a connection. */
 #define POLL_INTERVAL (20 * MS)
 /* Followers poll an idle source so long. A source that was idle for half of it offers its next write at once. */
 #define LINGER (400 * MS)
@@ -374,6 +374,7 @@ void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r)
     if (size > 0) {
         adapt_batch_size(feed, br_time_since(feed->pulled_at, br_kv_now(kv)), size);
         merge_batch(kv, feed, r);
+        br_kv_expect_large(kv, from, size);
     }
     if (r->failed)
         stop_following(kv, feed);

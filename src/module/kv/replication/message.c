@@ -138,15 +138,27 @@ int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message)
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
         return BRUIT_ENOENT;
+    if (message.size > bruit_host_message_room(kv->host) &&
+        bruit_host_link_send(kv->host, to, message) == 0) {
+        kv->bytes_out += message.size;
+        return 0;
+    }
     return br_kv_send_addr(kv, &member.addr, message);
 }
 
+/* The peer that a message names as its sender, or 0. On a link, no member can speak for another. */
+static bruit_node read_sender(const struct br_kv *kv, bruit_node sender, struct br_reader *r)
+{
+    bruit_node named = br_kv_peer(kv, br_kv_read_from(r));
+    return sender == 0 || sender == named ? named : 0;
+}
+
 /* An unknown name is no fault here: broadcasts may overtake the news of a join, and our own notices come back. */
-static void on_extension(struct br_kv *kv, struct br_reader *r)
+static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *r)
 {
     struct br_kv_session session;
     br_kv_read_session(r, &session);
-    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node from = read_sender(kv, sender, r);
     switch (from == 0 ? 0 : br_read_u8(r)) {
     case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
     case BR_KV_PULL: br_kv_on_pull(kv, from, r); break;
@@ -160,12 +172,12 @@ static void on_extension(struct br_kv *kv, struct br_reader *r)
 }
 
 /* Dispatches the questions and answers of comparisons. `r` stands behind the kind. */
-static void on_session(struct br_kv *kv, enum br_kv_kind kind, struct br_reader *r,
+static void on_session(struct br_kv *kv, bruit_node sender, enum br_kv_kind kind, struct br_reader *r,
                        struct bruit_bytes message)
 {
     struct br_kv_session session;
     br_kv_read_session(r, &session);
-    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node from = read_sender(kv, sender, r);
     if (r->failed || from == 0) {
         bruit_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
         return;
@@ -179,22 +191,28 @@ static void on_session(struct br_kv *kv, enum br_kv_kind kind, struct br_reader 
 void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                       const struct bruit_addr *from)
 {
-    struct br_kv *kv = self;
-    struct br_reader r;
+    (void)body;
     (void)from; /* messages that need an answer name their sender */
-    br_reader_init(&r, body);
+    br_kv_dispatch(self, 0, message);
+}
+
+void br_kv_dispatch(struct br_kv *kv, bruit_node sender, struct bruit_bytes message)
+{
+    struct br_reader r;
+    br_reader_init(&r, message);
+    (void)br_read_u8(&r);
     enum br_kv_kind kind = br_kv_read_head(&r);
     kv->bytes_in += message.size;
     br_kv_start(kv);
     switch (kind) {
     case BR_KV_WRITE: br_kv_on_write(kv, &r, message); break;
     case BR_KV_ANNOUNCE: br_kv_on_announce(kv, &r); break;
-    case BR_KV_EXTENSION: on_extension(kv, &r); break;
+    case BR_KV_EXTENSION: on_extension(kv, sender, &r); break;
     case BR_KV_ACK: br_kv_on_ack(kv, &r); break;
     default:
         if (r.failed)
             bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         else
-            on_session(kv, kind, &r, message);
+            on_session(kv, sender, kind, &r, message);
     }
 }

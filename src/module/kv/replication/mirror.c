@@ -141,6 +141,7 @@ bool br_kv_mirrors_on_keys(struct br_kv *kv, bruit_node from, uint64_t id, struc
         struct mirror_answer answer = {.mirror = mirror};
         if (mirror->node != from || mirror->id != id || mirror->count == 0)
             continue;
+        br_kv_expect_large(kv, from, br_reader_left(r));
         if (!br_kv_read_keys(kv, r, on_mirrored_key, &answer) || 2 * answer.merged <= answer.next)
             mirror->node = 0; /* it costs more than it brings */
         mirror->count -= answer.next;

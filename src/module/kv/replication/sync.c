@@ -379,9 +379,9 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     if (sync->question == NULL || session->id != sync->id || from != sync->node)
         return; /* old */
     drop_question(kv);
+    size_t size = br_reader_left(r);
     bool is_quick = br_time_since(sync->asked_at, br_kv_now(kv)) < BR_KV_QUICK;
-    if (!is_quick ||
-        br_reader_left(r) > BR_KV_CHUNK / 4) /* a short answer says nothing about the bandwidth */
+    if (!is_quick || size > BR_KV_CHUNK / 4) /* a short answer says nothing about the bandwidth */
         sync->bulk = is_quick ? BR_KV_BULK : 0;
     if (sync->state == BR_KV_SYNC_DIGEST)
         sync->life = life;
@@ -399,6 +399,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
         on_keys(kv, r, (session->flags & BR_KV_LAST) != 0);
     else
         finish_sync(kv, false, "an answer to something else");
+    if (has_context(sync) && sync->path_count + sync->wanted_count > 0)
+        br_kv_expect_large(kv, from, size);
 }
 
 static bool awaits_only_mirrors(const struct br_kv *kv)

@@ -1,0 +1,43 @@
+/*
+ * Links for large messages. A member that expects more batches or large answers from a peer opens a link to it. While
+ * a link is up, both sides use it for all that does not fit into a datagram; otherwise each such message takes a
+ * stream. Small messages stay datagrams, so that acknowledgements do not wait behind a batch.
+ *
+ * We want a link only until it is up, or has failed. The engine then closes it when it has been idle for a while, and
+ * every question is repeated anyway, so the module keeps no state about links.
+ */
+#include "module/kv/core.h"
+
+void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size)
+{
+    if (last_size > bruit_host_message_room(kv->host) && !bruit_host_link_is_up(kv->host, from))
+        (void)bruit_host_link_open(kv->host, from); /* refused: streams carry the answers */
+}
+
+static void on_kv_link_up(void *self, bruit_node node)
+{
+    bruit_host_link_close(((struct br_kv *)self)->host, node);
+}
+
+static void on_kv_link_down(void *self, bruit_node node, int error)
+{
+    (void)error;
+    bruit_host_link_close(((struct br_kv *)self)->host, node);
+}
+
+static void on_kv_link_message(void *self, bruit_node from, struct bruit_bytes message)
+{
+    struct br_kv *kv = self;
+    if (message.size > 0 && message.data[0] == BR_KV_MESSAGE)
+        br_kv_dispatch(kv, from, message);
+    else
+        bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
+}
+
+void br_kv_link_hooks(struct bruit_hooks *hooks)
+{
+    hooks->link_message_max = BRUIT_STREAM_MESSAGE_MAX;
+    hooks->on_link_message = on_kv_link_message;
+    hooks->on_link_up = on_kv_link_up;
+    hooks->on_link_down = on_kv_link_down;
+}
