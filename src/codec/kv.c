@@ -266,7 +266,7 @@ void br_kv_read_announce(struct br_reader *r, struct br_kv_announce *announce)
 {
     announce->key = read_sized(r, 1, BR_KV_KEY_MAX);
     br_kv_read_dot(r, &announce->dot);
-    announce->size = (uint32_t)br_kv_read_number(r, BR_KV_VALUE_MAX);
+    announce->size = (uint32_t)br_kv_read_number(r, BR_KV_SMALL_VALUE_MAX);
 }
 
 void br_kv_write_announce(struct br_writer *w, const struct br_kv_announce *announce)

@@ -25,8 +25,11 @@
 #define BR_KV_VERSION 1 /* of messages and records alike */
 
 #define BR_KV_KEY_MAX 512
-#define BR_KV_VALUE_MAX 65536
+#define BR_KV_VALUE_MAX 524288
+#define BR_KV_SMALL_VALUE_MAX 65536 /* every member holds so much; larger values are *large* */
 #define BR_KV_SIBLINGS_MAX 64 /* of one key, tombstones included */
+/* The values of one key together. A key travels and is stored as a whole. */
+#define BR_KV_KEY_BYTES_MAX ((size_t)BR_KV_SIBLINGS_MAX * BR_KV_SMALL_VALUE_MAX)
 
 /* Keys with this prefix belong to module/service. They are replicated like all others, but programs never see them. */
 #define BR_KV_RESERVED "\377bruit:s"

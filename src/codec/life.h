@@ -17,10 +17,11 @@
 #include <bruit/member.h>
 
 enum br_trait {
-    BR_TRAIT_LINKS = 1,      /* it accepts links; every "Life" on the wire has this bit */
-    BR_TRAIT_WATCH = 2,      /* it is watched, and is a witness */
-    BR_TRAIT_RESTARTING = 4, /* it has announced a restart */
-    BR_TRAIT_PATIENCE = 56,  /* three bits: how often its watchers double their window */
+    BR_TRAIT_LINKS = 1,         /* it accepts links; every "Life" on the wire has this bit */
+    BR_TRAIT_WATCH = 2,         /* it is watched, and is a witness */
+    BR_TRAIT_RESTARTING = 4,    /* it has announced a restart */
+    BR_TRAIT_PATIENCE = 56,     /* three bits: how often its watchers double their window */
+    BR_TRAIT_LARGE_VALUES = 64, /* its kv module holds values above 64 KiB */
 };
 
 #define BR_TRAITS 255u

@@ -9,6 +9,7 @@
  */
 #include "base/check.h"
 #include "engine/engine.h"
+#include "module/trait.h"
 
 void br_life_begin(struct bruit_engine *engine)
 {
@@ -74,9 +75,8 @@ void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t in
 void br_life_from_member(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {
     const struct br_core *core = &engine->core;
-    bool is_known = core->view.life[slot] & BR_TRAIT_LINKS;
-    if (core->life != 0 && is_known != (life & BR_TRAIT_LINKS) && br_view_is_live(&core->view, slot) &&
-        !is_replacement(core, slot, life))
+    bool is_news = (core->view.life[slot] ^ life) & (BR_TRAIT_LINKS | BR_TRAIT_LARGE_VALUES);
+    if (core->life != 0 && is_news && br_view_is_live(&core->view, slot) && !is_replacement(core, slot, life))
         learn_life(engine, slot, life);
 }
 
@@ -100,6 +100,22 @@ int br_life_set_traits(struct bruit_engine *engine, uint32_t mask, uint32_t trai
     if (status == 0)
         core->life = (core->life & ~mask) | traits; /* the rumour reads it when it is sent */
     return status;
+}
+
+int br_host_set_trait(struct bruit_host *host, enum br_trait trait, bool is_set)
+{
+    struct br_core *core = &host->engine->core;
+    if (core->life == 0 || ((core->life & trait) != 0) == is_set)
+        return 0;
+    if (bruit_member_alive_count(host->engine) > 1)
+        return br_life_set_traits(host->engine, trait, is_set ? trait : 0);
+    core->life ^= trait;
+    return 0;
+}
+
+bool br_host_has_trait(const struct bruit_host *host, bruit_node node, enum br_trait trait)
+{
+    return (br_core_life(&host->engine->core, node) & trait) != 0;
 }
 
 int bruit_announce_restart(struct bruit_engine *engine, bruit_time now)

@@ -17,7 +17,7 @@
 
 #define ROUNDS 500
 
-static uint8_t bytes[1 << 18];
+static uint8_t bytes[1 << 20];
 
 /* A number of any size: small ones are as likely as large ones. */
 static uint64_t draw_number(struct br_rng *rng, uint64_t max)
@@ -122,7 +122,7 @@ static struct br_kv_write draw_write(struct br_rng *rng, struct br_kv_past *past
     }
     if (write.is_delete)
         return write;
-    write.value = br_bytes(filler, (size_t)draw_number(rng, BR_KV_VALUE_MAX));
+    write.value = br_bytes(filler, (size_t)draw_number(rng, BR_KV_SMALL_VALUE_MAX));
     write.life = (enum br_kv_life)br_rng_below(rng, 3);
     if (write.life == BR_KV_EXPIRES)
         write.ttl_ms = draw_number(rng, UINT64_MAX);
@@ -194,7 +194,7 @@ static bool is_refused(const struct br_kv_write *write)
     return r.failed;
 }
 
-/* 64 KiB pass and one byte more does not; the same for keys, owners and pasts. */
+/* 512 KiB pass and one byte more does not; the same for keys, owners and pasts. */
 static void test_sizes_are_bounded(void **state)
 {
     (void)state;

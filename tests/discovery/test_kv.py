@@ -46,9 +46,9 @@ def test_http_66_flags_and_sizes(lab):
     same(flags_of(beta, "a"), 0)
     same(beta.request("DELETE", "kv/a").json, True)
     same(beta.rpc().call("kv-stat", has_answer=True)["keys"], 0)
-    alpha.put("kv/large", "x" * 65536)
-    alpha.put("kv/large", "y" * 65537, status=413).expect(413, "65536")
-    becomes(lambda: beta.get("kv/large?raw").text, "x" * 65536)
+    alpha.put("kv/large", "x" * 524288)
+    alpha.put("kv/large", "y" * 524289, status=413).expect(413, "524288")
+    becomes(lambda: beta.get("kv/large?raw").text, "x" * 524288)
 
 
 @discovery()

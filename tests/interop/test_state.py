@@ -217,8 +217,8 @@ def test_the_command_line_reads_and_writes(lab):
     kv("put", "empty", "-")                         # from standard input, which is empty
     described("get", "empty", value="", size=0)
     with open(folders.of("large"), "wb") as file:
-        file.write(bytes(65537))
-    kv("put", "large", "@" + folders.of("large"), code=1, says=r"too large: the limit is 65536 bytes")
+        file.write(bytes(524289))
+    kv("put", "large", "@" + folders.of("large"), code=1, says=r"too large: the limit is 524288 bytes")
     kv("put", "-ttl=1h", "lease", "x")
     if not 3590 < described("get", "lease", lifetime="expires")["ttl_seconds"] <= 3600:
         raise Failure("a value with a lifetime of an hour has another one")

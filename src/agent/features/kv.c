@@ -203,7 +203,7 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
     if (error == BRUIT_ECLOSED)
         return "this agent is leaving the cluster and takes no more writes";
-    char limit[256];
+    char limit[BR_WHY_MAX];
     if (bruit_kv_check(request->agent->engine, args->key, args->value, limit, sizeof limit) == error)
         return br_request_error(request, "%s%s", limit,
                                 strstr(limit, "is full") != NULL ? ", or raise -kv-memory on all agents"
@@ -445,6 +445,7 @@ static int open_kv(struct br_agent *agent)
     struct bruit_kv_options options;
     uint64_t memory = agent->options.kv_memory_bytes;
     bruit_kv_options_default(&options);
+    options.value_max = BRUIT_KV_LARGE_VALUE_MAX;
     options.sync_budget = agent->options.kv_rate_bytes;
     if (memory != 0) {
         options.bytes_max = memory < SIZE_MAX ? (size_t)memory : SIZE_MAX;

@@ -69,8 +69,8 @@ static const struct br_flag delete_flags[] = {
  */
 static int pack_value(struct br_cli *cli, const char *word)
 {
-    uint8_t
-        value[BRUIT_KV_VALUE_MAX + 1]; /* one byte more, so that the agent refuses a value that is too long */
+    /* One byte more, so that the agent refuses a value that is too long. */
+    static uint8_t value[BRUIT_KV_LARGE_VALUE_MAX + 1];
     bool is_file = word[0] == '@';
     if (!is_file && strcmp(word, "-") != 0) {
         br_pack_bin(&cli->request, "Value", br_bytes_string(word));
@@ -185,9 +185,9 @@ static int change_key(struct br_cli *cli)
     return write_confirmation(cli, key, reply);
 }
 
-#define VALUE_HELP                                                                    \
-    "  The value is the argument itself, @FILE for the content of a file, or - for\n" \
-    "  standard input; at most 64 KiB. A value that begins with @ must come from a\n" \
+#define VALUE_HELP                                                                     \
+    "  The value is the argument itself, @FILE for the content of a file, or - for\n"  \
+    "  standard input; at most 512 KiB. A value that begins with @ must come from a\n" \
     "  file or standard input.\n"
 #define KEY_AND_VALUE                                                     \
     {                                                                     \

@@ -167,6 +167,25 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
     return 0;
 }
 
+static int check_large_value(const struct br_kv *kv, char *text, size_t size)
+{
+    bruit_node peer = br_kv_next_peer(kv, 0);
+    while (peer != 0 && br_kv_holds_large_values(kv, peer))
+        peer = br_kv_next_peer(kv, peer);
+    if (peer == 0)
+        return 0;
+    struct br_text t;
+    br_text_init(&t, text, size);
+    br_text_string(&t, "the value is too large for the member ");
+    br_text_escaped(&t, bruit_member_name(bruit_host_engine(kv->host), peer));
+    br_text_string(
+        &t, bruit_host_config(kv->host)->detector == BRUIT_DETECTOR_HEARTBEAT
+                ? ": with heartbeats the limit is 65536 bytes"
+                : ", which holds 65536 bytes at most: upgrade it to 0.3, or set value_max in its program");
+    (void)br_text_end(&t); /* cut is fine: it is for people */
+    return BRUIT_ETOOBIG;
+}
+
 static int check_sizes(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,
                        size_t size)
 {
@@ -179,10 +198,11 @@ static int check_sizes(const struct br_kv *kv, struct bruit_bytes key, struct br
     if (br_kv_is_reserved(key))
         return refuse(BRUIT_EINVAL, text, size, "the first ", BR_KV_RESERVED_SIZE,
                       " bytes of the key are reserved for services");
-    if (value.size > BRUIT_KV_VALUE_MAX)
-        return refuse(BRUIT_ETOOBIG, text, size, "the value is too large: the limit is ", BRUIT_KV_VALUE_MAX,
-                      " bytes");
-    return check_room(kv, key, value, text, size);
+    if (value.size > kv->options.value_max)
+        return refuse(BRUIT_ETOOBIG, text, size, "the value is too large: the limit is ",
+                      kv->options.value_max, " bytes");
+    int status = value.size > BRUIT_KV_VALUE_MAX ? check_large_value(kv, text, size) : 0;
+    return status != 0 ? status : check_room(kv, key, value, text, size);
 }
 
 int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,

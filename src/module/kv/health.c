@@ -88,6 +88,16 @@ bruit_node br_kv_health_full_peer(const struct br_kv *kv)
     return is_current && bruit_host_is_peer(kv->host, health->full_node) ? health->full_node : 0;
 }
 
+void br_kv_health_withheld(struct br_kv *kv, bruit_node peer)
+{
+    if (br_kv_health_full_peer(kv) == 0)
+        BR_TRACE(kv->tracer, kv_full, .name = bruit_member_name(bruit_host_engine(kv->host), peer),
+                 .why = "it cannot hold values above 64 KiB; upgrade it, set its value_max, or delete them");
+    kv->health.full_node = peer;
+    kv->health.full_limit = BRUIT_KV_LIMIT_MEMORY;
+    kv->health.full_at = br_kv_now(kv);
+}
+
 /* Forwards two notices in an interval at most, however many members are full. */
 void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {

@@ -32,6 +32,8 @@ struct br_kv_health {
 enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
 /* We have refused data of a peer. Counts and logs that, and tells the others. */
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit);
+/* A peer lacks a large value, and cannot hold it. It counts as a member that refuses writes. */
+void br_kv_health_withheld(struct br_kv *kv, bruit_node peer);
 /* A comparison with `node` is complete. */
 void br_kv_health_synced(struct br_kv *kv, bruit_node node);
 

@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "module/trait.h"
 
 /* Keeps the size of all runs within 32 bits. */
 #define RUN_KEYS_MAX (1u << 25)
@@ -177,7 +178,8 @@ void bruit_kv_options_default(struct bruit_kv_options *options)
                                          .owner_grace = 30 * BRUIT_SECOND,
                                          .ack_timeout = 5 * BRUIT_SECOND,
                                          .clock_ahead_max = 3600 * BRUIT_SECOND,
-                                         .changes_max = limits.changes_max};
+                                         .changes_max = limits.changes_max,
+                                         .value_max = limits.value_max};
 }
 
 static bool is_sane(const struct bruit_kv_options *o)
@@ -185,7 +187,8 @@ static bool is_sane(const struct bruit_kv_options *o)
     return o->struct_size == sizeof *o && o->keys_max > 0 && o->bytes_max > 0 && o->siblings_max >= 2 &&
            o->siblings_max <= BR_KV_SIBLINGS_MAX && o->actors_max > 0 &&
            o->sync_budget <= (UINT64_C(1) << 40) && o->horizon > 0 && o->ack_timeout > 0 &&
-           o->changes_max >= 16 && o->changes_max <= BR_KV_CHANGES_MAX;
+           o->changes_max >= 16 && o->changes_max <= BR_KV_CHANGES_MAX &&
+           (o->value_max == BRUIT_KV_VALUE_MAX || o->value_max == BRUIT_KV_LARGE_VALUE_MAX);
 }
 
 /* Until its first comparison ends, a newcomer may have a run for each value. */
@@ -200,6 +203,7 @@ static void open_store(struct br_kv *kv)
     uint64_t secret[2] = {bruit_host_random(kv->host), bruit_host_random(kv->host)};
     limits.keys_max = kv->options.keys_max;
     limits.bytes_max = kv->options.bytes_max;
+    limits.value_max = (uint32_t)kv->options.value_max;
     limits.siblings_max = kv->options.siblings_max;
     limits.actors_max = kv->options.actors_max;
     limits.runs_max = runs_for_keys(limits.keys_max);
@@ -221,6 +225,9 @@ int bruit_kv_configure(struct bruit_engine *engine, const struct bruit_kv_option
         return BRUIT_EBUSY;
     if (!is_sane(options))
         return BRUIT_EINVAL;
+    int status = br_host_set_trait(kv->host, BR_TRAIT_LARGE_VALUES, options->value_max > BRUIT_KV_VALUE_MAX);
+    if (status != 0)
+        return status;
     kv->options = *options;
     struct br_kv_reserved reserved = kv->store.reserved;
     br_kv_store_fini(&kv->store);

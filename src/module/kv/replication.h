@@ -53,6 +53,8 @@ struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
 bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name);
 bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
 bruit_node br_kv_random_peer(struct br_kv *kv);
+/* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
+bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 
 /* The name of the sender. The source address of a stream cannot be used for the answer. */
 void br_kv_write_from(struct br_writer *w, struct bruit_bytes name);
@@ -122,6 +124,8 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put);
 void br_kv_item_fill(struct br_buf *item, const struct br_kv_write *write);
 struct bruit_bytes br_kv_item_bytes(const struct br_buf *item);
 
+/* Does `peer` hold a value as large as this one? */
+bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer);
 bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item);
 /* Broadcasts our write, or announces it if it does not fit into a datagram. */
 void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
@@ -422,6 +426,8 @@ struct br_kv_key_delta {
     uint32_t siblings[BR_KV_SIBLINGS_MAX];
     uint32_t sibling_count;
 };
+/* Does `peer` hold values as large as these? If not, it is reported as a member that refuses writes. */
+bool br_kv_key_delta_suits(struct br_kv *kv, const struct br_kv_key_delta *delta, bruit_node peer);
 /* An upper bound of its encoded size. */
 size_t br_kv_key_delta_size(const struct br_kv *kv, const struct br_kv_key_delta *delta);
 void br_kv_write_key_delta(const struct br_kv *kv, struct br_writer *w, const struct br_kv_key_delta *delta);

@@ -256,12 +256,12 @@ static void test_compare_and_set_succeeds_once(void **state)
 /* Every mistake has a sentence, and the connection goes on. */
 static void test_refusals_say_why(void **state)
 {
-    static char large[BRUIT_KV_VALUE_MAX + 2];
+    static char large[BRUIT_KV_LARGE_VALUE_MAX + 2];
     (void)state;
-    memset(large, 'x', BRUIT_KV_VALUE_MAX + 1);
+    memset(large, 'x', BRUIT_KV_LARGE_VALUE_MAX + 1);
     struct client client = connected();
     ASK(&client, "kv-put", 1, TEXT("Key", "k"), TEXT("Value", large));
-    expect_header(&client, 1, "the value is too large: the limit is 65536 bytes");
+    expect_header(&client, 1, "the value is too large: the limit is 524288 bytes");
     large[BRUIT_KV_KEY_MAX + 1] = 0;
     ASK(&client, "kv-put", 2, TEXT("Key", large), TEXT("Value", "v"));
     expect_header(&client, 2, "the key is too long: the limit is 512 bytes");

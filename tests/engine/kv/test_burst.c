@@ -217,6 +217,103 @@ static void test_a_backlog_of_gossip_ends_within_ten_seconds(void **state)
     world_free(w);
 }
 
+static void test_a_long_burst_and_a_newcomer_take_few_connections(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(40, 2);
+    uint64_t before = w->connections;
+    for (uint32_t i = 0; i < 40; i++) {
+        kv_put_many(w, 0, i * 100, 100, 1000);
+        world_run(w, 50 * MS);
+    }
+    assert_true(kv_all_equal(w));
+    assert_in_range(w->connections - before, 1, 5);
+    world_kill(w, 1);
+    world_run(w, 60 * S);
+    before = w->connections;
+    kv_start(w, world_add(w));
+    world_run(w, 2 * S);
+    assert_true(kv_all_equal(w));
+    assert_in_range(w->connections - before, 1, 8); /* the join takes some */
+    world_free(w);
+}
+
+/* ------------------------------------------------------------------ values above 64 KiB */
+
+static const uint8_t largest[BRUIT_KV_LARGE_VALUE_MAX + 1] = {1, 2, 3};
+
+static int put_large(struct world *w, uint32_t node, const char *key, size_t size,
+                     const struct bruit_kv_write *how)
+{
+    int status =
+        bruit_kv_put(w->nodes[node].engine, world_bytes(key), br_bytes(largest, size), how, NULL, w->now);
+    world_settle(w, node);
+    return status;
+}
+
+static struct world *large_cluster(uint64_t seed)
+{
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.value_max = BRUIT_KV_LARGE_VALUE_MAX;
+    return kv_cluster_with(seed, 3, &options, true);
+}
+
+static void test_the_largest_values_reach_all_and_their_disks(void **state)
+{
+    (void)state;
+    struct bruit_kv_write beside = {.struct_size = sizeof beside, .mode = BRUIT_KV_SEEN};
+    struct bruit_kv_entry entry;
+    struct world *w = large_cluster(41);
+    assert_int_equal(put_large(w, 1, "k", sizeof largest, NULL), BRUIT_ETOOBIG);
+    for (uint32_t i = 0; i < 9; i++) {
+        assert_int_equal(put_large(w, 1, "k", BRUIT_KV_LARGE_VALUE_MAX, &beside), i < 8 ? 0 : BRUIT_EFULL);
+        world_run(w, 20 * MS);
+    }
+    world_run(w, 2 * S);
+    kv_start(w, world_add(w));
+    world_run(w, 2 * S);
+    assert_true(kv_all_equal(w));
+    world_kill(w, 3);
+    kv_restart(w, 3, 3);
+    assert_int_equal(bruit_kv_get(w->nodes[3].engine, world_bytes("k"), 7, &entry), 0);
+    assert_int_equal(entry.value.size, BRUIT_KV_LARGE_VALUE_MAX);
+    assert_memory_equal(entry.value.data, largest, BRUIT_KV_LARGE_VALUE_MAX);
+    world_free(w);
+}
+
+/* It gets the other keys, takes nothing for deleted, and blocks large writes until it has opted in. */
+static void test_a_member_without_large_values_is_named(void **state)
+{
+    (void)state;
+    char why[200];
+    struct world *w = large_cluster(42);
+    const struct bruit_kv_options *large = kv_options;
+    assert_int_equal(put_large(w, 1, "large", BRUIT_KV_VALUE_MAX + 1, NULL), 0);
+    kv_put(w, 1, "small", "x");
+    kv_options = NULL;
+    kv_start(w, world_add(w));
+    world_run(w, 60 * S);
+    assert_int_equal(kv_stat(w, 3).keys, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(kv_stat(w, i).keys, 2);
+        assert_int_equal(put_large(w, i, "next", BRUIT_KV_VALUE_MAX + 1, NULL), BRUIT_ETOOBIG);
+    }
+    assert_true(world_traced(w, 0, "n3 refuses writes") > 0);
+    assert_int_equal(
+        bruit_kv_check(w->nodes[0].engine, world_bytes("next"), br_bytes(largest, 100000), why, sizeof why),
+        BRUIT_ETOOBIG);
+    assert_non_null(strstr(why, "member n3"));
+    kv_options = large;
+    world_kill(w, 3);
+    kv_restart(w, 3, 0);
+    world_run(w, 2 * S);
+    assert_int_equal(put_large(w, 2, "next", 100000, NULL), 0);
+    world_run(w, 2 * S);
+    assert_int_equal(kv_stat(w, 3).keys, 3);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +329,9 @@ int main(void)
         cmocka_unit_test(test_a_newcomer_is_not_flooded),
         cmocka_unit_test(test_a_newcomer_fetches_from_several_holders),
         cmocka_unit_test(test_outdated_and_silent_mirrors_do_no_harm),
+        cmocka_unit_test(test_a_long_burst_and_a_newcomer_take_few_connections),
+        cmocka_unit_test(test_the_largest_values_reach_all_and_their_disks),
+        cmocka_unit_test(test_a_member_without_large_values_is_named),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

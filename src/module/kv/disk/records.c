@@ -67,7 +67,7 @@ bool br_kv_disk_is_busy(const struct br_kv_disk *disk)
 /* The key is looked up only where its siblings could make the difference. */
 bool br_kv_disk_has_room(const struct br_kv_disk *disk, struct bruit_bytes key, size_t size)
 {
-    size_t siblings = BR_KV_SIBLINGS_MAX * (size_t)(BR_KV_VALUE_MAX + 8192);
+    size_t siblings = BR_KV_KEY_BYTES_MAX + BR_KV_SIBLINGS_MAX * (size_t)8192;
     if (disk->has_dropped_op || disk->state != BR_KV_DISK_WORKING)
         return !disk->has_dropped_op;
     size_t taken = disk->bytes + size + QUEUE_MARGIN;

@@ -108,6 +108,7 @@ void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_b
     BR_ASSERT(size <= BR_KV_VALUE_MAX);
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64];
     struct br_writer w;
+    size = size < BR_KV_SMALL_VALUE_MAX ? size : BR_KV_SMALL_VALUE_MAX; /* older releases read no more */
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_ANNOUNCE);
     br_kv_write_announce(&w, &(struct br_kv_announce){.key = key, .dot = dot, .size = (uint32_t)size});
@@ -133,9 +134,23 @@ void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *i
         br_kv_announce_write(kv, dot, write.key, write.value.size);
 }
 
+bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer)
+{
+    struct br_kv_past past[BR_KV_PAST_MAX];
+    struct br_kv_write write;
+    struct br_reader r;
+    if (item.size <= BR_KV_SMALL_VALUE_MAX || br_kv_holds_large_values(kv, peer))
+        return true;
+    br_reader_init(&r, item);
+    br_kv_read_item(&r, br_bytes(NULL, 0), &write, past);
+    return write.value.size <= BR_KV_SMALL_VALUE_MAX;
+}
+
 int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack)
 {
     BR_ASSERT(ack != 0);
+    if (!br_kv_item_suits(kv, br_kv_item_bytes(item), to))
+        return BRUIT_ETOOBIG;
     struct bruit_bytes message = write_message(kv, br_kv_item_bytes(item), ack);
     return message.size == 0 ? BRUIT_ENOMEM : br_kv_send(kv, to, message);
 }

@@ -126,6 +126,7 @@ bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes
 /* ------------------------------------------------------------------ answering pulls */
 
 struct batch {
+    bruit_node to;
     struct br_writer w;
     struct br_kv_dot last; /* the receiver has the writes up to this one, or they are in `w` */
     size_t size_wanted;    /* the last write may exceed it */
@@ -137,7 +138,7 @@ static bool batch_needs(const struct batch *batch, const struct segment *segment
     return segment->last.actor == batch->last.actor && segment->last.counter > batch->last.counter;
 }
 
-static void add_segment(struct batch *batch, const struct segment *segment)
+static void add_segment(const struct br_kv *kv, struct batch *batch, const struct segment *segment)
 {
     struct br_reader r;
     br_reader_init(&r, br_bytes(segment->data, segment->size));
@@ -146,7 +147,7 @@ static void add_segment(struct batch *batch, const struct segment *segment)
         uint64_t counter = br_read_u64(&r);
         struct bruit_bytes item = br_read_bytes(&r, br_read_u32(&r));
         BR_ASSERT(!r.failed);
-        if (counter <= batch->last.counter)
+        if (counter <= batch->last.counter || !br_kv_item_suits(kv, item, batch->to))
             continue;
         br_write_bytes(&batch->w, item);
         batch->last.counter = counter;
@@ -172,7 +173,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
         return;
     /* After a long pause of this process, the log has writes that were replaced long ago. */
     br_kv_log_expire(kv);
-    struct batch batch = {.last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};
+    struct batch batch = {.to = from, .last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};
     struct br_kv_position answer = {.after = pull.after};
     size_t available = 0, largest = 0;
     for (uint32_t i = 0; i < br_ring_count(segments); i++) {
@@ -189,7 +190,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_kv_write_position(&batch.w, &answer);
     for (uint32_t i = 0; i < br_ring_count(segments); i++)
         if (batch_needs(&batch, br_ring_at(segments, i)))
-            add_segment(&batch, br_ring_at(segments, i));
+            add_segment(kv, &batch, br_ring_at(segments, i));
     if (!batch.w.failed && br_kv_send(kv, from, br_writer_bytes(&batch.w)) == 0 && batch.count > 0)
         br_kv_budget_take(&kv->budget, br_writer_size(&batch.w));
 }

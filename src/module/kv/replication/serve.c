@@ -173,6 +173,18 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool
 
 /* ------------------------------------------------------------------ keys */
 
+bool br_kv_key_delta_suits(struct br_kv *kv, const struct br_kv_key_delta *delta, bruit_node peer)
+{
+    for (uint32_t i = 0; i < delta->sibling_count; i++) {
+        if (br_kv_store_value(&kv->store, delta->siblings[i]).size <= BR_KV_SMALL_VALUE_MAX ||
+            br_kv_holds_large_values(kv, peer))
+            continue;
+        br_kv_health_withheld(kv, peer);
+        return false;
+    }
+    return true;
+}
+
 size_t br_kv_key_delta_size(const struct br_kv *kv, const struct br_kv_key_delta *delta)
 {
     struct br_kv_past past[BR_KV_PAST_MAX];
@@ -210,6 +222,7 @@ static bool has_dot(const struct br_kv_want *want, struct br_kv_dot dot)
 }
 
 struct keys_answer {
+    bruit_node to;
     struct br_writer w;
     uint32_t count;
     bool is_full;
@@ -218,8 +231,9 @@ struct keys_answer {
 };
 
 /* A key is sent as a whole, so the largest one must fit into a message. */
-#define SIBLING_MOST (BR_KV_VALUE_MAX + BRUIT_NAME_MAX + 128 + 20 * BR_KV_PAST_MAX)
-_Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_KV_SIBLINGS_MAX <=
+#define SIBLING_MOST (BRUIT_NAME_MAX + 128 + 20 * BR_KV_PAST_MAX)
+_Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_KV_SIBLINGS_MAX +
+                       BR_KV_KEY_BYTES_MAX <=
                    BRUIT_STREAM_MESSAGE_MAX,
                "the largest key fits a message");
 
@@ -251,6 +265,8 @@ static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struc
     }
     if (a->is_compared && delta.sibling_count == 0 && delta.gone_count == 0)
         add_twins(kv, &delta, want);
+    if (!br_kv_key_delta_suits(kv, &delta, a->to))
+        return; /* the whole key: with a part of it the peer would join our context, and take the rest for deleted */
     size_t size = br_kv_key_delta_size(kv, &delta), used = br_writer_size(&a->w);
     if (size > br_writer_room(&a->w) && a->count > 0) {
         a->is_full = true;
@@ -286,7 +302,8 @@ static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, bool is_
 {
     struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     struct br_kv_want want;
-    struct keys_answer a = {.is_compared = id != 0, .is_announced = id == 0 && br_kv_is_stale(kv)};
+    struct keys_answer a = {
+        .to = from, .is_compared = id != 0, .is_announced = id == 0 && br_kv_is_stale(kv)};
     a.w = br_kv_scratch_writer(kv, is_bulk ? BR_KV_BULK_MAX : BR_KV_CHUNK);
     br_kv_begin_session(kv, &a.w, BR_KV_KEYS, id, BR_KV_ANSWER);
     size_t begin = br_writer_size(&a.w);

@@ -101,6 +101,8 @@ static void push_key(struct br_kv *kv, uint32_t key, struct bruit_bytes name,
         if (!is_theirs)
             delta.siblings[delta.sibling_count++] = i;
     }
+    if (!br_kv_key_delta_suits(kv, &delta, kv->sync.node))
+        delta.sibling_count = 0;
     if (delta.sibling_count > 0 || gone_count > 0)
         push_delta(kv, &delta);
 }

@@ -161,7 +161,7 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
     sibling->actor = actor;
     sibling->key = key;
-    sibling->value_size = (uint32_t)write->value.size & 0x1ffff;
+    sibling->value_size = (uint32_t)write->value.size & 0xfffff;
     sibling->owner_size = (uint32_t)write->owner.size & 0xff;
     sibling->is_delete = write->is_delete;
     sibling->life = (uint32_t)write->life & 3;

@@ -12,9 +12,10 @@ enum br_kv_refusal {
     BR_KV_NO_MEMORY,
     BR_KV_KEYS_FULL,
     BR_KV_BYTES_FULL,
-    BR_KV_SIBLINGS_FULL,
+    BR_KV_SIBLINGS_FULL, /* in number, or above BR_KV_KEY_BYTES_MAX */
     BR_KV_ACTORS_FULL,
     BR_KV_RUNS_FULL,
+    BR_KV_VALUE_TOO_LARGE,
     BR_KV_PAST_FULL, /* more is pending than BR_KV_PAST_MAX */
     BR_KV_NOT_MINE,  /* a dot of our own actor that we have not given: see is_impersonated */
     BR_KV_MALFORMED, /* sizes out of bounds, a lifetime without what it needs */
@@ -36,7 +37,7 @@ struct br_kv_sibling {
     uint32_t actor; /* number in the context */
     uint32_t key;   /* BR_KV_NONE: a free slot */
     uint32_t next;  /* the next sibling: a weaker one */
-    uint32_t value_size : 17;
+    uint32_t value_size : 20;
     uint32_t is_delete : 1;
     uint32_t life : 2; /* enum br_kv_life */
     uint32_t owner_size : 8;
@@ -87,6 +88,7 @@ struct br_kv_key {
 };
 
 #define BR_KV_CHANGES_MAX 1048576
+_Static_assert(BR_KV_VALUE_MAX < 1 << 20, "value_size holds the largest value");
 _Static_assert(BR_KV_KEY_MAX < 1 << 10, "name_size holds the longest name");
 _Static_assert(sizeof(struct br_kv_key) + sizeof(struct br_kv_sibling) <= 80, "every key pays for these two");
 

@@ -17,6 +17,7 @@ struct br_kv_limits br_kv_limits_default(void)
 {
     return (struct br_kv_limits){.keys_max = 1048576,
                                  .bytes_max = 64u << 20,
+                                 .value_max = BR_KV_SMALL_VALUE_MAX,
                                  .siblings_max = BR_KV_SIBLINGS_MAX,
                                  .actors_max = 65536,
                                  .runs_max = 65536,

@@ -40,6 +40,7 @@
 struct br_kv_limits {
     uint32_t keys_max;     /* keys with siblings */
     size_t bytes_max;      /* of keys, values and owners; what they cost besides is some 95 bytes a key */
+    uint32_t value_max;    /* at most BR_KV_VALUE_MAX */
     uint32_t siblings_max; /* of a key, tombstones included; at most BR_KV_SIBLINGS_MAX */
     uint32_t actors_max;
     uint32_t runs_max;       /* exceptions of the context */
@@ -47,7 +48,7 @@ struct br_kv_limits {
     bruit_time tombstone_ns; /* minimum lifetime of a tombstone that removed a value */
 };
 
-/* The defaults: 1,048,576 keys, 64 MiB, 64, 65,536, 65,536, 4,096, 30 s. */
+/* The defaults: 1,048,576 keys, 64 MiB, 64 KiB, 64, 65,536, 65,536, 4,096, 30 s. */
 struct br_kv_limits br_kv_limits_default(void);
 
 struct br_kv_stats {

@@ -401,6 +401,20 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
     return more > less && s->bytes + (more - less) > s->limits.bytes_max ? BR_KV_BYTES_FULL : BR_KV_ACCEPTED;
 }
 
+static enum br_kv_refusal plan_value_sizes(const struct br_kv_merge *m)
+{
+    size_t total = 0;
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->fates[i] == BR_KV_ADD && m->writes[i].value.size > m->s->limits.value_max)
+            return BR_KV_VALUE_TOO_LARGE;
+        total += m->fates[i] == BR_KV_ADD ? m->writes[i].value.size : 0;
+    }
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++)
+        total += (m->leaving >> place & 1) == 0 ? br_kv_store_sibling(m->s, at)->value_size : 0;
+    return total > BR_KV_KEY_BYTES_MAX ? BR_KV_SIBLINGS_FULL : BR_KV_ACCEPTED;
+}
+
 enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
 {
     m->leaving = m->inheriting = 0;
@@ -417,5 +431,7 @@ enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
         return BR_KV_PAST_FULL;
     plan_learning(m);
     enum br_kv_refusal refusal = plan_room(m);
+    if (refusal == BR_KV_ACCEPTED)
+        refusal = plan_value_sizes(m);
     return refusal != BR_KV_ACCEPTED ? refusal : plan_bytes(m);
 }

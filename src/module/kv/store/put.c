@@ -67,9 +67,9 @@ static void collect_settled_past(const struct br_kv_store *s, uint32_t key, cons
     }
 }
 
-static int check_put(const struct br_kv_put *put)
+static int check_put(const struct br_kv_store *s, const struct br_kv_put *put)
 {
-    if (put->value.size > BR_KV_VALUE_MAX)
+    if (put->value.size > s->limits.value_max)
         return BRUIT_ETOOBIG;
     bool is_owned = put->life == BR_KV_OWNED;
     bool is_timed = put->life == BR_KV_EXPIRES;
@@ -96,7 +96,7 @@ int br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_ti
                     struct br_kv_write *write, struct br_kv_past *past, struct br_kv_merged *merged)
 {
     *merged = (struct br_kv_merged){.key = BR_KV_NONE};
-    int status = check_put(put);
+    int status = check_put(s, put);
     if (status != 0)
         return status;
     uint32_t key = br_kv_store_find(s, put->key);
