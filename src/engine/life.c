@@ -123,6 +123,9 @@ int bruit_announce_restart(struct bruit_engine *engine, bruit_time now)
     br_engine_input(engine, now);
     if (engine->leave_stage != BR_LEAVE_NOT)
         return BRUIT_ECLOSED;
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].hooks.on_restart != NULL)
+            engine->hosts[i].hooks.on_restart(engine->hosts[i].state);
     if (!(engine->core.life & BR_TRAIT_WATCH))
         return 0;
     int status = br_life_set_traits(engine, BR_TRAIT_WATCH | BR_TRAIT_RESTARTING, BR_TRAIT_RESTARTING);

@@ -179,7 +179,7 @@ static int check_large_value(const struct br_kv *kv, char *text, size_t size)
     br_text_string(&t, "the value is too large for the member ");
     br_text_escaped(&t, bruit_member_name(bruit_host_engine(kv->host), peer));
     br_text_string(
-        &t, bruit_host_config(kv->host)->detector == BRUIT_DETECTOR_HEARTBEAT
+        &t, !br_kv_holds_large_values(kv, bruit_member_self(bruit_host_engine(kv->host)))
                 ? ": with heartbeats the limit is 65536 bytes"
                 : ", which holds 65536 bytes at most: upgrade it to 0.3, or set value_max in its program");
     (void)br_text_end(&t); /* cut is fine: it is for people */
@@ -244,6 +244,8 @@ static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const
         return 0;
     uint32_t slot = br_kv_store_find(&kv->store, key), count = 0;
     uint64_t version = slot == BR_KV_NONE ? 0 : shown_version(kv, slot, &count);
+    if (how->mode == BRUIT_KV_COMPARE && kv->catchup.is_awaited)
+        return BRUIT_EBUSY;
     if (how->mode == BRUIT_KV_COMPARE && how->version != version)
         return BRUIT_ECHANGED;
     if (is_delete && how->mode != BRUIT_KV_SEEN && count == 0)

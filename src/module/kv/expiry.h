@@ -10,11 +10,20 @@ struct br_kv_expiry {
     struct br_buf **orphans; /* owned; names of members that are gone and whose values have no alarm yet */
     uint32_t orphan_count;
     uint32_t orphan_capacity;
-    uint64_t started_wall;  /* the first wall time that we were told; 0: none */
     uint32_t orphan_cursor; /* the next sibling slot to check for the first of these names */
+
+    uint64_t born;      /* values that we own with an earlier timestamp belong to an ended life; 0: unknown */
+    bool is_continued;  /* this process continues the life of the one that wrote the disk */
+    bool is_restarting; /* the next one is to continue ours */
 };
 
 void br_kv_expiry_fini(struct br_kv *kv);
+/* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
+int br_kv_expiry_load(struct br_kv *kv, struct bruit_bytes value);
+/* All records are loaded. */
+void br_kv_expiry_start(struct br_kv *kv);
+/* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
+void br_kv_expiry_save(struct br_kv *kv);
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* The key has a new sibling. Sets an alarm if its owner is gone already. */
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key);

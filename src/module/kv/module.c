@@ -60,6 +60,7 @@ void br_kv_start(struct br_kv *kv)
     if (BR_LIKELY(kv->is_started))
         return;
     kv->is_started = true;
+    br_kv_expiry_start(kv);
     br_kv_upgrade_start(kv);
     br_kv_actors_archive(kv);
 }
@@ -89,11 +90,20 @@ static bool kv_on_leave(void *self)
     return false;
 }
 
+static void kv_on_restart(void *self)
+{
+    struct br_kv *kv = self;
+    br_kv_start(kv);
+    kv->expiry.is_restarting = true;
+    br_kv_expiry_save(kv);
+}
+
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
 {
     if (news.is_back) {
         kv->waits.durable = kv->store.counter;
         br_kv_upgrade_save(kv);
+        br_kv_expiry_save(kv);
     }
     br_kv_waits_settle(kv, news.error);
 }
@@ -260,8 +270,8 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     uint64_t expected = br_kv_clock_wall(&kv->clock, now);
     if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
         kv->actors.is_outdated = true;
-    if (expected == 0 && kv->store.counter == 0)
-        kv->expiry.started_wall = unix_ns;
+    if (expected == 0 && kv->store.counter == 0 && !kv->expiry.is_continued)
+        kv->expiry.born = unix_ns;
     br_kv_clock_set(&kv->clock, unix_ns, now);
 }
 
@@ -289,7 +299,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
-    struct bruit_hooks hooks = {.struct_size = sizeof hooks};
+    struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_restart = kv_on_restart};
     br_kv_link_hooks(&hooks);
     return kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
 }

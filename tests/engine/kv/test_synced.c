@@ -190,6 +190,56 @@ static void test_a_new_life_ends_what_the_old_one_owned(void **state)
     world_free(w);
 }
 
+static void put_owned(struct world *w, uint32_t node, const char *key)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    assert_int_equal(kv_put_how(w, node, key, "x", &how, NULL), 0);
+    world_run(w, S);
+}
+
+static void restart_with_disk(struct world *w, uint32_t node, bool is_announced)
+{
+    if (is_announced)
+        assert_int_equal(bruit_announce_restart(w->nodes[node].engine, w->now), 0);
+    world_settle(w, node);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, node);
+    kv_restart(w, node, 0);
+    world_run(w, 20 * S);
+}
+
+/* An announcement holds for one restart. */
+static void test_only_an_announced_restart_keeps_owned_values(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(8, 3, NULL, true);
+    put_owned(w, 1, "first");
+    restart_with_disk(w, 1, true);
+    put_owned(w, 1, "second");
+    restart_with_disk(w, 1, true);
+    assert_int_equal(kv_stat(w, 2).keys, 2);
+    restart_with_disk(w, 1, false);
+    assert_int_equal(kv_stat(w, 1).keys + kv_stat(w, 2).keys, 0);
+    put_owned(w, 1, "third");
+    restart_with_disk(w, 1, true);
+    assert_true(kv_has(w, 2, "third", "x"));
+    world_free(w);
+}
+
+static void test_a_conditional_write_does_not_decide_before_the_sync(void **state)
+{
+    (void)state;
+    struct bruit_kv_write if_absent = {.struct_size = sizeof if_absent, .mode = BRUIT_KV_COMPARE};
+    struct world *w = kv_cluster(9, 1);
+    kv_put(w, 0, "leader", "n0");
+    uint32_t node = start_expecting(w);
+    assert_int_equal(kv_put_how(w, node, "leader", "n1", &if_absent, NULL), BRUIT_EBUSY);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, S);
+    assert_int_equal(kv_put_how(w, node, "leader", "n1", &if_absent, NULL), BRUIT_ECHANGED);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +251,8 @@ int main(void)
         cmocka_unit_test(test_a_member_that_has_caught_up_stays_synced),
         cmocka_unit_test(test_a_new_life_ends_what_the_old_one_owned),
         cmocka_unit_test(test_writes_reach_the_survivors_of_a_mass_failure),
+        cmocka_unit_test(test_only_an_announced_restart_keeps_owned_values),
+        cmocka_unit_test(test_a_conditional_write_does_not_decide_before_the_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
