@@ -35,7 +35,7 @@ def put_key(node, key, value):
 
 @discovery()
 def test_the_life_of_a_member(lab):
-    alpha = Node(lab)
+    alpha = Node(lab, flags=["-watch=off"])     # so that a suspicion comes before the failure
     stream = Stream(alpha)
     same(alpha.read("bruit/doctor"), {"healthy": True, "findings": []})
     beta = Node(lab, "beta", join=alpha, tags={"zone": "a\nb"})
@@ -52,7 +52,7 @@ def test_the_life_of_a_member(lab):
     same({row["Name"]: row["Status"] for row in alpha.read("bruit/members")["Members"]},
          {"alpha": "alive", "beta": "failed"})
     finding = alpha.read("bruit/doctor")["findings"][-1]
-    same((finding["id"], finding["who"]), ("failed", "beta (%s)" % beta.gossip_address))
+    same((finding["id"], finding["who"]), ("failed", "beta (%s; silent: no answer in time)" % beta.gossip_address))
     alpha.rpc().call("force-leave", {"Node": "beta", "Prune": True})
     stream.expect("member", Name="beta", Status="none")
 

@@ -40,14 +40,14 @@ def dashboard_queries():
 
 def documented_metrics():
     """From the table in the manual: each metric, with its names in statsd."""
-    page = (ROOT / "docs/operating/monitoring.md").read_text()
+    page = (ROOT / "docs/reference/metrics.md").read_text()
     rows = re.findall(r"^\| (`(?:bruit|process)_.*?) \|.*\|(.*)\|$", page, re.M)
     return {name: re.findall(r"`(.*?)`", keys) for names, keys in rows for name in re.findall(r"`(\w+)", names)}
 
 
 @discovery()
 def test_a_failure_shows_in_members_and_services(lab):
-    alpha, beta = cluster(lab, 2)
+    alpha, beta = cluster(lab, 2, flags=["-watch=off"])     # for the counters of SWIM
     beta.register("web")
     reaches(alpha, 'bruit_service_instances{service="web",health="passing"}', 'bruit_claims_total{state="alive"}',
             *('bruit_%s{direction="%s"}' % (name, direction) for direction in ("in", "out")

@@ -128,8 +128,8 @@ static void forward_query_answer(struct br_agent *agent, const struct bruit_even
         return;
     struct br_call *call = br_calls_find(br_feature_state(agent, &br_feature_query), NULL, event->request);
     if (call != NULL && !is_done && !br_bytes_equal(answer.from, br_agent_self(agent).name))
-        br_count_total(agent, answer.is_ack ? "latency.ack" : "latency.response", br_bytes(NULL, 0),
-                       br_agent_now(agent) - call->value);
+        br_measure(agent, answer.is_ack ? BR_COUNTED_ACK_LATENCY : BR_COUNTED_RESPONSE_LATENCY,
+                   br_bytes(NULL, 0), br_agent_now(agent) - call->value);
     br_pack_map(&body, NULL, 3);
     br_pack_text(&body, "From", answer.from);
     br_rpc_write_payload(&body, answer.payload);

@@ -18,7 +18,7 @@ static void respond_with_output(void *context, uint64_t query, struct bruit_byte
 /* Records how long a script ran, under Serf's metric. */
 static void measure_script(void *agent, struct bruit_bytes command, uint64_t ns)
 {
-    br_measure_duration(agent, "agent.invoke", command, ns);
+    br_measure(agent, BR_COUNTED_HANDLER, command, ns);
 }
 
 /* Creates a queue for each configured handler. */

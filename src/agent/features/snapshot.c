@@ -74,7 +74,7 @@ static void on_snapshot_timer(uv_timer_t *timer)
     save_member_clock(timer->data);
     bruit_time compaction = br_snapshot_take_compaction_time(snapshot->file);
     if (compaction > 0)
-        br_measure_duration(timer->data, "serf.snapshot.compact", br_bytes_text(""), compaction);
+        br_measure(timer->data, BR_COUNTED_SNAPSHOT_COMPACT, br_bytes_text(""), compaction);
     bool has_written = br_snapshot_flush(snapshot->file, br_agent_now(timer->data));
     br_agent_start_timer(timer->data, timer, on_snapshot_timer, has_written ? BR_SNAPSHOT_FLUSH : IDLE_FLUSH);
 }
@@ -108,7 +108,7 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
     } else {
         return;
     }
-    br_measure_duration(agent, "serf.snapshot.appendLine", br_bytes_text(""), br_agent_now(agent) - now);
+    br_measure(agent, BR_COUNTED_SNAPSHOT_APPEND, br_bytes_text(""), br_agent_now(agent) - now);
     if (uv_timer_get_due_in(&snapshot->flush_timer) * BRUIT_MILLISECOND > BR_SNAPSHOT_FLUSH)
         br_agent_start_timer(agent, &snapshot->flush_timer, on_snapshot_timer, BR_SNAPSHOT_FLUSH);
 }

@@ -7,7 +7,7 @@
 #include "agent/metrics/feature.h"
 
 #include "agent/config/why.h"
-#include "agent/metrics/registry.h"
+#include "agent/metrics/readings.h"
 #include "agent/metrics/sink.h"
 #include "base/siphash.h"
 
@@ -26,10 +26,19 @@
 
 #define NO_NAME br_bytes(NULL, 0)
 
-struct counters {
-    struct bruit_stats engine;
-    struct bruit_coord_stats coord;
-    struct br_rpc_stats rpc;
+/* How a SHARED row of table.def becomes a metric of Serf's kinds. */
+enum sharing {
+    SHARE_SUM,   /* a counter that gets the increase as one value */
+    SHARE_STEPS, /* a counter that gets a 1 for each step of the increase */
+    SHARE_GAUGE,
+    SHARE_SAMPLE,   /* once in QUEUE_INTERVAL_S */
+    SHARE_KV_FAULT, /* a gauge, as often, if replicated state is in use */
+};
+
+enum {
+    SHARED_COUNT = 0
+#define SHARED(label, text, value, how, key) +1 /* NOLINT(bugprone-macro-parentheses): a term of a sum */
+#include "agent/metrics/table.def"
 };
 
 struct metrics {
@@ -39,7 +48,7 @@ struct metrics {
     uv_check_t wakeup;
     uint64_t interval;               /* its number, by the loop's clock */
     int64_t read_at, queues_read_at; /* seconds since 1970 */
-    struct counters previous;
+    uint64_t previous[SHARED_COUNT], previous_drops[BRUIT_DROP_COUNT];
     struct failure {
         uint64_t name_hash;
         bruit_time flap_until;
@@ -47,14 +56,21 @@ struct metrics {
     size_t failure_count;
 };
 
+static const char *const counted_keys[BR_COUNTED_COUNT] = {
+#define COUNTED(id, label, text, key) key,
+#include "agent/metrics/table.def"
+};
+
 /* statsd gets a named event twice: under its key, and under key and name. */
-static void increment_counter(struct br_agent *agent, const char *key, struct bruit_bytes name)
+void br_count(struct br_agent *agent, enum br_counted row, struct bruit_bytes name)
 {
     struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
-    br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_COUNTER, key, NO_NAME, 1, 1);
-    if (name.size > 0)
+    const char *key = counted_keys[row];
+    if (key != NULL)
+        br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_COUNTER, key, NO_NAME, 1, 1);
+    if (key != NULL && name.size > 0)
         br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_COUNTER, key, name, 1, 1);
-    br_count_total(agent, key, name, 0);
+    br_totals_add(br_agent_totals(agent), row, name, 0);
 }
 
 /* Counts a member event. A join soon after the same member's failure also counts as a flap. */
@@ -65,21 +81,21 @@ static void count_member_event(struct br_agent *agent, uint32_t change, struct b
     uint64_t hash = br_siphash13((const uint8_t[16]){0}, name);
     bool is_flap = false;
     if (change == BRUIT_MEMBER_JOIN) {
-        increment_counter(agent, "serf.member.join", NO_NAME);
+        br_count(agent, BR_COUNTED_MEMBER_JOIN, NO_NAME);
         for (size_t i = 0; i < FAILURES_MAX; i++)
             is_flap |= metrics->failures[i].name_hash == hash && now < metrics->failures[i].flap_until;
         if (is_flap)
-            increment_counter(agent, "serf.member.flap", NO_NAME);
+            br_count(agent, BR_COUNTED_MEMBER_FLAP, NO_NAME);
     } else if (change == BRUIT_MEMBER_FAILED) {
-        increment_counter(agent, "serf.member.failed", NO_NAME);
+        br_count(agent, BR_COUNTED_MEMBER_FAILED, NO_NAME);
         metrics->failures[metrics->failure_count++ % FAILURES_MAX] = (struct failure){hash, now + FLAP_TIME};
     } else if (change != BRUIT_MEMBER_REAP) {
-        increment_counter(agent, change == BRUIT_MEMBER_LEAVE ? "serf.member.left" : "serf.member.update",
-                          NO_NAME);
+        br_count(agent, change == BRUIT_MEMBER_LEAVE ? BR_COUNTED_MEMBER_LEAVE : BR_COUNTED_MEMBER_UPDATE,
+                 NO_NAME);
     }
 }
 
-/* Counts an event of the engine under Serf's keys. User events and queries also count by name. */
+/* Counts an event of the engine. User events and queries also count by name. */
 static void count_engine_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct bruit_status_member member;
@@ -88,81 +104,64 @@ static void count_engine_event(struct br_agent *agent, const struct bruit_event 
     if (bruit_status_event(event, &member) == 0) {
         count_member_event(agent, event->changes, member.name, br_agent_now(agent));
     } else if (bruit_event_read(event, &user) == 0) {
-        increment_counter(agent, "serf.events", user.name);
+        br_count(agent, BR_COUNTED_EVENT, user.name);
     } else if (bruit_query_read(event, &query) == 0) {
-        increment_counter(agent, "serf.queries", query.name);
+        br_count(agent, BR_COUNTED_QUERY, query.name);
     } else if (event->type == BRUIT_EVENT_QUERY_ACK) {
-        increment_counter(agent, "serf.query_acks", NO_NAME);
+        br_count(agent, BR_COUNTED_QUERY_ACK, NO_NAME);
     } else if (event->type == BRUIT_EVENT_QUERY_RESPONSE) {
-        increment_counter(agent, "serf.query_responses", NO_NAME);
+        br_count(agent, BR_COUNTED_QUERY_RESPONSE, NO_NAME);
     }
 }
 
-void br_measure_duration(struct br_agent *agent, const char *key, struct bruit_bytes name, uint64_t ns)
+void br_measure(struct br_agent *agent, enum br_counted row, struct bruit_bytes name, bruit_time duration)
 {
     struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
-    br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_SAMPLE, key, name, (double)ns / 1e6, 1);
+    if (counted_keys[row] != NULL)
+        br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_SAMPLE, counted_keys[row], name,
+                       (double)duration / 1e6, 1);
     size_t word = 0; /* the arguments and variables of a handler's command may be secrets */
     while (word < name.size && name.data[word] > ' ' && name.data[word] != '=')
         word++;
-    br_count_total(agent, key, br_bytes(name.data, word), ns);
+    br_totals_add(br_agent_totals(agent), row, br_bytes(name.data, word), duration);
 }
 
-/* Records one value for the previous interval. A counter that has not grown is left out. */
-static void record_value(struct metrics *metrics, enum br_metric_kind kind, const char *key, uint64_t value)
+/* Records one SHARED row for the previous interval. A counter that has not grown is left out. */
+static void share_value(struct metrics *metrics, const struct br_readings *r, size_t row, uint64_t value,
+                        enum sharing how, const char *key)
 {
-    if (value > 0 || kind != BR_METRIC_COUNTER)
-        br_metrics_add(&metrics->registry, metrics->read_at, kind, key, NO_NAME, (double)value, 1);
+    struct br_metrics *registry = &metrics->registry;
+    uint64_t increase = value - metrics->previous[row];
+    int64_t at = metrics->read_at;
+    bool is_due = at == metrics->queues_read_at, uses_kv = r->kv.actors > 0 || r->kv.is_incomplete;
+    metrics->previous[row] = value;
+    if (how == SHARE_SUM)
+        br_metrics_add(registry, at, BR_METRIC_COUNTER, key, NO_NAME, (double)increase, increase > 0);
+    else if (how == SHARE_STEPS)
+        br_metrics_add(registry, at, BR_METRIC_COUNTER, key, NO_NAME, 1, increase);
+    else if (how == SHARE_SAMPLE && is_due)
+        br_metrics_add(registry, at, BR_METRIC_SAMPLE, key, NO_NAME, (double)value, 1);
+    else if (how == SHARE_GAUGE || (how == SHARE_KV_FAULT && is_due && uses_kv))
+        br_metrics_add(registry, at, BR_METRIC_GAUGE, key, NO_NAME, (double)value, 1);
 }
 
-/* Records `count` increments of a counter for the previous interval. */
-static void record_increments(struct metrics *metrics, const char *key, const char *name, uint64_t count)
-{
-    br_metrics_add(&metrics->registry, metrics->read_at, BR_METRIC_COUNTER, key, br_bytes_string(name), 1,
-                   count);
-}
-
-#define INCREASE(field) (now.field - metrics->previous.field)
-
-/* Records the faults of replicated state as 0 or 1, if it is in use. */
-static void read_kv_faults(const struct br_agent *agent, struct metrics *metrics)
-{
-    struct bruit_kv_stat kv;
-    if (bruit_kv_stat(agent->engine, &kv) != 0 || (kv.actors == 0 && !kv.is_incomplete))
-        return;
-    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.behind", kv.sync == BRUIT_KV_BEHIND);
-    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.full", kv.is_incomplete);
-    record_value(metrics, BR_METRIC_GAUGE, "bruit.kv.disk_failed", kv.is_failed);
-}
-
-/* Records how much the counters of the engine and of the RPC server have grown, and samples the queues. */
+/* Records the SHARED rows and the drops. The rows of an absent part are zero, and so record nothing. */
 static void read_counters(struct br_agent *agent, struct metrics *metrics)
 {
-    struct counters now = metrics->previous;
-    BR_ASSERT(agent->rpc != NULL);
-    bruit_stats_get(agent->engine, &now.engine);
-    (void)bruit_coord_stats(agent->engine, &now.coord);
-    br_rpc_stats_get(agent->rpc, &now.rpc);
-    record_value(metrics, BR_METRIC_COUNTER, "memberlist.udp.sent", INCREASE(engine.bytes_out));
-    record_value(metrics, BR_METRIC_COUNTER, "memberlist.udp.received", INCREASE(engine.bytes_in));
-    record_value(metrics, BR_METRIC_COUNTER, "memberlist.tcp.sent", INCREASE(engine.stream_bytes_out));
-    record_increments(metrics, "memberlist.tcp.accept", "", INCREASE(engine.streams_in));
-    record_increments(metrics, "memberlist.tcp.connect", "", INCREASE(engine.streams_out));
-    for (enum bruit_drop drop = 0; drop < BRUIT_DROP_COUNT; drop++)
-        record_increments(metrics, "bruit.dropped", bruit_drop_name(drop), INCREASE(engine.drops[drop]));
-    record_value(metrics, BR_METRIC_GAUGE, "memberlist.health.score", now.engine.health);
-    record_increments(metrics, "serf.coordinate.rejected", "", INCREASE(coord.rejected));
-    record_increments(metrics, "serf.coordinate.zero-rtt", "", INCREASE(coord.zero_rtt));
-    record_increments(metrics, "agent.ipc.accept", "", INCREASE(rpc.accepted));
-    record_increments(metrics, "agent.ipc.command", "", INCREASE(rpc.commands));
-    metrics->previous = now;
-    if (metrics->read_at - metrics->queues_read_at < QUEUE_INTERVAL_S)
-        return;
-    metrics->queues_read_at = metrics->read_at;
-    read_kv_faults(agent, metrics);
-    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Intent", bruit_status_queued(agent->engine));
-    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Event", bruit_event_queued(agent->engine));
-    record_value(metrics, BR_METRIC_SAMPLE, "serf.queue.Query", bruit_query_queued(agent->engine));
+    struct br_readings readings, *r = &readings;
+    size_t row = 0;
+    br_readings_take(r, agent);
+    if (metrics->read_at - metrics->queues_read_at >= QUEUE_INTERVAL_S)
+        metrics->queues_read_at = metrics->read_at;
+#define SHARED(label, text, value, how, key) share_value(metrics, r, row++, value, SHARE_##how, key);
+#include "agent/metrics/table.def"
+    BR_ASSERT(row == SHARED_COUNT);
+    for (enum bruit_drop drop = 0; drop < BRUIT_DROP_COUNT; drop++) {
+        br_metrics_add(&metrics->registry, metrics->read_at, BR_METRIC_COUNTER, "bruit.dropped",
+                       br_bytes_string(bruit_drop_name(drop)), 1,
+                       r->engine.drops[drop] - metrics->previous_drops[drop]);
+        metrics->previous_drops[drop] = r->engine.drops[drop];
+    }
 }
 
 /* Runs in each turn of the loop, and reads the counters in the first turn of a new interval. */
@@ -175,6 +174,13 @@ static void on_loop_wakeup(uv_check_t *handle)
     metrics->interval = interval;
     read_counters(handle->data, metrics);
     metrics->read_at = time(NULL);
+}
+
+const struct br_metrics *br_agent_metrics(struct br_agent *agent)
+{
+    struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
+    on_loop_wakeup(&metrics->wakeup);
+    return &metrics->registry;
 }
 
 /* A full pipe loses the rest of the dump, because its reader may never come. */
@@ -203,8 +209,7 @@ static void on_dump_signal(uv_signal_t *handle, int number)
     struct metrics *metrics = br_feature_state(agent, &br_feature_metrics);
     struct br_blob text = BR_BLOB_EMPTY;
     BR_ASSERT(number == SIGUSR1);
-    on_loop_wakeup(&metrics->wakeup);
-    br_metrics_dump(&metrics->registry, time(NULL), &text);
+    br_metrics_dump(br_agent_metrics(agent), time(NULL), &text);
     br_saver_save(&metrics->dump,
                   (struct br_save){&agent->disk, "stderr", text, write_dump, on_dump_written, agent});
 }

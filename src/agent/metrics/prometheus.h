@@ -22,6 +22,13 @@ struct br_prom {
 void br_prom_family(struct br_prom *prom, const char *name, const char *help);
 void br_prom_histogram(struct br_prom *prom, const char *name, const char *help);
 
+/* Whether the name is that of a histogram in table.def. */
+static inline bool br_prom_is_histogram(const char *name)
+{
+    size_t size = strlen(name);
+    return size > 8 && strcmp(name + size - 8, "_seconds") == 0;
+}
+
 /* A sample is any number of labels, and then its value. Control characters and invalid UTF-8 become \xNN. */
 void br_prom_label(struct br_prom *prom, const char *label, struct bruit_bytes text);
 void br_prom_value(struct br_prom *prom, double value);
@@ -31,10 +38,6 @@ void br_prom_sample(struct br_prom *prom, const char *label, const char *text, u
 
 /* A family with one sample and no label. */
 void br_prom_single(struct br_prom *prom, const char *name, uint64_t value, const char *help);
-
-/* engine.c: members, failure detection, traffic, queues and replicated state. */
-struct bruit_engine;
-void br_prom_write_engine(struct br_prom *prom, const struct bruit_engine *engine);
 
 /* process.c: the usual process_* metrics, as far as /proc gives them. */
 void br_prom_write_process(struct br_prom *prom);

@@ -2,11 +2,8 @@
 #include "agent/metrics/feature.h"
 
 #include "agent/catalog/feature.h"
-#include "agent/dns/feature.h"
-#include "agent/dns/server.h"
 #include "agent/http/feature.h"
-#include "agent/http/server.h"
-#include "agent/metrics/totals.h"
+#include "agent/metrics/readings.h"
 
 /* A burst of writes is sampled, because each change costs a look-up. */
 #define KV_SAMPLES_MAX 64
@@ -17,10 +14,9 @@ struct prometheus {
     uint64_t kv_cursor;
 };
 
-void br_count_total(struct br_agent *agent, const char *key, struct bruit_bytes name, bruit_time duration)
+struct br_totals *br_agent_totals(const struct br_agent *agent)
 {
-    const struct prometheus *state = br_feature_state(agent, &br_feature_prometheus);
-    br_totals_add(state->totals, key, name, duration);
+    return ((const struct prometheus *)br_feature_state(agent, &br_feature_prometheus))->totals;
 }
 
 /* Records the age of other members' new values. Values from before our start say nothing about gossip. */
@@ -36,7 +32,7 @@ static void measure_kv_latency(struct br_agent *agent, struct prometheus *state)
         if (i >= KV_SAMPLES_MAX || change.is_gap || bruit_kv_get(agent->engine, change.key, 0, &entry) != 0)
             continue;
         if (entry.actor != own.actor && entry.stamp >= start)
-            br_totals_add(state->totals, "latency.kv", br_bytes(NULL, 0),
+            br_totals_add(state->totals, BR_COUNTED_KV_LATENCY, br_bytes(NULL, 0),
                           now > entry.stamp ? now - entry.stamp : 0);
     }
     state->kv_cursor = change.cursor;
@@ -48,9 +44,9 @@ static void on_kv_change(struct br_agent *agent, const struct bruit_event *event
         measure_kv_latency(agent, br_feature_state(agent, &br_feature_prometheus));
 }
 
-static void write_service_metrics(struct br_prom *prom, const struct br_catalog *catalog)
+static void write_service_instances(struct br_prom *prom, const struct br_readings *r)
 {
-    br_prom_family(prom, "bruit_service_instances", "Instances in the cluster, by service and health.");
+    const struct br_catalog *catalog = br_agent_catalog(r->agent);
     for (size_t i = 0; i < catalog->service_count; i++) {
         const struct br_catalog_service *service = catalog->services[i];
         uint64_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
@@ -63,54 +59,85 @@ static void write_service_metrics(struct br_prom *prom, const struct br_catalog 
     }
 }
 
-static void write_rpc_metrics(struct br_prom *prom, const struct br_rpc *server)
+static void write_agent_info(struct br_prom *prom, const struct br_readings *r)
 {
-    struct br_rpc_stats rpc;
-    br_rpc_stats_get(server, &rpc);
-    br_prom_single(prom, "bruit_rpc_clients", rpc.clients, "Connected RPC clients.");
-    br_prom_single(prom, "bruit_rpc_connections_total", rpc.accepted, "Accepted RPC connections.");
-    br_prom_single(prom, "bruit_rpc_commands_total", rpc.commands, "RPC commands.");
-    br_prom_single(prom, "bruit_rpc_records_dropped_total", rpc.records_dropped,
-                   "Records that slow clients lost.");
+    br_prom_label(prom, "node", br_agent_self(r->agent).name);
+    br_prom_sample(prom, "version", BRUIT_VERSION, 1);
 }
 
-static void write_http_metrics(struct br_prom *prom, struct br_http_stats http)
+static void write_members_by_status(struct br_prom *prom, const struct br_readings *r)
 {
-    br_prom_single(prom, "bruit_http_connections", http.connections, "Open HTTP connections.");
-    br_prom_single(prom, "bruit_http_waiting_requests", http.waiting + http.streams,
-                   "Blocking queries and streams.");
-    br_prom_single(prom, "bruit_http_requests_total", http.requests, "HTTP requests.");
-    br_prom_single(prom, "bruit_http_refused_total", http.refused, "HTTP requests that reached no handler.");
+    const struct bruit_engine *engine = r->agent->engine;
+    uint64_t counts[BRUIT_STATUS_FAILED + 1] = {0}, suspects = 0;
+    struct bruit_status_member entry;
+    struct bruit_member member;
+    for (size_t at = 0; bruit_status_next(engine, &at, &entry);)
+        counts[entry.status]++;
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        suspects += bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT &&
+                    bruit_status_find(engine, member.name, &entry) == 0 && entry.status == BRUIT_STATUS_ALIVE;
+    BR_ASSERT(suspects <= counts[BRUIT_STATUS_ALIVE]);
+    counts[BRUIT_STATUS_ALIVE] -= suspects;
+    br_prom_sample(prom, "state", "suspect", suspects);
+    for (enum bruit_status status = BRUIT_STATUS_ALIVE; status <= BRUIT_STATUS_FAILED; status++)
+        br_prom_sample(prom, "state", bruit_status_text(status), counts[status]);
 }
 
-static void write_dns_metrics(struct br_prom *prom, const struct br_dns_stats *dns)
+static void write_members_by_state(struct br_prom *prom, const struct br_readings *r)
 {
-    br_prom_single(prom, "bruit_dns_queries_total", dns->queries, "DNS queries.");
-    br_prom_family(prom, "bruit_dns_problems_total",
-                   "DNS queries and connections that were not fully served.");
-    br_prom_sample(prom, "reason", "malformed", dns->malformed);
-    br_prom_sample(prom, "reason", "truncated", dns->truncated);
-    br_prom_sample(prom, "reason", "recursion", dns->failed_recursions);
-    br_prom_sample(prom, "reason", "evicted", dns->evicted_connections);
+    static const char states[][8] = {"alive", "suspect", "dead", "left"};
+    uint64_t counts[BRUIT_LEFT + 1] = {0};
+    struct bruit_member member;
+    for (bruit_node node = 0; (node = bruit_member_next(r->agent->engine, node)) != 0;)
+        if (bruit_member_get(r->agent->engine, node, &member) == 0)
+            counts[member.state]++;
+    for (enum bruit_state state = BRUIT_ALIVE; state <= BRUIT_LEFT; state++)
+        br_prom_sample(prom, "state", states[state], counts[state]);
+}
+
+/* A zero for each reason would add half as many series again. A wrong key is the one to alert on. */
+static void write_drops(struct br_prom *prom, const struct br_readings *r)
+{
+    for (enum bruit_drop drop = 0; drop < BRUIT_DROP_COUNT; drop++)
+        if (r->engine.drops[drop] > 0 || drop == BRUIT_DROP_UNDECRYPTABLE)
+            br_prom_sample(prom, "reason", bruit_drop_name(drop), r->engine.drops[drop]);
+}
+
+static void write_value(struct br_prom *prom, const char *label, const char *text, uint64_t value)
+{
+    if (label != NULL)
+        br_prom_label(prom, label, br_bytes_string(text));
+    br_prom_value(prom, (double)value);
+}
+
+static void begin_family(struct br_prom *prom, const char *name, const char *help)
+{
+    (br_prom_is_histogram(name) ? br_prom_histogram : br_prom_family)(prom, name, help);
+}
+
+/* The rows whose condition is false go to `skipped`. */
+static void write_table(struct br_prom *wanted, const struct br_readings *r, const struct br_totals *totals)
+{
+    struct br_blob unused = BR_BLOB_EMPTY;
+    struct br_prom skipped = {.out = &unused}, *prom = wanted;
+#define WHEN(condition) prom = (condition) ? wanted : &skipped;
+#define FAMILY(name, help) begin_family(prom, name, help);
+#define VALUE(label, text, value) write_value(prom, label, text, value);
+#define COUNTED(id, label, text, key) br_totals_write(totals, BR_COUNTED_##id, label, text, prom);
+#define LIST(function) function(prom, r);
+#include "agent/metrics/table.def"
+    br_blob_release(&unused);
 }
 
 static void serve_metrics(struct br_http_request *request)
 {
     const struct prometheus *state = request->state;
-    struct br_agent *agent = request->agent;
     struct br_prom prom = {.out = &request->json.out};
+    struct br_readings readings;
     BR_ASSERT(state->totals != NULL);
     request->content_type = BR_PROM_CONTENT_TYPE;
-    br_prom_family(&prom, "bruit_agent_info", "The name and version of this agent.");
-    br_prom_label(&prom, "node", br_agent_self(agent).name);
-    br_prom_sample(&prom, "version", BRUIT_VERSION, 1);
-    br_prom_write_engine(&prom, agent->engine);
-    write_service_metrics(&prom, br_agent_catalog(agent));
-    br_totals_write(state->totals, &prom);
-    write_rpc_metrics(&prom, agent->rpc);
-    write_http_metrics(&prom, br_http_stats_get(br_agent_http(agent)));
-    if (br_agent_dns_stats(agent) != NULL)
-        write_dns_metrics(&prom, br_agent_dns_stats(agent));
+    br_readings_take(&readings, request->agent);
+    write_table(&prom, &readings, state->totals);
     br_prom_write_process(&prom);
     br_prom_single(&prom, "process_start_time_seconds", state->started_ms / 1000,
                    "Start of the agent, since 1970.");

@@ -11,31 +11,9 @@
 static const double bounds_seconds[] = {0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 10, 60};
 #define BOUNDS (sizeof bounds_seconds / sizeof bounds_seconds[0])
 
-/* A row without a family continues the family above. A family in seconds is a histogram. */
-static const struct total {
-    const char *key;
-    const char *label, *text; /* a label without a text takes the name from br_totals_add() */
-    const char *family, *help;
-} table[] = {
-    {"serf.member.join", "type", "join", "bruit_member_events_total", "Changes of members."},
-    {"serf.member.left", "type", "leave", NULL, NULL},
-    {"serf.member.failed", "type", "failed", NULL, NULL},
-    {"serf.member.update", "type", "update", NULL, NULL},
-    {"serf.member.flap", NULL, NULL, "bruit_member_flaps_total", "Returns within a minute of a failure."},
-    {"serf.events", "name", NULL, "bruit_events_total", "Received user events."},
-    {"serf.queries", "name", NULL, "bruit_queries_total", "Received queries."},
-    {"serf.query_acks", "type", "ack", "bruit_query_answers_total", "Answers to this agent's queries."},
-    {"serf.query_responses", "type", "response", NULL, NULL},
-    {"latency.ack", "type", "ack", "bruit_event_latency_seconds",
-     "Time from a query to each ack and response, and from another member's write to its arrival."},
-    {"latency.response", "type", "response", NULL, NULL},
-    {"latency.kv", "type", "kv", NULL, NULL},
-    {"agent.invoke", "script", NULL, "bruit_handler_duration_seconds", "Runs of event handlers."},
-    {"serf.snapshot.appendLine", "step", "append", "bruit_snapshot_duration_seconds",
-     "Writes to the snapshot."},
-    {"serf.snapshot.compact", "step", "compact", NULL, NULL},
+struct row_label {
+    const char *label, *text;
 };
-#define ROWS (sizeof table / sizeof table[0])
 
 struct series {
     struct series *next;
@@ -46,7 +24,7 @@ struct series {
 };
 
 struct br_totals {
-    struct series *series[ROWS];
+    struct series *series[BR_COUNTED_COUNT];
 };
 
 struct br_totals *br_totals_new(void)
@@ -56,7 +34,7 @@ struct br_totals *br_totals_new(void)
 
 void br_totals_free(struct br_totals *totals)
 {
-    for (size_t row = 0; totals != NULL && row < ROWS; row++) {
+    for (size_t row = 0; totals != NULL && row < BR_COUNTED_COUNT; row++) {
         for (struct series *series = totals->series[row], *next; series != NULL; series = next) {
             next = series->next;
             free(series);
@@ -89,14 +67,12 @@ static struct series *series_of(struct series **place, struct bruit_bytes name)
     return *place;
 }
 
-void br_totals_add(struct br_totals *totals, const char *key, struct bruit_bytes name, bruit_time duration)
+void br_totals_add(struct br_totals *totals, enum br_counted row, struct bruit_bytes name,
+                   bruit_time duration)
 {
-    size_t row = 0;
+    BR_ASSERT(row < BR_COUNTED_COUNT);
     if (totals == NULL)
         return;
-    while (row < ROWS && strcmp(table[row].key, key) != 0)
-        row++;
-    BR_ASSERT(row < ROWS);
     if (br_bytes_equal(name, OTHER))
         name.size = 0;
     if (name.size > BR_TOTALS_NAME_SIZE_MAX)
@@ -111,7 +87,7 @@ void br_totals_add(struct br_totals *totals, const char *key, struct bruit_bytes
         series->buckets[i] += seconds <= bounds_seconds[i];
 }
 
-static void begin_sample(struct br_prom *prom, const struct total *row, const struct series *series,
+static void begin_sample(struct br_prom *prom, const struct row_label *row, const struct series *series,
                          const char *suffix)
 {
     struct bruit_bytes name = series->name_size > 0 ? br_bytes(series->name, series->name_size) : OTHER;
@@ -120,7 +96,7 @@ static void begin_sample(struct br_prom *prom, const struct total *row, const st
         br_prom_label(prom, row->label, row->text != NULL ? br_bytes_string(row->text) : name);
 }
 
-static void write_histogram(struct br_prom *prom, const struct total *row, const struct series *series)
+static void write_histogram(struct br_prom *prom, const struct row_label *row, const struct series *series)
 {
     for (size_t i = 0; i <= BOUNDS; i++) {
         char bound[16] = "+Inf";
@@ -133,22 +109,17 @@ static void write_histogram(struct br_prom *prom, const struct total *row, const
     br_prom_value(prom, series->seconds);
 }
 
-void br_totals_write(const struct br_totals *totals, struct br_prom *prom)
+void br_totals_write(const struct br_totals *totals, enum br_counted row, const char *label, const char *text,
+                     struct br_prom *prom)
 {
     const struct series zero = {.count = 0}; /* rate() misses an increase from an absent series */
-    bool is_histogram = false;
-    for (const struct total *row = table; row < table + ROWS; row++) {
-        const struct series *first = totals->series[row - table];
-        if (row->family != NULL) {
-            is_histogram = strstr(row->family, "_seconds") != NULL;
-            (is_histogram ? br_prom_histogram : br_prom_family)(prom, row->family, row->help);
-        }
-        for (const struct series *series = first != NULL ? first : &zero; series != NULL;
-             series = series->next) {
-            if (is_histogram)
-                write_histogram(prom, row, series);
-            begin_sample(prom, row, series, is_histogram ? "_count" : "");
-            br_prom_value(prom, (double)series->count);
-        }
+    const struct series *first = totals->series[row];
+    const struct row_label labels = {label, text};
+    bool is_histogram = br_prom_is_histogram(prom->family);
+    for (const struct series *series = first != NULL ? first : &zero; series != NULL; series = series->next) {
+        if (is_histogram)
+            write_histogram(prom, &labels, series);
+        begin_sample(prom, &labels, series, is_histogram ? "_count" : "");
+        br_prom_value(prom, (double)series->count);
     }
 }

@@ -1,16 +1,18 @@
-/*
- * Counters and histograms since the start, for Prometheus: the metrics that the engine does not count itself.
- *
- * Values come under the keys that statsd gets, and a table in totals.c gives their names for Prometheus.
- */
+/* The COUNTED rows of table.def since the start, for Prometheus: counters and histograms. */
 #ifndef BR_AGENT_METRICS_TOTALS_H
 #define BR_AGENT_METRICS_TOTALS_H
 
 #include "agent/metrics/prometheus.h"
 
-/* Names come from the network. A key keeps this many, cut to this size. Further ones count as "(other)". */
+/* Names come from the network. A row keeps this many, cut to this size. Further ones count as "(other)". */
 #define BR_TOTALS_NAMES_MAX 64
 #define BR_TOTALS_NAME_SIZE_MAX 96
+
+enum br_counted {
+#define COUNTED(id, label, text, key) BR_COUNTED_##id,
+#include "agent/metrics/table.def"
+    BR_COUNTED_COUNT
+};
 
 struct br_totals;
 
@@ -18,9 +20,12 @@ struct br_totals;
 struct br_totals *br_totals_new(void);
 void br_totals_free(struct br_totals *totals);
 
-/* Counts one occurrence; only histograms use `duration`. The key must be in the table. `totals` may be NULL. */
-void br_totals_add(struct br_totals *totals, const char *key, struct bruit_bytes name, bruit_time duration);
+/* Counts one occurrence; only histograms use `duration`. `totals` may be NULL. */
+void br_totals_add(struct br_totals *totals, enum br_counted row, struct bruit_bytes name,
+                   bruit_time duration);
 
-void br_totals_write(const struct br_totals *totals, struct br_prom *prom);
+/* Writes the samples of a row, whose family has begun. `label` and `text` are the row's. */
+void br_totals_write(const struct br_totals *totals, enum br_counted row, const char *label, const char *text,
+                     struct br_prom *prom);
 
 #endif

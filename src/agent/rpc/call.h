@@ -1,9 +1,9 @@
 /*
  * Calls: requests that stay open after their command has returned, for a later answer or for a stream of records.
  *
- * A call is in two lists, its feature's and its client's (caller.h). When a client goes or the agent stops, the server closes
- * the calls, so features need no cleanup. Sending never closes a call and never executes a command, so a feature may
- * send while it walks its list.
+ * A call is in two lists, its feature's and its client's (caller.h). When a client goes or the agent stops, its server
+ * closes the calls, so features need no cleanup. Sending never closes a call and never executes a command, so a feature
+ * may send while it walks its list.
  */
 #ifndef BR_AGENT_RPC_CALL_H
 #define BR_AGENT_RPC_CALL_H

@@ -1,0 +1,21 @@
+/* Reads the sources of metrics; see readings.h. */
+#include "agent/metrics/readings.h"
+
+#include "agent/dns/feature.h"
+#include "agent/http/feature.h"
+
+void br_readings_take(struct br_readings *out, struct br_agent *agent)
+{
+    const struct br_dns_stats *dns = br_agent_dns_stats(agent);
+    BR_ASSERT(agent->rpc != NULL);
+    *out = (struct br_readings){.agent = agent, .counters = br_engine_counters(agent->engine)};
+    bruit_stats_get(agent->engine, &out->engine);
+    br_rpc_stats_get(agent->rpc, &out->rpc);
+    out->has_coord = bruit_coord_stats(agent->engine, &out->coord) == 0;
+    out->has_kv = bruit_kv_stat(agent->engine, &out->kv) == 0;
+    out->has_dns = dns != NULL;
+    if (dns != NULL)
+        out->dns = *dns;
+    if (br_agent_http(agent) != NULL)
+        out->http = br_http_stats_get(br_agent_http(agent));
+}
