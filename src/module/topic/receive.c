@@ -34,8 +34,11 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
         take_topic_ask(t, feed, peer, have);
     else if (edge->from < have->offer)
         edge->from = have->offer;
-    if (have->declines && feed->parent == peer)
+    if (have->declines && feed->parent == peer) {
         br_topic_orphan(t, feed);
+        if (feed->partial == NULL) /* our children may well get the large message before us */
+            br_topic_dismiss(t, feed, 0);
+    }
     if (have->offer >= br_topic_offer(feed))
         br_topic_confirm(t, feed);
     br_topic_review(t, feed);

@@ -11,12 +11,12 @@
 #define SEND_ANNOUNCE_DELAY (250 * BR_TOPIC_MS)
 /*
  * Each child costs the whole message on our uplink, while each level of the tree costs only a piece. So for a large
- * message a member first takes few children, and the others find their parent further down. The limit soon ends, or
- * slow children would hold up the rest. A run of large messages keeps the tree that the first has made.
+ * message a member first takes few children, and the others find their parent further down. The limit rises by one in
+ * each step, or slow children would hold up the rest. A run of large messages keeps the tree that the first has made.
  */
 #define SEND_BULK_SIZE 262144
 #define SEND_BULK_CHILDREN 2
-#define SEND_BULK_TIME (750 * BR_TOPIC_MS)
+#define SEND_BULK_STEP (700 * BR_TOPIC_MS)
 #define SEND_BULK_RUN (2 * BR_TOPIC_SECOND)
 
 void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
@@ -49,11 +49,25 @@ void br_topic_spread(struct br_topic *t, struct br_topic_feed *feed)
 bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     unsigned busy = 0;
-    if (br_topic_now(t) >= feed->bulk_until)
+    int64_t limit = SEND_BULK_CHILDREN + (br_topic_now(t) - feed->bulk_since) / SEND_BULK_STEP;
+    if (limit > t->peer_end)
         return false;
     for (uint8_t i = 0; i < t->peer_end; i++)
         busy += feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from < feed->bulk_end;
-    return busy >= SEND_BULK_CHILDREN;
+    return busy >= limit;
+}
+
+void br_topic_dismiss(struct br_topic *t, struct br_topic_feed *feed, unsigned keep)
+{
+    unsigned children = 0;
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        struct br_topic_edge *edge = &feed->edges[i];
+        if (edge->mode != BR_TOPIC_PUSH || ++children <= keep)
+            continue;
+        edge->mode = BR_TOPIC_NEXT;
+        edge->owes_have = edge->owes_decline = true;
+        br_topic_wake(t, feed, i);
+    }
 }
 
 void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
@@ -65,16 +79,9 @@ void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint
     feed->bulk_at = now;
     if (is_in_run)
         return;
-    feed->bulk_until = now + SEND_BULK_TIME;
+    feed->bulk_since = now;
     feed->bulk_end = br_topic_position(feed->head + 1, 0);
-    for (uint8_t i = 0, children = 0; i < t->peer_end; i++) {
-        struct br_topic_edge *edge = &feed->edges[i];
-        if (edge->mode != BR_TOPIC_PUSH || edge->from >= feed->bulk_end || ++children <= SEND_BULK_CHILDREN)
-            continue;
-        edge->mode = BR_TOPIC_NEXT;
-        edge->owes_have = edge->owes_decline = true;
-        br_topic_wake(t, feed, i);
-    }
+    br_topic_dismiss(t, feed, SEND_BULK_CHILDREN);
 }
 
 /* ---- announcements ---- */

@@ -123,8 +123,8 @@ struct br_topic_feed {
     uint8_t parent;     /* index of a peer, or BR_TOPIC_NO_PARENT */
     uint8_t switches;   /* of parents, since we last reached a goal */
     int64_t bulk_at;    /* when the last large message began */
-    int64_t bulk_until; /* the number of children is limited until this time */
-    uint64_t bulk_end;  /* and while they are before this position */
+    int64_t bulk_since; /* when the limit on the number of children began */
+    uint64_t bulk_end;  /* it counts the children before this position */
     uint64_t rejected;  /* the number of a message that the program has rejected */
     uint64_t rejected_hash;
 
@@ -387,6 +387,8 @@ void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 void br_topic_spread(struct br_topic *t, struct br_topic_feed *feed);
 /* A message of `size` bytes begins behind the head. */
 void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
+/* Tells all but `keep` children to find another parent. */
+void br_topic_dismiss(struct br_topic *t, struct br_topic_feed *feed, unsigned keep);
 bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
 void br_topic_announce(struct br_topic *t);
 /* Returns what bruit_host_link_send() does. */
