@@ -55,6 +55,7 @@ enum br_sim_kind {
     BR_SIM_KEEPALIVE, /* of our own kernel: it is time to probe a watched connection */
     BR_SIM_KNOCK,     /* goes with a datagram that wants a refusal */
     BR_SIM_NO_PORT,   /* ICMP; `line` is the token of the datagram */
+    BR_SIM_WINDOW,    /* the peer's engine has read another step of the window */
 };
 
 struct br_sim_packet {
@@ -81,7 +82,10 @@ struct br_sim_line {
     uint32_t peer;
     bruit_time last_arrival; /* of what we sent: nothing may overtake it */
     bruit_time retry_at;     /* what is sent before this waits for it */
+    uint32_t unread;         /* of what we sent, as far as the peer has told us */
+    uint32_t read;           /* by our engine, since we last told the peer */
     uint8_t tries;
+    bool is_full; /* the engine waits for the window to open */
     bool is_dialler;
     bool is_watched; /* it has keepalive */
     bool is_probe_lost;

@@ -6,6 +6,9 @@
  * datagrams, but never overtakes earlier data of its connection. If a rule blocks the way, or a segment is lost, the
  * kernel tries again after 200 ms, then after 400 ms and so on, and gives up after 15 s. Later data waits behind it.
  *
+ * A connection has a window: the kernel takes no further chunk while WINDOW bytes are on their way or unread. So a
+ * paused or slow reader slows its sender. The reader's kernel opens the window in steps.
+ *
  * An engine may close a stream before all data is sent. The end then remains, without the engine's number, until its
  * last data has been sent.
  */
@@ -18,6 +21,8 @@
 
 #define RETRY_FIRST (200 * BRUIT_MILLISECOND)
 #define GIVE_UP (15 * BRUIT_SECOND)
+#define WINDOW 524288 /* Linux lets its windows grow from 64 KiB to some MiB */
+#define WINDOW_STEP (WINDOW / 4)
 #define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
 #define PROXY_DIAL (20 * BRUIT_MILLISECOND) /* until a proxy has found that nobody listens behind it */
 
@@ -213,6 +218,14 @@ static void open_line(struct br_sim_node *node, const struct bruit_stream_op *op
     }
 }
 
+/* The last chunk has left. */
+static void take_more(struct br_sim_node *node, struct br_sim_line *line)
+{
+    line->is_full = line->unread >= WINDOW;
+    if (!line->is_full)
+        br_sim_input(node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_SENT, .stream = line->stream});
+}
+
 static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *op)
 {
     struct br_sim_line *line = find_stream(node, op->stream);
@@ -220,6 +233,7 @@ static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *o
     if (packet == NULL)
         return;
     bool is_free = node->bandwidth_up == 0;
+    line->unread += packet->size;
     if (op->is_watched && !line->is_watched) {
         line->is_watched = true;
         tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, node->shard->now + KEEPALIVE);
@@ -228,8 +242,7 @@ static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *o
     line = find_stream(node, op->stream);
     if (line == NULL || line->retry_at > node->shard->now || !is_free)
         return; /* the kernel says so when it has taken it */
-    struct bruit_sim_input input = {.type = BRUIT_SIM_IN_SENT, .stream = op->stream};
-    br_sim_input(node, input);
+    take_more(node, line);
 }
 
 static void close_line(struct br_sim_node *node, const struct bruit_stream_op *op)
@@ -273,10 +286,13 @@ static void answer_for_kernel(struct br_sim_node *node, const struct br_sim_pack
                   br_time_max(effect.clog, node->shard->now + latency + effect.delay) + delay);
 }
 
-/* The kernel answers a packet of a connection that is not there with a reset, unless that was one. */
+/*
+ * The kernel answers a packet of a connection that is not there with a reset, unless that was one. A window is ignored,
+ * because a real kernel keeps a closed connection until its last bytes have arrived.
+ */
 void br_sim_stream_refuse(struct br_sim_node *node, const struct br_sim_packet *packet)
 {
-    if (packet->kind == BR_SIM_END || packet->kind == BR_SIM_SENT || packet->from == node->index)
+    if (packet->kind == BR_SIM_END || packet->kind == BR_SIM_WINDOW || packet->from == node->index)
         return;
     if (packet->kind != BR_SIM_CONNECT) {
         answer_for_kernel(node, packet, BR_SIM_END, BRUIT_ERESET, 0);
@@ -376,10 +392,14 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
         input.type = BRUIT_SIM_IN_BYTES;
         input.bytes = (struct bruit_bytes){packet->bytes, packet->size};
         br_sim_input(node, input);
+        for (line->read += packet->size; line->read >= WINDOW_STEP; line->read -= WINDOW_STEP)
+            say(node, line, BR_SIM_WINDOW, 0);
         break;
-    case BR_SIM_SENT:
-        input.type = BRUIT_SIM_IN_SENT;
-        br_sim_input(node, input);
+    case BR_SIM_SENT: take_more(node, line); break;
+    case BR_SIM_WINDOW:
+        line->unread -= WINDOW_STEP;
+        if (line->is_full)
+            take_more(node, line);
         break;
     default: end_line(node, line, packet->error); break;
     }

@@ -453,6 +453,40 @@ static void test_a_stream_waits_for_a_cut_to_heal(void **state)
     bruit_sim_free(sim);
 }
 
+static uint64_t bytes_out_of(const struct bruit_sim *sim, uint32_t node)
+{
+    struct bruit_link link;
+    assert_true(bruit_link_get(bruit_sim_engine(sim, node), 0, &link));
+    return link.bytes_out;
+}
+
+/* The link's own credit would allow 1 MiB. */
+static void test_a_paused_reader_stops_its_sender_at_the_window(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_topic_module};
+    static uint8_t payload[3u << 20];
+    struct watch watch;
+    struct bruit_sim_config config = config_of(2, &watch);
+    (void)state;
+    config.engine.modules = modules;
+    config.engine.module_count = 1;
+    struct bruit_sim *sim = world_of(&config);
+    assert_int_equal(bruit_sim_preload(sim), 0);
+    for (size_t size = 0; size <= sizeof payload; size += sizeof payload) {
+        assert_int_equal(bruit_topic_publish(bruit_sim_engine(sim, 0), bruit_text("t"),
+                                             (struct bruit_bytes){payload, size}, bruit_sim_clock(sim, 0)),
+                         0);
+        bruit_sim_kick(sim, 0);
+        bruit_sim_run(sim, 500 * MS);
+        bruit_sim_pause(sim, 1);
+    }
+    assert_in_range(bytes_out_of(sim, 0), 512u << 10, (512u + 64) << 10);
+    bruit_sim_resume(sim, 1);
+    bruit_sim_run(sim, 500 * MS);
+    assert_in_range(bytes_out_of(sim, 0), sizeof payload, sizeof payload + sizeof payload / 100);
+    bruit_sim_free(sim);
+}
+
 /* A third of the segments is lost: late, but whole. */
 static void test_a_lossy_way_delays_streams(void **state)
 {
@@ -536,6 +570,7 @@ int main(void)
         cmocka_unit_test(test_a_port_where_nobody_listens_refuses),
         cmocka_unit_test(test_behind_a_cut_nobody_answers),
         cmocka_unit_test(test_a_stream_waits_for_a_cut_to_heal),
+        cmocka_unit_test(test_a_paused_reader_stops_its_sender_at_the_window),
         cmocka_unit_test(test_a_lossy_way_delays_streams),
         cmocka_unit_test(test_a_death_resets_connections),
         cmocka_unit_test(test_a_death_refuses_what_waits),
