@@ -23,6 +23,7 @@ extern const struct br_tool_command br_tool_spread;
 extern const struct br_tool_command br_tool_detect;
 extern const struct br_tool_command br_tool_tune;
 extern const struct br_tool_command br_tool_aggregate;
+extern const struct br_tool_command br_tool_topic;
 extern const struct br_tool_command br_tool_watch;
 extern const struct br_tool_command br_tool_run;
 extern const struct br_tool_command br_tool_replay;

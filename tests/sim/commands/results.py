@@ -81,6 +81,7 @@ class Data(unittest.TestCase):
                                ("spread --topology torus", "choose from"), ("spread --hunt 2", "--connection-limit"),
                                ("spread --topology ring --degree 3", "even"), ("spread --rounds 5k", "1 to 2000"),
                                ("spread --engine --topology ring", "plain model"), ("detect --slow 3", "--lifeguard"),
+                               ("topic --size 9M", "8388608"), ("topic --publishers 300", "--nodes"),
                                ("detect --nodes 10,2", "3 to 10000"), ("detect --lifeguard --delay 5", "500ms,16s")):
             done = simulate(line)
             self.assertEqual((done.returncode, done.stdout), (1, ""), line)
@@ -111,6 +112,28 @@ class Theory(unittest.TestCase):
         swim, lifeguard = report_of(line)["tables"]["lifeguard"]
         self.assertGreater(swim["false_positives"], 50)
         self.assertLess(lifeguard["percent_of_swim"], 2)
+
+
+class Topics(unittest.TestCase):
+    def rows_of(self, line):
+        rows = {row["message"]: row for row in report_of("topic " + line)["tables"]["summary"]}
+        self.assertEqual([row["missing"] for row in rows.values()], [0] * len(rows))
+        return rows
+
+    def test_a_settled_tree_takes_one_link_for_each_level_and_goes_round_a_stopped_member(self):
+        rows = self.rows_of("--nodes 60 --latency 2ms --stop")
+        self.assertAlmostEqual(rows["later"]["median"], 2 * rows["later"]["depth"], delta=0.01)
+        self.assertEqual(rows["later"]["duplicates"], 0)
+        self.assertTrue(250 < rows["parent stopped"]["median"] < 1000, rows)
+
+    def test_regions_are_reached_almost_as_fast_as_by_direct_links(self):
+        later = self.rows_of("--nodes 76 --regions --publishers 4 --messages 1")["later"]
+        self.assertTrue(100 < later["direct"] <= later["p99"] < 202, later)
+
+    def test_a_large_message_thins_out_the_tree_of_small_ones(self):
+        later = self.rows_of("--nodes 40 --first-size 200 --size 1048576 --uplink 10M --messages 1")["later"]
+        self.assertTrue(839 < later["median"] < 3500, later)
+        self.assertLess(later["bytes"], 1.1)
 
 
 class LongRuns(unittest.TestCase):
