@@ -165,7 +165,7 @@ static void tick_sync(struct bruit_engine *engine)
     }
 }
 
-/* A successor of an older release has joined since the sync was planned, and may have missed joins: it gets all. */
+/* A successor of an older release understands no sums, and gets all members. */
 static void tick_partial(struct bruit_engine *engine)
 {
     uint32_t slot, sum_count;

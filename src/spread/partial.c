@@ -70,13 +70,20 @@ uint32_t br_partial_tick(struct br_partial *partial, uint32_t *sum_count)
         if (br_pick(&core->view, &partial->rng, 1, is_random_partner, core, &slot) == 1)
             return slot;
     }
+    /* An older member passes nothing on, so the one behind it is ours too. */
+    slot = br_successors_find(partial->successors)[partial->older_served];
+    if (slot != 0 && !br_release_is_current(core, slot) && partial->older_served < BR_PARTIAL_OLDER_MAX) {
+        partial->older_served++;
+        return slot;
+    }
+    partial->older_served = 0;
     /* The sums keep to the budget. The members that differ are news, which gossip would have carried more often. */
     uint64_t cost = 2 * (uint64_t)*sum_count * BR_SUM_SIZE;
     partial->rest_until = br_time_add(core->now, cost * BRUIT_SECOND / core->config.early_sync_budget);
     partial->due_at = partial->latest = BRUIT_NEVER;
     partial->late_joins = 0;
     partial->expects_gaps = false;
-    return br_successors_first(partial->successors);
+    return slot;
 }
 
 /* ---- sums ---- */

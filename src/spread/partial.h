@@ -1,7 +1,7 @@
 /*
  * Partial syncs: push/pulls that carry only the members on which two views differ
  * (docs/internals/decisions/0042-forming.md). They take the place of early syncs (sync.h) after the joins of new
- * members, in a large cluster of members that all understand them.
+ * members, in a large cluster of members that nearly all understand them.
  *
  * The members are spread over buckets by their identity, and a bucket's *sum* is a hash of its live members and their
  * incarnations. Each message has the sums of its sender, and the members of the buckets whose sums differ from the last
@@ -25,6 +25,8 @@
 
 /* In a smaller cluster a full sync takes a packet or two. */
 #define BR_PARTIAL_MEMBERS_MIN 32
+/* Older members get full syncs from their predecessor on the ring, which must know a current successor behind them. */
+#define BR_PARTIAL_OLDER_MAX (BR_SUCCESSORS_MAX - 1)
 /* In units of early_sync_delay: 10 s in a LAN. While joins go on, views differ by those that are under way. */
 #define BR_PARTIAL_PATIENCE 40
 
@@ -39,6 +41,7 @@ struct br_partial {
     bruit_time latest; /* the bound of `due_at` */
     bruit_time rest_until;
     uint32_t late_joins; /* learnt from syncs since our last one */
+    uint8_t older_served; /* successors that have had their sync of this turn */
     bool owes_random;
     bool expects_gaps; /* so the buckets are small */
 };

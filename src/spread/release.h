@@ -9,10 +9,10 @@ static inline bool br_release_is_current(const struct br_core *core, uint32_t sl
     return br_core_life(core, slot) != 0;
 }
 
-/* Does that hold for us and all live members? */
-static inline bool br_release_are_all_current(const struct br_core *core)
+/* Does that hold for us, and for all live members but `older_max`? */
+static inline bool br_release_are_current(const struct br_core *core, uint32_t older_max)
 {
-    return core->life != 0 && core->view.life_count + 1 >= br_view_live_count(&core->view);
+    return core->life != 0 && core->view.life_count + 1 + older_max >= br_view_live_count(&core->view);
 }
 
 static inline bool br_release_of_alive_is_current(const struct br_alive *alive)

@@ -16,14 +16,14 @@
 
 struct cluster {
     struct bruit_sim *sim;
-    uint32_t old_from; /* from this node on, every eighth is of an older release */
+    uint32_t old_from, old_until; /* between these nodes, every eighth is of an older release */
 };
 
 static struct cluster cluster;
 
 static bool is_old(uint32_t node)
 {
-    return node >= cluster.old_from && node % 8 == 7;
+    return node >= cluster.old_from && node < cluster.old_until && node % 8 == 7;
 }
 
 static int configure(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_config *engine)
@@ -44,7 +44,7 @@ static void begin(uint32_t old_from)
 {
     struct bruit_sim_config config;
     char why[200] = "";
-    cluster = (struct cluster){.old_from = old_from};
+    cluster = (struct cluster){.old_from = old_from, .old_until = NODES};
     bruit_sim_config_default(&config);
     config.nodes = NODES;
     config.seed = 1;
@@ -132,6 +132,17 @@ static void test_older_members_hear_of_every_join(void **state)
     expect_one_view(10 * S);
 }
 
+static void test_a_few_older_members_leave_the_savings(void **state)
+{
+    (void)state;
+    begin(0);
+    cluster.old_until = 16;
+    start(0, NODES - 1, 50 * MS);
+    expect_one_view(3 * S);
+    bruit_sim_run(cluster.sim, 5 * S);
+    assert_in_range(bytes_each(), 0, 700 * NODES);
+}
+
 static void test_one_join_merges_two_large_clusters(void **state)
 {
     uint32_t target = 3, request;
@@ -151,6 +162,7 @@ int main(void)
         cmocka_unit_test_teardown(test_all_start_at_once, end),
         cmocka_unit_test_teardown(test_syncs_alone_spread_the_joins_if_gossip_loses_all, end),
         cmocka_unit_test_teardown(test_older_members_hear_of_every_join, end),
+        cmocka_unit_test_teardown(test_a_few_older_members_leave_the_savings, end),
         cmocka_unit_test_teardown(test_one_join_merges_two_large_clusters, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
