@@ -9,7 +9,7 @@ import struct
 import threading
 
 from harness import SECONDS, same
-from support import PATIENCE
+from support import PATIENCE, inside
 
 TYPES = {"A": 1, "NS": 2, "CNAME": 5, "SOA": 6, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "SRV": 33, "OPT": 41,
          "AXFR": 252, "ANY": 255}
@@ -101,7 +101,8 @@ def exchange(address, query, tcp=False):
 
 
 def resolve(node, name, kind="A", tcp=False, **options):
-    return exchange(node.dns_address, make_query(name, kind, **options), tcp)
+    with inside(node.namespace):
+        return exchange(node.dns_address, make_query(name, kind, **options), tcp)
 
 
 class Recursor:

@@ -83,8 +83,8 @@ class Node:
     A path without a leading slash is below /v1/. A body that is a dict is sent as JSON.
     """
 
-    def __init__(self, lab, name="alpha", flags=(), dns=False, config=None, **options):
-        address = options.get("address") or lab.block.address(len(lab.agents))
+    def __init__(self, lab, name="alpha", flags=(), dns=False, config=None, client_address=None, **options):
+        address = client_address or options.get("address") or lab.block.address(len(lab.agents))
         self.http_address, self.dns_address = (address, HTTP_PORT), (address, DNS_PORT)
         self.url = "http://%s:%d" % self.http_address
         flags = ["-profile=local", "-http-addr=%s:%d" % self.http_address, *flags]

@@ -263,3 +263,13 @@ def test_names_above_services_aliases_and_both_families(lab):
     same((lost.rcode, lost.answers[0].ttl), ("NXDOMAIN", 0))
     node.dns_address, node.http_address = (second, 8600), (second, 8500)
     same((resolve(node, WEB).data, node.instances("web")), (["127.64.0.1"], ["web"]))
+
+
+@discovery()
+def test_record_limits_make_a_sample_of_a_large_service(lab):
+    services = [{"name": "web", "id": "web-%d" % i, "address": "127.60.2.%d" % i, "port": 80} for i in range(1, 9)]
+    limits = {"a_record_limit": 2, "srv_record_limit": 3}
+    node = Node(lab, dns=True, config={"services": services, "dns_config": limits})
+    becomes(lambda: len(node.instances("web")), 8)
+    replies = [resolve(node, "web.service.consul", kind, tcp=True) for kind in ("A", "SRV")]
+    same([(len(reply.answers), "tc" in reply.flags) for reply in replies], [(2, False), (3, False)])

@@ -142,7 +142,7 @@ static int check_discovery(const struct br_options *options, char *why)
 {
     const char *domains[] = {options->domain, options->alt_domain};
     const int64_t *numbers[] = {&options->dns_a_record_limit, &options->dns_udp_answer_limit,
-                                &options->dns_soa_min_ttl};
+                                &options->dns_soa_min_ttl, &options->dns_srv_record_limit};
     if (!is_dns_name(options->datacenter) || strchr(options->datacenter, '.') != NULL)
         return REFUSE(options->datacenter, BRUIT_EINVAL,
                       "Invalid datacenter '%.100s': write at most 63 letters, digits, dashes and underscores",
@@ -152,7 +152,7 @@ static int check_discovery(const struct br_options *options, char *why)
             return REFUSE(domains[i], BRUIT_EINVAL,
                           "Invalid domain '%.130s': write a name of at most 128 bytes, such as consul",
                           domains[i]);
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         if (*numbers[i] < 0 || *numbers[i] > INT32_MAX)
             return REFUSE(numbers[i], BRUIT_EINVAL, "Invalid number for DNS: write 0 to %d", INT32_MAX);
     for (size_t i = 0; i < options->dns_service_ttl.count; i++) {

@@ -46,7 +46,7 @@ struct br_options {
     int64_t packet_size;
     int64_t protocol, retry_max, query_response_size_limit, query_size_limit, user_event_size_limit;
     bruit_time retry_interval, broadcast_timeout, reconnect_interval, reconnect_timeout, tombstone_timeout,
-        handler_timeout;
+        handler_timeout, cut_off_timeout;
     bool disable_compression, rejoin, replay, leave_on_terminate, skip_leave_on_interrupt, syslog,
         disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once;
     bool has_datacenter; /* it was given, and is not the default */
@@ -55,7 +55,7 @@ struct br_options {
     const char *http_addr, *http_token_file, *dns_addr, *datacenter, *domain, *alt_domain;
     struct br_values http_allow_hosts, recursors;
     struct br_values node_meta, dns_service_ttl; /* name=value */
-    int64_t dns_a_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
+    int64_t dns_a_record_limit, dns_srv_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
     const char *service_grace; /* a duration, or NULL */
     bruit_time watch_window, coalesce_period;
     bruit_time dns_node_ttl, dns_recursor_timeout, check_update_interval, check_deregister_interval_min;

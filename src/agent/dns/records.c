@@ -338,7 +338,9 @@ static bool make_target(const struct br_dns_reply *reply, const struct br_catalo
 /* RFC 2782 forbids pointers in the target, and some clients refuse them. */
 static void add_srv_records(struct br_dns_reply *reply, struct selection *selection)
 {
-    while (selection->count > 0 && !reply->is_truncated) {
+    uint32_t limit = reply->request->zone->srv_record_limit;
+    uint32_t end = limit > 0 ? reply->counts[reply->section] + limit : UINT32_MAX;
+    while (selection->count > 0 && !reply->is_truncated && reply->counts[reply->section] < end) {
         const struct br_catalog_instance *instance = take_instance(reply, selection);
         const struct bruit_service *service = &instance->service;
         uint8_t data[SRV_TARGET_OFFSET + BR_DNS_NAME_MAX];

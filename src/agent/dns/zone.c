@@ -112,6 +112,7 @@ int br_dns_zone_init(struct br_dns_zone *zone, const struct br_options *options,
         .node_ttl_s = clamped((int64_t)(options->dns_node_ttl / BRUIT_SECOND)),
         .negative_ttl_s = clamped(options->dns_soa_min_ttl),
         .a_record_limit = clamped(options->dns_a_record_limit),
+        .srv_record_limit = clamped(options->dns_srv_record_limit),
         .udp_answer_limit = clamped(options->dns_udp_answer_limit),
         .recursor_timeout_ms = timeout_ms > 0 ? timeout_ms : DEFAULT_RECURSOR_TIMEOUT_MS,
     };

@@ -126,6 +126,7 @@ static int configure_status(struct br_agent *agent)
     bruit_status_options_default(&status);
     status.broadcast_timeout = agent->options.broadcast_timeout;
     status.reconnect_interval = agent->options.reconnect_interval;
+    status.cut_off_timeout = agent->options.cut_off_timeout;
     status.reconnect_timeout = agent->options.reconnect_timeout;
     status.tombstone_timeout = agent->options.tombstone_timeout;
     (void)bruit_status_configure(agent->engine, &status); /* the options have been checked */

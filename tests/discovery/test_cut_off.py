@@ -1,0 +1,130 @@
+"""What HTTP and DNS answer while an agent is cut off, and while the agent of a running service has crashed."""
+from typing import Any
+
+from dns_client import resolve
+from harness import Node, becomes, discovery, folder, same
+from support import Network, until
+
+PASSING = "health/service/db?passing"
+
+
+def contact(node: Node, path: str) -> tuple[int, str, bool]:
+    """The status, KnownLeader, and whether LastContact is above 0."""
+    answer = node.get(path)
+    return answer.status, answer.headers["X-Consul-KnownLeader"], int(answer.headers["X-Consul-LastContact"]) > 0
+
+
+def cut_one_from_two(lab: Any, watch: str, **config: str) -> tuple[Network, Node, list[Node]]:
+    """The two offer "db", and all three "web". Returns when the one knows that it is cut off."""
+    network = Network()
+    nodes: list[Node] = []
+    for name, side in (("alpha", 1), ("beta", 2), ("gamma", 2)):
+        nodes.append(Node(lab, name, ["-watch=" + watch], dns=True, config={"reconnect_interval": "1s", **config},
+                          address=network.add_address(side, 1 + len(nodes)), namespace=network.sides[side - 1],
+                          client_address=f"127.0.0.{1 + len(nodes)}", join=nodes[0] if nodes else None))
+    node, *others = nodes
+    for each in nodes:
+        each.register("web")
+    for each in others:
+        each.register("db")
+    lab.agree()
+    becomes(lambda: (len(node.instances("db?passing")), len(node.instances("web?passing"))), (2, 3))
+    same(contact(node, PASSING), (200, "true", False))
+    network.cut()
+    becomes(lambda: node.read("bruit/ready"), {"CutOff": True, "Synced": True})
+    return network, node, others
+
+
+def check_answers_during_the_cut(node: Node, others: list[Node]) -> None:
+    node.get(PASSING).expect(500, "cut off from all healthy instances of db")
+    node.get("health/state/passing").expect(500, "cut off")
+    same([resolve(node, "db.service.consul", kind).rcode for kind in ("A", "SRV")], ["SERVFAIL"] * 2)
+    same(len(node.instances("db?passing&stale")), 2)
+    same(contact(node, PASSING + "&stale"), (200, "false", True))
+
+    same([row["Node"]["Node"] for row in node.read("health/service/web?passing")], ["alpha"])
+    same(resolve(node, "web.service.consul").data, [node.address])
+    same((node.instances("none?passing"), resolve(node, "none.service.consul").rcode), ([], "NXDOMAIN"))
+    node.put("kv/written", "while cut off")
+
+    becomes(lambda: sorted(row["Node"]["Node"] for row in others[0].read("health/service/web?passing")),
+            ["beta", "gamma"])
+    same(contact(others[0], PASSING), (200, "true", False))
+
+
+def check_that_db_is_gone(node: Node) -> None:
+    becomes(lambda: node.get(PASSING).text.strip(), "[]")
+    same(contact(node, PASSING), (200, "true", False))
+    same((resolve(node, "db.service.consul").rcode, node.read("bruit/ready")["CutOff"]), ("NXDOMAIN", False))
+
+
+WATCHES = {watch: {"watch": watch} for watch in ("on", "off")}
+
+
+@discovery(WATCHES, long=["off"])
+def test_reads_fail_only_for_services_that_the_cut_hides(lab: Any, watch: str) -> None:
+    _, node, others = cut_one_from_two(lab, watch)
+    check_answers_during_the_cut(node, others)
+
+
+@discovery(WATCHES, long=True)
+def test_a_cut_ends_by_healing(lab: Any, watch: str) -> None:
+    network, node, others = cut_one_from_two(lab, watch)
+    node.put("kv/written", "while cut off")
+    becomes(lambda: [node.members()[each.name].status for each in others], ["failed"] * 2)
+    network.heal()
+
+    def is_whole() -> bool:
+        answer = node.get(PASSING)
+        same(answer.status == 200 and answer.json == [], False)
+        return answer.status == 200 and len(answer.json) == 2 and answer.headers["X-Consul-KnownLeader"] == "true"
+    until(is_whole, 60, "both instances and a leader")
+    same(sorted(resolve(node, "db.service.consul").data), [each.address for each in others])
+    becomes(lambda: others[0].get("kv/written?raw").text, "while cut off")
+
+
+@discovery(WATCHES, long=True)
+def test_a_cut_ends_by_force_leave(lab: Any, watch: str) -> None:
+    _, node, others = cut_one_from_two(lab, watch)
+    becomes(lambda: [node.members()[each.name].status for each in others], ["failed"] * 2)
+    for each in others:
+        same(lab.command("ours", "force-leave", "-rpc-addr=" + node.rpc_text, each.name,
+                         namespace=node.namespace)[0], 0)
+    check_that_db_is_gone(node)
+
+
+@discovery(WATCHES, long=True)
+def test_a_cut_ends_after_its_timeout(lab: Any, watch: str) -> None:
+    _, node, _ = cut_one_from_two(lab, watch, cut_off_timeout="15s")
+    check_that_db_is_gone(node)
+    same([member.status for member in node.members().values() if member.name != node.name], ["failed"] * 2)
+
+
+def crash_the_agent_of_db(lab: Any, grace: str) -> tuple[Node, Node]:
+    node = Node(lab, flags=["-watch=on", "-service-grace=" + grace], dns=True)
+    other = Node(lab, "beta", ["-watch=on", "-data-dir=" + folder(lab)], join=node)
+    other.register("db")
+    becomes(lambda: node.instances("db?passing"), ["db"])
+    other.kill()
+    becomes(lambda: node.members()["beta"].status, "failed")
+    return node, other
+
+
+@discovery()
+def test_services_outlast_a_crashed_agent_for_the_grace(lab: Any) -> None:
+    node, other = crash_the_agent_of_db(lab, "1h")
+    same((node.instances("db?passing"), resolve(node, "db.service.consul").data), (["db"], [other.address]))
+    same(contact(node, PASSING), (200, "true", False))
+    other.start(join=node)
+
+    def is_back() -> bool:
+        same(node.instances("db?passing"), ["db"])
+        return bool(node.members()["beta"].status == "alive" and other.get("bruit/ready").status == 200)
+    until(is_back, 30, "the new agent")
+
+
+@discovery({grace: {"grace": grace} for grace in ("0s", "1s")})
+def test_services_of_a_crashed_agent_are_critical_after_the_grace(lab: Any, grace: str) -> None:
+    node, _ = crash_the_agent_of_db(lab, grace)
+    becomes(lambda: node.instances("db?passing"), [])
+    same((node.instances("db"), resolve(node, "db.service.consul").rcode), (["db"], "NXDOMAIN"))
