@@ -53,18 +53,12 @@ static int encode_tags(struct setup *setup)
     return 0;
 }
 
-/* Where the agent differs from the LAN profile. */
-static void set_agent_defaults(struct bruit_config *config)
-{
-    config->dead_reclaim = 3 * BRUIT_SECOND;
-}
-
 static int complete_config(struct setup *setup)
 {
     struct bruit_config *config = &setup->config;
     size_t size = sizeof setup->host_name;
     if (setup->options.config == NULL)
-        set_agent_defaults(config);
+        config->watch = BRUIT_WATCH_ON;
     if (setup->options.name != NULL)
         config->name = bruit_text(setup->options.name);
     else if (config->name.size == 0 && uv_os_gethostname(setup->host_name, &size) == 0)
