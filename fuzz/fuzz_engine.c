@@ -392,7 +392,7 @@ static void act_claim(struct world *w, struct br_reader *in)
         if (kind % 3 == 1)
             br_suspect_encode(&writer, &(struct br_suspect){incarnation, node, from, 0});
         else
-            br_dead_encode(&writer, &(struct br_dead){incarnation, node, from, 0});
+            br_dead_encode(&writer, &(struct br_dead){incarnation, node, from, 0, 0});
     }
     send_packet(w, &writer);
 }

@@ -135,6 +135,7 @@ static const struct br_mp_field dead_fields[] = {
     BR_MP_FIELD(struct br_dead, cause, "Cause", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_dead, from, "From", BR_MP_TEXT, 2, false),
     BR_MP_FIELD(struct br_dead, incarnation, "Incarnation", BR_MP_U32, 0, false),
+    BR_MP_FIELD(struct br_dead, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_dead, node, "Node", BR_MP_TEXT, 1, false),
 };
 

@@ -103,6 +103,7 @@ struct br_dead {
     struct bruit_bytes node;
     struct bruit_bytes from;
     uint8_t cause;
+    uint32_t life; /* with a cause from an examination: the life that was examined */
 };
 
 /*

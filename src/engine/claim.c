@@ -570,6 +570,17 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
     br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
 }
 
+/* The verdict may be about an earlier process, or come from the other side of a partition. */
+static bool is_doubtful(const struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
+{
+    const struct br_view *view = &engine->core.view;
+    uint32_t known = br_life_number(view->life[slot]), examined = br_life_number(dead->life);
+    if (known != 0 && examined != 0 && known != examined && dead->incarnation <= view->incarnation[slot])
+        return true;
+    return br_cause_kind(dead->cause) == BRUIT_CAUSE_UNREACHABLE &&
+           br_watch_vouches_for(&engine->watch, slot);
+}
+
 int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
 {
     struct br_dead dead = *claim;
@@ -578,8 +589,7 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         return 0;
     dead.cause = br_cause_on_wire(dead.cause);
     enum bruit_state state = br_bytes_equal(dead.node, dead.from) ? BRUIT_LEFT : BRUIT_DEAD;
-    if (br_cause_kind(dead.cause) == BRUIT_CAUSE_UNREACHABLE && state == BRUIT_DEAD &&
-        !is_self(engine, slot) && br_watch_vouches_for(&engine->watch, slot))
+    if (state == BRUIT_DEAD && !is_self(engine, slot) && is_doubtful(engine, slot, &dead))
         return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);

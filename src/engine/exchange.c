@@ -95,7 +95,9 @@ static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_ent
     switch (entry->state) {
     case BR_ENTRY_ALIVE: return br_claim_alive_of(engine, slot, &entry->alive);
     case BR_ENTRY_LEFT:
-        return br_claim_dead(engine, &(struct br_dead){incarnation, entry->alive.node, entry->alive.node, 0});
+        return br_claim_dead(engine, &(struct br_dead){.incarnation = incarnation,
+                                                       .node = entry->alive.node,
+                                                       .from = entry->alive.node});
     case BR_ENTRY_DEAD:
     case BR_ENTRY_SUSPECT:
         return br_claim_suspect(engine, &(struct br_suspect){incarnation, entry->alive.node, self, 0});

@@ -90,6 +90,12 @@ static inline uint8_t br_core_cause(const struct br_core *core, uint32_t slot)
     return br_core_watches(core) ? br_cause_on_wire(core->view.cause[slot]) : 0;
 }
 
+/* The life that a verdict about this member names; 0 unless the verdict comes from an examination. */
+static inline uint32_t br_core_examined_life(const struct br_core *core, uint32_t slot)
+{
+    return br_cause_is_examined(br_core_cause(core, slot)) ? core->view.life[slot] : 0;
+}
+
 static inline bool br_core_watches(const struct br_core *core)
 {
     return br_life_number(core->life) != 0;

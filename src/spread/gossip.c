@@ -426,7 +426,7 @@ static int put_accusation(struct br_gossip *g, enum br_rumour_kind kind, uint32_
     br_roster_name_hold(roster, name);
     size_t size = accusation_size(br_roster_name_text(roster, name).size, from.size, incarnation);
     if (br_core_watches(g->core))
-        size += BR_CAUSE_SIZE;
+        size += BR_CAUSE_SIZE + (kind == BR_RUMOUR_DEAD ? (size_t)BR_LIFE_SIZE : 0);
     return put_held(g, &news, size, false, 0, now);
 }
 
@@ -649,7 +649,8 @@ static void write_rumour(struct br_writer *w, const struct br_gossip *g, const s
         br_dead_encode(w, &(struct br_dead){.incarnation = rumour->incarnation,
                                             .node = br_roster_name_text(roster, rumour->name),
                                             .from = from,
-                                            .cause = br_core_cause(g->core, slot)});
+                                            .cause = br_core_cause(g->core, slot),
+                                            .life = br_core_examined_life(g->core, slot)});
         break;
     case BR_RUMOUR_FREE: BR_ASSERT(false);
     }

@@ -108,7 +108,7 @@ void peer_suspect(struct peer *p, const char *node, uint32_t incarnation, const 
 void peer_dead(struct peer *p, const char *node, uint32_t incarnation, const char *from)
 {
     struct br_writer w = begin(p);
-    br_dead_encode(&w, &(struct br_dead){incarnation, world_bytes(node), world_bytes(from), 0});
+    br_dead_encode(&w, &(struct br_dead){incarnation, world_bytes(node), world_bytes(from), 0, 0});
     end(p, &w);
 }
 

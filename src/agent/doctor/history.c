@@ -56,7 +56,7 @@ static void note_causes(struct br_diagnosis *diagnosis, struct br_replies failur
         struct br_doctor_peer *peer = br_diagnosis_find_peer(diagnosis, br_reply_text(failure, "Name"));
         struct bruit_bytes cause = br_reply_text(failure, "Cause"),
                            evidence = br_reply_text(failure, "Evidence");
-        if (peer != NULL && cause.size > 0)
+        if (peer != NULL && cause.size > 0 && !br_reply_is(failure, "Cause", "silent"))
             (void)snprintf(peer->cause, sizeof peer->cause, "; %.*s: %.*s", BR_PRINT_BYTES(cause),
                            BR_PRINT_BYTES(evidence));
     }

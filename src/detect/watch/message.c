@@ -60,6 +60,7 @@ bool br_verdict_read(struct br_reader *r, struct br_dead *out)
     if (br_reader_left(r) == 0)
         return false;
     out->incarnation = br_read_u32(r);
+    out->life = br_read_u32(r);
     out->cause = br_read_u8(r);
     out->node = read_note_name(r);
     out->from = read_note_name(r);
@@ -69,6 +70,7 @@ bool br_verdict_read(struct br_reader *r, struct br_dead *out)
 void br_verdict_write(struct br_writer *w, const struct br_dead *verdict)
 {
     br_write_u32(w, verdict->incarnation);
+    br_write_u32(w, verdict->life);
     br_write_u8(w, verdict->cause);
     write_note_name(w, verdict->node);
     write_note_name(w, verdict->from);

@@ -6,7 +6,7 @@
  *     ASK       flag:u8  subject:name                    the flag: the subject has refused our connection
  *     REPORT    finding:u8  subject:name  silence:u32    in milliseconds; `number` is that of the ask
  *     CALL      flag:u8                                  the flag: the sender is in a minority so far
- *     VERDICTS  (incarnation:u32  cause:u8  subject:name  accuser:name)*
+ *     VERDICTS  (incarnation:u32  life:u32  cause:u8  subject:name  accuser:name)*
  *     RECEIPT                                            `number` is that of the verdicts
  *
  * A name is its size in one byte, and its bytes. A reader ignores further bytes, and kinds that it does not know.

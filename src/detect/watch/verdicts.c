@@ -163,7 +163,8 @@ void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *wri
         br_verdict_write(writer, &(struct br_dead){.incarnation = v->incarnation,
                                                    .node = br_core_name(core, slot),
                                                    .from = br_roster_name_text(core->roster, v->accuser),
-                                                   .cause = br_core_cause(core, slot)});
+                                                   .cause = br_core_cause(core, slot),
+                                                   .life = br_core_examined_life(core, slot)});
         if (writer->failed || br_writer_size(writer) - start > room) {
             br_writer_rewind(writer, size);
             break;
