@@ -1,3 +1,5 @@
+//go:build ignore
+
 // Prints regular expressions with the verdict of Go's regexp, for comparison with src/base/pattern.c:
 //
 //    go run tools/patterns.go | build/dev/tests/base/test-base-pattern --compare

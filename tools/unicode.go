@@ -1,3 +1,5 @@
+//go:build ignore
+
 // Writes src/base/unicode_data.h: categories, scripts and case folding, as Go's regexp knows them.
 //
 //    go run tools/unicode.go > src/base/unicode_data.h

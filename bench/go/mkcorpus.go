@@ -1,3 +1,5 @@
+//go:build ignore
+
 // Writes a corpus of memberlist packets for flood.c: repeated length (16 bits, big-endian), a byte that says whether a
 // reply is expected, payload. Encoded by the libraries that memberlist itself uses, so that no receiver is fed packets
 // of its own making.

@@ -1,3 +1,5 @@
+//go:build ignore
+
 // One memberlist node, as the receiver of a flood and as one side of a state exchange: what sim/world/node.c is for bruit.
 //
 //	mlnode -name NAME -addr IP [-key HEX] [-compress=false] [-gossip 0 -rmult 0]

@@ -1,3 +1,5 @@
+//go:build ignore
+
 // A program on plain memberlist with its defaults. It prints its address, and the coming and going of one other member.
 // It sends two user messages of that member back.
 package main

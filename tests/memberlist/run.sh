@@ -15,7 +15,7 @@ cd "$work"
 cp "$here/member.go" .
 go mod init member
 go get github.com/hashicorp/memberlist@$version
-CGO_ENABLED=0 go build -o go-member
+CGO_ENABLED=0 go build -o go-member member.go
 cc -Wall -Wextra -Werror -I"$here/../../include" "$here/member.c" "$build/libbruit-uv.a" "$build/libbruit.a" -luv \
     -o c-member
 

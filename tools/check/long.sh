@@ -99,7 +99,7 @@ long_steps() {
     step "plain memberlist" sh tests/memberlist/run.sh build/release
     step "newest libcurl and libmicrohttpd" sh tools/test-newest-libraries build/release/bruit build/dev
     packages_and_ports
-    step "go package" sh tools/test-go build/release
+    step "go package" sh tools/test-go --all build/release
     if build asan; then
         units "virtual time" asan -LE realtime
         units "real time" asan -L realtime -j 1

@@ -1,0 +1,3 @@
+module bruit
+
+go 1.21

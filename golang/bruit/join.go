@@ -1,0 +1,256 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unsafe"
+)
+
+const (
+	joinTargetsMax = 64   // of one bruit_join()
+	seedNamesMax   = 1024 // beyond this, the oldest kept seeds are dropped
+	failuresShown  = 4
+
+	// The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little.
+	joinPauseMin = 50 * time.Millisecond
+	joinPauseMax = 5 * time.Second
+)
+
+// seeds are the names that the member goes on looking up (<bruit/seeds.h>).
+type seeds struct {
+	isOn    bool
+	names   []string // the newest first, since there may be more addresses than the engine takes
+	failing map[string]bool
+	cancel  context.CancelFunc // ends the running lookup; nil without one
+}
+
+// Join contacts the seeds once, and succeeds if one of them answers; that may be this member itself. After a success
+// the seeds are looked up again until the member leaves. A seed is one of:
+//
+//	host, host:port   every address of the host; the default port is that of Config.Bind, or 7946 for port 0
+//	srv://NAME        the targets and ports of an SRV name
+//	file://PATH       the hosts in a file, with Config.TrustSeeds
+//	exec://COMMAND    the hosts that a shell command prints, with Config.TrustSeeds
+//
+// The error names the cause for each address. Use Config.Seeds to keep trying.
+func (m *Member) Join(ctx context.Context, seeds ...string) error {
+	if len(seeds) == 0 {
+		return inOp("join", fail(ErrInvalid, "name at least one seed"))
+	}
+	err := m.checkSeeds(seeds)
+	if err == nil {
+		err = m.join(ctx, seeds)
+	}
+	return inOp("join", err)
+}
+
+func (m *Member) checkSeeds(seeds []string) error {
+	for _, seed := range seeds {
+		if err := m.resolver.Check(seed); err != nil {
+			return fail(ErrInvalid, "the seed %q: %w", seed, err)
+		}
+	}
+	return nil
+}
+
+// joinInBackground tries until a seed answers. Reads of replicated state wait meanwhile.
+func (m *Member) joinInBackground(seeds []string, now C.bruit_time) {
+	if len(seeds) == 0 {
+		return
+	}
+	seeds = slices.Clone(seeds)
+	C.bruit_kv_expect_join(m.engine, true, now)
+	m.spawn(func() {
+		var lastWhy string
+		for pause := joinPauseMin; ; pause = min(2*pause, joinPauseMax) {
+			err := m.join(m.life, seeds)
+			if err == nil || errors.Is(err, ErrClosed) || m.life.Err() != nil {
+				return
+			}
+			if why := inOp("join", err).(*Error).Why; why != lastWhy {
+				lastWhy = why
+				m.log.add(slog.LevelWarn, "Cannot join yet: "+why, "component", "join")
+			}
+			if !m.sleep(m.life, pause) {
+				return
+			}
+		}
+	})
+}
+
+func (m *Member) join(ctx context.Context, seeds []string) error {
+	var targets []netip.AddrPort
+	var failures []error
+	for i, found := range m.lookupSeeds(ctx, seeds) {
+		if found.err != nil {
+			failures = append(failures, fail(ErrNotFound, "%s: %w", seeds[i], found.err))
+		}
+		targets = append(targets, found.addrs...)
+	}
+	contacted := 0
+	for len(targets) > 0 && contacted < 2 { // of two that have answered, one may be this member
+		batch := targets[:min(len(targets), joinTargetsMax)]
+		targets = targets[len(batch):]
+		refusals, err := m.contact(ctx, batch)
+		if err != nil {
+			return err
+		}
+		contacted += len(batch) - len(refusals)
+		failures = append(failures, refusals...)
+	}
+	if contacted == 0 {
+		return joinError(ctx, failures)
+	}
+	m.input(func(now C.bruit_time) {
+		C.bruit_kv_expect_join(m.engine, C.bruit_member_alive_count(m.engine) > 1, now)
+		m.keepSeeds(seeds)
+	})
+	return nil
+}
+
+// contact syncs with the addresses, and returns an error for each that fails.
+func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures []error, err error) {
+	targets := make([]C.struct_bruit_join_target, len(addrs))
+	for i, addr := range addrs {
+		targets[i].addr = addrToC(addr)
+	}
+	err = m.await(ctx, &request{
+		kind:  C.BRUIT_EVENT_JOIN_DONE,
+		state: fmt.Sprintf("%v did not answer in time", addrs[:min(len(addrs), failuresShown)]),
+		start: func(number *C.uint32_t, now C.bruit_time) error {
+			return check(C.bruit_join(m.engine, &targets[0], C.size_t(len(targets)), 0, number, now),
+				whys{ErrFull: "16 joins are under way: try again later"})
+		},
+		end: func(event *C.struct_bruit_event) error {
+			for _, result := range unsafe.Slice(event.join.results, event.join.count) {
+				if result.error != 0 {
+					failures = append(failures, contactError(addrFromC(result.addr), Code(result.error), copyText(result.text)))
+				}
+			}
+			if int(event.join.count) != len(addrs) {
+				return ErrNoMemory
+			}
+			return nil
+		},
+	})
+	return failures, err
+}
+
+func contactError(addr netip.AddrPort, code Code, detail string) error {
+	switch {
+	case code == ErrFormat && detail != "": // the engine's own sentence, for example about keys
+		return fail(code, "%v: %s", addr, detail)
+	case detail != "":
+		return fail(code, "%v: %s: %q", addr, code.text(), detail)
+	case code == ErrRefused:
+		return fail(code, "%v: connection refused: check that a member listens there", addr)
+	case code == ErrReset:
+		return fail(code, "%v: %s: check that both have the same label and keys", addr, code.text())
+	}
+	return fail(code, "%v: %s", addr, code.text())
+}
+
+func joinError(ctx context.Context, failures []error) error {
+	if ctx.Err() != nil {
+		return interrupted(ctx, "no seed has answered")
+	}
+	var texts []string
+	for _, failure := range failures[:min(len(failures), failuresShown)] {
+		texts = append(texts, failure.(*Error).Why)
+	}
+	if len(failures) > failuresShown {
+		texts = append(texts, fmt.Sprintf("and %d more", len(failures)-failuresShown))
+	}
+	return &Error{Code: failures[0].(*Error).Code, Why: strings.Join(texts, "; "), Cause: errors.Join(failures...)}
+}
+
+type lookup struct {
+	addrs []netip.AddrPort
+	err   error
+}
+
+// lookupSeeds asks for several names at once, so that a slow one does not delay the others.
+func (m *Member) lookupSeeds(ctx context.Context, seeds []string) []lookup {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(m.life, cancel)()
+	found := make([]lookup, len(seeds))
+	running := make(chan struct{}, 16)
+	var all sync.WaitGroup
+	for i := range seeds {
+		running <- struct{}{}
+		all.Add(1)
+		go func(i int) {
+			defer all.Done()
+			found[i].addrs, found[i].err = m.resolver.Lookup(ctx, seeds[i])
+			<-running
+		}(i)
+	}
+	all.Wait()
+	return found
+}
+
+func (m *Member) keepSeeds(names []string) {
+	if !m.seeds.isOn {
+		return
+	}
+	kept := slices.Clone(names)
+	for _, name := range m.seeds.names {
+		if !slices.Contains(names, name) {
+			kept = append(kept, name)
+		}
+	}
+	m.seeds.names = kept[:min(len(kept), seedNamesMax)]
+	if m.seeds.cancel != nil {
+		m.seeds.cancel()
+		m.seeds.cancel = nil
+	}
+	m.refreshSeeds()
+}
+
+// refreshSeeds begins a round of lookups, unless one is running.
+func (m *Member) refreshSeeds() {
+	names := m.seeds.names
+	if len(names) == 0 || m.seeds.cancel != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(m.life)
+	m.seeds.cancel = cancel
+	m.spawn(func() {
+		defer cancel()
+		found := m.lookupSeeds(ctx, names)
+		m.input(func(now C.bruit_time) {
+			if ctx.Err() == nil {
+				m.seeds.cancel = nil
+				m.setSeeds(names, found, now)
+			}
+		})
+	})
+}
+
+func (m *Member) setSeeds(names []string, found []lookup, now C.bruit_time) {
+	var addrs []C.struct_bruit_seed
+	failing := map[string]bool{}
+	for i, name := range names {
+		failing[name] = found[i].err != nil
+		if failing[name] && !m.seeds.failing[name] {
+			C.bruit_seeds_lookup_failed(m.engine, borrow(name), borrow(found[i].err.Error()))
+		}
+		for _, addr := range found[i].addrs {
+			addrs = append(addrs, C.struct_bruit_seed{addr: addrToC(addr), is_literal: C.bool(m.resolver.IsLiteral(name))})
+		}
+	}
+	m.seeds.failing = failing
+	// Without memory this round is lost, and the next one comes.
+	C.bruit_seeds_set(m.engine, unsafe.SliceData(addrs), C.size_t(min(len(addrs), C.BRUIT_SEEDS_MAX)), 0, now)
+}

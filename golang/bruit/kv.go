@@ -1,0 +1,232 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Entry is a key of the replicated state with its value.
+type Entry struct {
+	Key      string
+	Value    []byte        // of concurrent writes, the one that all members choose
+	Siblings [][]byte      // the values of the other concurrent writes
+	Version  uint64        // of the key on this member, never 0
+	Written  time.Time     // roughly, on the writer's clock
+	TTL      time.Duration // the remaining time; 0 if the value does not expire
+	Owner    string        // the member with which the value ends, if any
+	seen     []byte
+}
+
+// WriteOptions changes a Put or Delete. A nil *WriteOptions replaces all values, and waits for no other member.
+type WriteOptions struct {
+	// Ack is the number of members that must hold the write before the call returns, including this one; at most 64.
+	// AckTimeout bounds that wait: by default the context's deadline does, or 5 s. The write spreads in any case.
+	Ack        int
+	AckTimeout time.Duration
+
+	TTL   time.Duration // the value expires after this
+	Owned bool          // the value ends some time after this member has failed or left
+
+	// IfVersion writes only if the key has this version here, or with 0 no value; otherwise the result is ErrChanged.
+	// It waits for the first sync. It is no lock: two members can both succeed, and their values become siblings.
+	IfVersion *uint64
+
+	// Replaces writes over exactly the values of an earlier read, for example with their merge. Newer ones remain.
+	Replaces *Entry
+}
+
+const unsynced = "this member has not got the cluster's state yet"
+
+// WaitSynced returns when this member has the replicated state of the cluster that it joins. A member without seeds
+// is synced at once; one that reaches nobody, after 30 s. Reads of state, services and owners wait in the same way.
+func (m *Member) WaitSynced(ctx context.Context) error {
+	return inOp("wait", m.until(ctx, unsynced,
+		func(C.bruit_time) (bool, error) { return bool(C.bruit_kv_is_synced(m.engine)), nil }))
+}
+
+// Synced reports whether WaitSynced would succeed at once.
+func (m *Member) Synced() bool {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	return m.engine != nil && bool(C.bruit_kv_is_synced(m.engine))
+}
+
+func (m *Member) whenSynced(ctx context.Context, look func() error) error {
+	return m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
+			return false, err
+		}
+		return true, look()
+	})
+}
+
+// Get reads a key from this member's copy of the state, or returns ErrNotFound. Before the first sync, it waits if the
+// key is missing, because the cluster may well have it.
+func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
+	err = m.until(ctx, unsynced, func(C.bruit_time) (isFound bool, err error) {
+		if err := m.needModules(); err != nil {
+			return false, err
+		}
+		if entry, isFound = m.entryOf(key); !isFound && bool(C.bruit_kv_is_synced(m.engine)) {
+			err = fail(ErrNotFound, "there is no key %q", key)
+		}
+		return isFound, err
+	})
+	return entry, inOp("get", err)
+}
+
+// List returns the entries whose keys begin with prefix, in byte order.
+func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err error) {
+	err = m.whenSynced(ctx, func() error {
+		entries = m.entriesOf(prefix)
+		return nil
+	})
+	return entries, inOp("list", err)
+}
+
+func (m *Member) entryOf(key string) (Entry, bool) {
+	var raw C.struct_bruit_kv_entry
+	if C.bruit_kv_get_sized(m.engine, borrow(key), 0, &raw, C.sizeof_struct_bruit_kv_entry) != 0 {
+		return Entry{}, false
+	}
+	return m.newEntry(&raw), true
+}
+
+func (m *Member) entriesOf(prefix string) (entries []Entry) {
+	var raw C.struct_bruit_kv_entry
+	for start := borrow(prefix); C.bruit_kv_list_sized(m.engine, start, raw.key, &raw, C.sizeof_struct_bruit_kv_entry); {
+		entries = append(entries, m.newEntry(&raw))
+	}
+	return entries
+}
+
+func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
+	entry := Entry{Key: copyText(raw.key), Value: copyBytes(raw.value), Version: uint64(raw.version),
+		Written: time.Unix(0, int64(raw.stamp)), Owner: copyText(raw.owner), seen: copyBytes(raw.seen)}
+	if raw.lifetime == C.BRUIT_KV_EXPIRES {
+		entry.TTL = time.Duration(raw.ttl)
+	}
+	for i := C.uint32_t(1); i < raw.sibling_count; i++ {
+		var sibling C.struct_bruit_kv_entry
+		if C.bruit_kv_get_sized(m.engine, raw.key, i, &sibling, C.sizeof_struct_bruit_kv_entry) == 0 {
+			entry.Siblings = append(entry.Siblings, copyBytes(sibling.value))
+		}
+	}
+	return entry
+}
+
+// Put writes a key of 1 to 512 bytes with a value of up to 512 KiB, or 64 KiB beside members of older releases.
+// No member is asked first, so it works while this member is cut off.
+// With Config.DataDir it returns when the write is on the disk.
+func (m *Member) Put(ctx context.Context, key string, value []byte, options *WriteOptions) error {
+	return inOp("put", m.write(ctx, key, value, false, options))
+}
+
+// Delete removes the values of a key that this member has seen, or returns ErrNotFound. Before the first sync it
+// waits as Get does.
+func (m *Member) Delete(ctx context.Context, key string, options *WriteOptions) error {
+	_, err := m.Get(ctx, key)
+	if err == nil {
+		err = m.write(ctx, key, nil, true, options)
+	}
+	return inOp("delete", err)
+}
+
+func (m *Member) write(ctx context.Context, key string, value []byte, isDelete bool, options *WriteOptions) error {
+	var a arena
+	defer a.free()
+	how, err := writeParams(ctx, &a, options)
+	if err != nil {
+		return err
+	}
+	if how.mode == C.BRUIT_KV_COMPARE {
+		if err := m.WaitSynced(ctx); err != nil {
+			return err
+		}
+	}
+	return m.await(ctx, &request{
+		kind:  C.BRUIT_EVENT_KV_DONE,
+		state: "the write is made and spreads, but is not acknowledged",
+		start: func(number *C.uint32_t, now C.bruit_time) error {
+			if err := m.needModules(); err != nil {
+				return err
+			}
+			if isDelete {
+				return m.explainWrite(C.bruit_kv_delete(m.engine, borrow(key), how, number, now), key, nil)
+			}
+			return m.explainWrite(C.bruit_kv_put(m.engine, borrow(key), borrow(value), how, number, now), key, value)
+		},
+		end:     func(event *C.struct_bruit_event) error { return writeError(writeResult(event)) },
+		abandon: func(number C.uint32_t, _ C.bruit_time) { C.bruit_kv_forget(m.engine, number) },
+	})
+}
+
+func writeParams(ctx context.Context, a *arena, options *WriteOptions) (*C.struct_bruit_kv_write, error) {
+	if options == nil {
+		options = &WriteOptions{}
+	}
+	how := &C.struct_bruit_kv_write{struct_size: C.sizeof_struct_bruit_kv_write, ack: C.uint32_t(options.Ack),
+		ack_timeout: nanoseconds(options.AckTimeout), ttl: nanoseconds(options.TTL)}
+	if how.ack_timeout == 0 {
+		how.ack_timeout = timeLeft(ctx, 0)
+	}
+	how.ack_timeout = min(how.ack_timeout, nanoseconds(24*time.Hour))
+	switch {
+	case options.Ack < 0 || options.Ack > C.BRUIT_KV_ACK_MAX:
+		return nil, fail(ErrInvalid, "Ack is %d: write 0 to %d", options.Ack, C.BRUIT_KV_ACK_MAX)
+	case options.TTL != 0 && (options.TTL < time.Millisecond || options.TTL > 10*365*24*time.Hour):
+		return nil, fail(ErrInvalid, "TTL is %v: write 1 ms to 10 years", options.TTL)
+	case options.TTL != 0 && options.Owned:
+		return nil, fail(ErrInvalid, "a value has a TTL or an owner: set one of them")
+	case options.IfVersion != nil && options.Replaces != nil:
+		return nil, fail(ErrInvalid, "IfVersion and Replaces exclude each other: set one of them")
+	}
+	if options.TTL != 0 {
+		how.lifetime = C.BRUIT_KV_EXPIRES
+	} else if options.Owned {
+		how.lifetime = C.BRUIT_KV_OWNED
+	}
+	if options.IfVersion != nil {
+		how.mode, how.version = C.BRUIT_KV_COMPARE, C.uint64_t(*options.IfVersion)
+	} else if options.Replaces != nil {
+		how.mode, how.seen = C.BRUIT_KV_SEEN, a.bytes(options.Replaces.seen)
+	}
+	return how, nil
+}
+
+func (m *Member) explainWrite(result C.int, key string, value []byte) error {
+	if result == 0 {
+		return nil
+	}
+	var why reason
+	if C.bruit_kv_check(m.engine, borrow(key), borrow(value), &why[0], C.size_t(len(why))) == result {
+		return fail(Code(result), "%s", why.String())
+	}
+	return check(result, whys{
+		ErrNotFound: fmt.Sprintf("there is no key %q", key),
+		ErrChanged:  fmt.Sprintf("the key %q has another version: read it again", key),
+		ErrFull:     "too many writes are unfinished, or the key has too many siblings: try again later",
+	})
+}
+
+func writeResult(event *C.struct_bruit_event) (done C.struct_bruit_kv_done) {
+	C.bruit_kv_done_read_sized(event, &done, C.sizeof_struct_bruit_kv_done)
+	return done
+}
+
+func writeError(done C.struct_bruit_kv_done) error {
+	switch code := Code(done.error); code {
+	case 0:
+		return nil
+	case ErrTimeout:
+		return fail(code, "%d of %d members hold the write; it goes on spreading", done.held, done.wanted)
+	case ErrBusy:
+		return fail(code, "the disk has not answered in time; the write spreads if it does")
+	default:
+		return fail(code, "the disk has failed, as the log explains; the write spreads from memory")
+	}
+}

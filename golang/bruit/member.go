@@ -1,0 +1,252 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+	"unsafe"
+
+	"bruit/golang/internal/core"
+	"bruit/golang/internal/seed"
+)
+
+// Member is one member of a cluster.
+type Member struct {
+	name       string
+	bound      netip.AddrPort
+	advertised netip.AddrPort
+	isPlain    bool // Config.Memberlist
+	hasInbox   bool
+	eventSize  int
+	resolver   seed.Resolver
+	log        *logQueue
+	udp        *net.UDPConn
+	listener   *net.TCPListener
+	origin     time.Time // of the engine's clock
+
+	life    context.Context // ends when Close begins
+	endLife context.CancelFunc
+	workers sync.WaitGroup
+	closing sync.Once
+
+	// The lock guards the engine and all fields below. Its holder never waits for the network, the disk or the program.
+	lock      sync.Mutex
+	engine    *C.struct_bruit_engine // nil after Close
+	clock     clock
+	datagrams datagrams
+	streams   streams
+	disk      disk
+	seeds     seeds
+	events    eventQueue
+	requests  map[requestKey]*request
+	changed   chan struct{} // closed at the next event; nil if no call waits
+
+	serviceChanges uint64
+}
+
+// Start opens the sockets and returns a running member. End it with Leave or Close. The context bounds only the start.
+func Start(ctx context.Context, config Config) (*Member, error) {
+	if ctx.Err() != nil {
+		return nil, inOp("start", interrupted(ctx, "no member was started"))
+	}
+	if err := config.complete(); err != nil {
+		return nil, inOp("start", err)
+	}
+	m := &Member{
+		name: config.Name, isPlain: config.Memberlist, hasInbox: config.Inbox,
+		eventSize: config.EventSize, log: newLogQueue(config.Logger),
+		origin: time.Now().Add(-time.Hour), // the engine gives the time 0 other meanings
+		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{},
+	}
+	m.life, m.endLife = context.WithCancel(context.Background())
+	if err := m.open(ctx, &config); err != nil {
+		m.Close()
+		return nil, inOp("start", err)
+	}
+	m.input(func(now C.bruit_time) {
+		m.spawn(m.receiveDatagrams)
+		m.spawn(m.sendDatagrams)
+		m.spawn(m.acceptStreams)
+		m.spawn(m.keepWallTime)
+		if m.disk.file != nil {
+			m.spawn(m.writeDisk)
+		}
+		m.joinInBackground(config.Seeds, now)
+	})
+	if len(config.Validators) > 0 {
+		go m.validate(maps.Clone(config.Validators))
+	}
+	return m, nil
+}
+
+func (m *Member) open(ctx context.Context, config *Config) error {
+	bind, err := lookupOwn(ctx, "Bind", config.Bind, defaultPort)
+	if err != nil {
+		return err
+	}
+	advertise, err := lookupOwn(ctx, "Advertise", config.Advertise, 0)
+	if err != nil {
+		return err
+	}
+	m.resolver = seed.Resolver{Port: bind.Port(), IsTrusted: config.TrustSeeds}
+	if bind.Port() == 0 { // no seed listens on a port that the kernel has chosen for us
+		m.resolver.Port = defaultPort
+	}
+	if err := m.checkSeeds(config.Seeds); err != nil {
+		return err
+	}
+	if err := m.listen(bind); err != nil {
+		return err
+	}
+	if advertise, err = core.Advertise(m.bound, advertise, len(config.Keys) > 0); err != nil {
+		return err
+	}
+	m.advertised = unmapped(advertise)
+	return m.openEngine(config, advertise)
+}
+
+func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
+	var a arena
+	defer a.free()
+	settings, err := config.toC(&a)
+	if err != nil {
+		return err
+	}
+	settings.advertise, settings.bind_port = addrToC(advertise), C.uint16_t(m.bound.Port())
+	if settings.has_store = config.DataDir != ""; settings.has_store {
+		if err := m.disk.open(config.DataDir); err != nil {
+			return err
+		}
+	}
+	if m.engine, err = newEngine(settings, m.log, m.now()); err != nil {
+		return err
+	}
+	m.datagrams = newDatagrams(int(settings.packet_size_max))
+	m.streams = streams{open: map[C.uint32_t]*stream{}, linger: time.Duration(settings.stream_timeout)}
+	m.seeds.isOn = settings.retry_interval != 0
+	config.configureModules(m.engine)
+	m.setWallTime(m.now())
+	if settings.has_store {
+		err = m.disk.file.Load(unsafe.Pointer(m.engine))
+	}
+	if err != nil {
+		return err
+	}
+	m.takeServiceChanges()
+	C.bruit_direct_listen(m.engine, C.bool(config.Inbox), m.now())
+	return config.Validators.register(m.engine, m.now())
+}
+
+// spawn runs work on a goroutine for which Close waits. The caller holds the lock.
+func (m *Member) spawn(work func()) {
+	m.workers.Add(1)
+	go func() {
+		defer m.workers.Done()
+		work()
+	}()
+}
+
+// Leave tells the cluster that this member leaves, and closes it in any case. The announcement may take until the
+// context's deadline, or ten seconds without one. After an error, some members may see a failure instead.
+//
+// Do not pass the context whose end made the program stop.
+func (m *Member) Leave(ctx context.Context) error {
+	defer m.Close()
+	const unheard = "some members may not have heard of it, and will see a failure"
+	return inOp("leave", m.await(ctx, &request{
+		kind:  C.BRUIT_EVENT_LEAVE_DONE,
+		state: unheard,
+		start: func(_ *C.uint32_t, now C.bruit_time) error {
+			// The engine uses the timeout twice: for the modules, and for membership.
+			return check(C.bruit_leave(m.engine, timeLeft(ctx, 10*time.Second)/2, now),
+				whys{ErrBusy: "another leave is under way"})
+		},
+		end: func(event *C.struct_bruit_event) error { return check(event.error, whys{ErrTimeout: unheard}) },
+	}))
+}
+
+// CloseForRestart announces that another process will soon take this member's place, and closes it in any case.
+// If the successor starts before a suspicion ends, the others see neither a failure nor a join.
+func (m *Member) CloseForRestart(ctx context.Context) error {
+	defer m.Close()
+	err := m.call(ctx, func(now C.bruit_time) error { return check(C.bruit_announce_restart(m.engine, now), nil) })
+	if err == nil && !m.sleep(ctx, C.BRUIT_RESTART_LEAD) && ctx.Err() != nil {
+		err = interrupted(ctx, "some members may not have heard of it, and will see a crash")
+	}
+	return inOp("close for restart", err)
+}
+
+// Close stops the member without a word, so the others see a crash. Waiting calls return ErrClosed. When Close
+// returns, the ports are free, and the disk and the log are written. Further calls do nothing.
+func (m *Member) Close() {
+	m.closing.Do(func() {
+		m.lock.Lock()
+		m.closeSockets()
+		m.endLife()
+		m.clock.stop()
+		engine := m.engine
+		m.engine = nil
+		close(m.events.channel)
+		m.lock.Unlock()
+		m.workers.Wait()
+		m.closeDisk(engine)
+		C.bruit_engine_free(engine)
+		m.log.close()
+	})
+}
+
+// Name returns the name of this member.
+func (m *Member) Name() string { return m.name }
+
+// Addr returns the address at which the others reach this member.
+func (m *Member) Addr() netip.AddrPort { return m.advertised }
+
+// Bound returns the address of this member's sockets.
+func (m *Member) Bound() netip.AddrPort { return m.bound }
+
+// Stats counts what the member has done since its start.
+type Stats struct {
+	DatagramsIn, DatagramsOut uint64
+	BytesIn, BytesOut         uint64            // of datagrams and streams
+	Stalls                    uint64            // times that this process was stopped or starved
+	Health                    int               // Lifeguard's local health; 0 is best
+	Memory                    uint64            // bytes that the engine holds, outside Go's heap
+	WatchLinks                int               // connections through which it watches others at present
+	MissedEvents              uint64            // see [Missed]
+	Drops                     map[string]uint64 // refused input, by reason
+}
+
+// Stats returns the counters. After Close, only MissedEvents is set.
+func (m *Member) Stats() Stats {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	if m.engine == nil {
+		return Stats{MissedEvents: m.events.missed}
+	}
+	var raw C.struct_bruit_stats
+	C.bruit_stats_get_sized(m.engine, &raw, C.sizeof_struct_bruit_stats)
+	stats := Stats{
+		DatagramsIn: uint64(raw.datagrams_in), DatagramsOut: uint64(raw.datagrams_out),
+		BytesIn: uint64(raw.bytes_in + raw.stream_bytes_in), BytesOut: uint64(raw.bytes_out + raw.stream_bytes_out),
+		Stalls: uint64(raw.stalls), Health: int(raw.health), Memory: uint64(raw.memory),
+		MissedEvents: m.events.missed, Drops: map[string]uint64{},
+	}
+	for reason, count := range raw.drops {
+		if count > 0 {
+			stats.Drops[C.GoString(C.bruit_drop_name(C.enum_bruit_drop(reason)))] = uint64(count)
+		}
+	}
+	var link C.struct_bruit_link
+	for i := C.size_t(0); C.bruit_link_get_sized(m.engine, i, &link, C.sizeof_struct_bruit_link); i++ {
+		if link.is_watch && link.is_up {
+			stats.WatchLinks++
+		}
+	}
+	return stats
+}

@@ -1,0 +1,72 @@
+package bruit_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"bruit/golang/bruit"
+)
+
+// large is more than the kernel takes in one write.
+var large = bytes.Repeat([]byte("0123456789abcde"), 8<<20/15)
+
+func TestARequestGetsItsAnswerOrItsError(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{Inbox: true, Keys: [][]byte{key}}, "a", "b")
+	a, b := members[0], members[1]
+	go func() {
+		for message, err := b.Receive(ctx); err == nil; message, err = b.Receive(ctx) {
+			if len(message.Payload) > 0 { // the sender notices a failure
+				_ = message.Respond(ctx, message.Payload)
+			} else {
+				_ = message.Fail(ctx, errors.New("nothing from "+message.From))
+			}
+		}
+	}()
+	echoes := make(chan bool)
+	for i := 0; i < 3; i++ { // the third one waits for room
+		go func() { echoes <- bytes.Equal(must(a.Request(ctx, "b", large)), large) }()
+	}
+	expect(t, []bool{<-echoes, <-echoes, <-echoes}, []bool{true, true, true})
+	expectError(t, errorOf(a.Request(ctx, "b", nil)), bruit.ErrRemote, `"nothing from a"`)
+	expect(t, a.SendTo(ctx, "b", []byte("hello")), nil)
+	expectError(t, b.SendTo(soon(t), "a", nil), bruit.ErrTimeout, "may have arrived")
+	expectError(t, a.SendTo(ctx, "c", nil), bruit.ErrUnreachable, "bruit: send to c: no live member")
+}
+
+func TestAMemberWithoutAnInboxRefuses(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	expectError(t, a.SendTo(ctx, "b", nil), bruit.ErrRefused, "Config.Inbox")
+	expectError(t, errorOf(b.Receive(ctx)), bruit.ErrInvalid, "Config.Inbox")
+}
+
+func TestASubscriptionGetsMessagesInOrderOrAGap(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{Validators: bruit.Validators{
+		"":          func(bruit.TopicMessage) bruit.Verdict { return bruit.Accept },
+		"chat/spam": func(bruit.TopicMessage) bruit.Verdict { return bruit.Ignore },
+	}}, "a", "b")
+	a, b := members[0], members[1]
+	chat := b.Subscribe("chat/")
+	expect(t, a.Publish(ctx, "other", nil), nil)
+	for i := 0; i < 100; i++ {
+		expect(t, a.Publish(ctx, "chat/room", []byte(fmt.Sprint(i))), nil)
+	}
+	for i := 0; i < 100; i++ {
+		expect(t, string(must(chat.Next(ctx)).Payload), fmt.Sprint(i))
+	}
+	expect(t, a.Publish(ctx, "chat/spam", nil), nil)
+	var gap *bruit.Gap
+	expect(t, errors.As(errorOf(chat.Next(ctx)), &gap), true)
+	expect(t, *gap, bruit.Gap{Reason: "ignored", Topic: "chat/spam", Publisher: "a", Lost: 1})
+	for i := 0; i < 2; i++ { // the second one waits for the first
+		expect(t, a.Publish(ctx, "chat/file", large), nil)
+	}
+	expect(t, bytes.Equal(must(chat.Next(ctx)).Payload, large), true)
+	expect(t, must(b.Replay("chat/room").Next(ctx)).Number, uint64(1))
+	expect(t, len(must(a.Topics())), 4)
+	expectError(t, a.Publish(ctx, "", nil), bruit.ErrInvalid, "name")
+}

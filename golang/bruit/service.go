@@ -1,0 +1,234 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"unsafe"
+)
+
+// Health is the state of a check or service. A worse state is greater.
+type Health int
+
+// The states of health.
+const (
+	Passing  Health = C.BRUIT_HEALTH_PASSING
+	Warning  Health = C.BRUIT_HEALTH_WARNING
+	Critical Health = C.BRUIT_HEALTH_CRITICAL
+)
+
+func (h Health) String() string { return C.GoString(C.bruit_health_text(C.enum_bruit_health(h))) }
+
+// Service is what a member offers. Agents serve it by DNS and by Consul's API.
+type Service struct {
+	Name    string
+	ID      string // unique on its member; by default Name
+	Address string // an IP address or host name; by default the member's address
+	Port    uint16
+	Weight  uint16 // for load balancers; by default 1
+	Tags    []string
+	Meta    map[string]string
+	Checks  []Check // the program runs them, and registers the service again with each new result
+}
+
+// Check is the result of a health check.
+type Check struct {
+	Name   string // unique in its service
+	Health Health
+	Output string // keep it short: every member stores it
+}
+
+// Instance is a service on one member.
+type Instance struct {
+	Service
+	Member     string
+	Health     Health // the worst of its checks; critical if the member has failed
+	OutOfReach bool   // it is critical because we are cut off, and may be well
+}
+
+// HostPort returns the address to dial.
+func (i Instance) HostPort() string { return net.JoinHostPort(i.Address, strconv.Itoa(int(i.Port))) }
+
+// Register adds a service of this member, or replaces the one with its ID. It does not wait for other members.
+// A service ends with the member's process.
+func (m *Member) Register(ctx context.Context, service Service) error {
+	var a arena
+	defer a.free()
+	raw, err := service.toC(&a)
+	if err == nil {
+		err = m.needModules()
+	}
+	if err == nil {
+		err = m.call(ctx, func(now C.bruit_time) error {
+			return check(C.bruit_service_put(m.engine, raw, now), whys{
+				ErrInvalid: "the Health of a check is not Passing, Warning or Critical",
+				ErrTooBig:  "ID and name may have 240 bytes each, and the whole service 64 KiB",
+				ErrFull:    "the replicated state is full: delete keys or services",
+			})
+		})
+	}
+	return inOp("register", err)
+}
+
+func (s Service) toC(a *arena) (*C.struct_bruit_service, error) {
+	if s.Name == "" {
+		return nil, fail(ErrInvalid, "the service has no Name")
+	}
+	if max(len(s.Tags), len(s.Meta), len(s.Checks)) > C.BRUIT_SERVICE_ITEMS_MAX {
+		return nil, fail(ErrTooBig, "a service may have %d tags, pairs and checks each", C.BRUIT_SERVICE_ITEMS_MAX)
+	}
+	if s.ID == "" {
+		s.ID = s.Name
+	}
+	var tags []*C.char
+	for _, tag := range s.Tags {
+		tags = append(tags, a.text(tag))
+	}
+	var keys []string
+	for key := range s.Meta {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys) // the engine sends nothing for a service with the same bytes
+	var meta []C.struct_bruit_service_pair
+	for _, key := range keys {
+		meta = append(meta, C.struct_bruit_service_pair{key: a.text(key), value: a.text(s.Meta[key])})
+	}
+	var checks []C.struct_bruit_check
+	for _, c := range s.Checks {
+		checks = append(checks, C.struct_bruit_check{id: a.text("service:" + s.ID + ":" + c.Name), name: a.text(c.Name),
+			output: a.text(c.Output), health: C.enum_bruit_health(c.Health)})
+	}
+	raw := &C.struct_bruit_service{
+		struct_size: C.sizeof_struct_bruit_service,
+		id:          a.text(s.ID), name: a.text(s.Name), address: a.text(s.Address), port: C.uint16_t(s.Port),
+		tags: array(a, tags), tag_count: C.uint16_t(len(tags)),
+		meta: array(a, meta), meta_count: C.uint16_t(len(meta)),
+		checks: array(a, checks), check_count: C.uint16_t(len(checks)),
+		weight_passing: C.uint16_t(max(s.Weight, 1)), weight_warning: 1,
+	}
+	if a.hasZero {
+		return nil, fail(ErrInvalid, "a text of the service %q contains a zero byte", s.ID)
+	}
+	return raw, nil
+}
+
+// Deregister removes a service of this member, or returns ErrNotFound.
+func (m *Member) Deregister(ctx context.Context, id string) error {
+	var a arena
+	defer a.free()
+	return inOp("deregister", m.call(ctx, func(now C.bruit_time) error {
+		if err := m.needModules(); err != nil {
+			return err
+		}
+		result := C.int(C.BRUIT_ENOENT)
+		if text := a.text(id); !a.hasZero {
+			result = C.bruit_service_remove(m.engine, text, now)
+		}
+		return check(result, whys{ErrNotFound: fmt.Sprintf("this member has no service with the ID %q", id)})
+	}))
+}
+
+// Instances returns the instances of a service in any health, by member and ID; with an empty name, of all services.
+// It waits for the first sync.
+func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
+	err = m.whenSynced(ctx, func() error {
+		instances = m.instancesOf(name)
+		return nil
+	})
+	return instances, inOp("instances", err)
+}
+
+// Lookup returns the instances of a service that are not critical. It waits for the first sync. An empty result means
+// that there is none. If this member is cut off from all that were healthy, the error is ErrUnreachable.
+func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, err error) {
+	err = m.whenSynced(ctx, func() error {
+		instances := m.instancesOf(name)
+		isInDoubt := slices.ContainsFunc(instances, func(i Instance) bool { return i.OutOfReach })
+		healthy = slices.DeleteFunc(instances, func(i Instance) bool { return i.Health == Critical })
+		if len(healthy) == 0 && isInDoubt {
+			return fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
+		}
+		return nil
+	})
+	return healthy, inOp("lookup", err)
+}
+
+func (m *Member) instancesOf(name string) (instances []Instance) {
+	var all C.struct_bruit_bytes
+	for raw := C.bruit_service_next(m.engine, all, nil); raw != nil; raw = C.bruit_service_next(m.engine, all, raw) {
+		if found := C.GoString(raw.service.name); found != "" && (name == "" || found == name) {
+			instances = append(instances, newInstance(raw))
+		}
+	}
+	slices.SortStableFunc(instances, func(a, b Instance) int { return strings.Compare(a.Member, b.Member) })
+	return instances
+}
+
+func newInstance(raw *C.struct_bruit_instance) Instance {
+	s := raw.service
+	service := Service{Name: C.GoString(s.name), ID: C.GoString(s.id), Address: C.GoString(s.address),
+		Port: uint16(s.port), Weight: uint16(s.weight_passing), Meta: map[string]string{}}
+	if service.Address == "" {
+		service.Address = addrFromC(raw.member_addr).Addr().String()
+	}
+	for _, tag := range unsafe.Slice(s.tags, s.tag_count) {
+		service.Tags = append(service.Tags, C.GoString(tag))
+	}
+	for _, pair := range unsafe.Slice(s.meta, s.meta_count) {
+		service.Meta[C.GoString(pair.key)] = C.GoString(pair.value)
+	}
+	for _, c := range unsafe.Slice(s.checks, s.check_count) {
+		service.Checks = append(service.Checks, Check{C.GoString(c.name), Health(c.health), C.GoString(c.output)})
+	}
+	return Instance{Service: service, Member: copyText(raw.member), Health: Health(raw.health),
+		OutOfReach: raw.health == C.BRUIT_HEALTH_CRITICAL && raw.last_health != C.BRUIT_HEALTH_CRITICAL}
+}
+
+// takeServiceChanges empties the engine's list, because only then does it report the next change.
+func (m *Member) takeServiceChanges() {
+	m.serviceChanges++
+	for member := new(C.struct_bruit_bytes); C.bruit_service_next_change(m.engine, member); {
+	}
+}
+
+// ServiceWatcher follows the instances of a service. One goroutine at a time may use it. It needs no closing.
+type ServiceWatcher struct {
+	member    *Member
+	name      string
+	hasResult bool
+	changes   uint64 // Member.serviceChanges at the last look
+	last      []Instance
+}
+
+// WatchService returns a watcher for the instances that [Member.Instances] returns for name.
+func (m *Member) WatchService(name string) *ServiceWatcher {
+	return &ServiceWatcher{member: m, name: name}
+}
+
+// Next returns the instances when they differ from its last result. The first call waits only for the first sync.
+func (w *ServiceWatcher) Next(ctx context.Context) (instances []Instance, err error) {
+	m := w.member
+	err = m.until(ctx, "no instance has changed", func(C.bruit_time) (bool, error) {
+		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
+			return false, err
+		}
+		if w.hasResult && w.changes == m.serviceChanges {
+			return false, nil
+		}
+		present := m.instancesOf(w.name)
+		isNew := !w.hasResult || !reflect.DeepEqual(present, w.last)
+		w.hasResult, w.changes, w.last = true, m.serviceChanges, present
+		if isNew {
+			instances = m.instancesOf(w.name) // the caller may change its copy
+		}
+		return isNew, nil
+	})
+	return instances, inOp("watch service", err)
+}

@@ -1,0 +1,107 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"syscall"
+
+	"bruit/golang/internal/core"
+	"bruit/golang/internal/seed"
+)
+
+const (
+	portTries     = 16 // for a free UDP port that is free for TCP too; two tries are rare
+	receiveBuffer = 2 << 20
+)
+
+// lookupOwn resolves an address of this member, IPv4 first. Without a host, the result has only a port.
+func lookupOwn(ctx context.Context, field, text string, port uint16) (netip.AddrPort, error) {
+	host, port, err := seed.SplitHost(text, port)
+	if err != nil {
+		return netip.AddrPort{}, fail(ErrInvalid, "%s is %q: %w", field, text, err)
+	}
+	if host == "" {
+		return netip.AddrPortFrom(netip.Addr{}, port), nil
+	}
+	addrs, err := seed.LookupHost(ctx, host, port)
+	if err != nil {
+		return netip.AddrPort{}, fail(ErrNotFound, "%s is %q: %w", field, text, err)
+	}
+	for _, addr := range addrs {
+		if addr.Addr().Is4() {
+			return addr, nil
+		}
+	}
+	return addrs[0], nil
+}
+
+// listen opens the UDP socket and the TCP listener on one port.
+func (m *Member) listen(bind netip.AddrPort) error {
+	if !bind.Addr().IsValid() {
+		bind = netip.AddrPortFrom(netip.IPv4Unspecified(), bind.Port())
+	}
+	for try := 1; ; try++ {
+		udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(bind))
+		if err != nil {
+			return explainBind(err)
+		}
+		m.bound = netip.AddrPortFrom(bind.Addr(), uint16(udp.LocalAddr().(*net.UDPAddr).Port))
+		if m.listener, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(m.bound)); err == nil {
+			m.udp = udp
+			_ = udp.SetReadBuffer(receiveBuffer) // the system's own size will do
+			return nil
+		}
+		udp.Close()
+		if bind.Port() != 0 || try == portTries || !errors.Is(err, syscall.EADDRINUSE) {
+			return explainBind(err)
+		}
+	}
+}
+
+func explainBind(err error) error {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fail(ErrExists, "%w: end the other program, or bind to another port", err)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fail(ErrIO, "%w: bind to an address of this host, and put a public one into Config.Advertise", err)
+	case errors.Is(err, syscall.EACCES):
+		return fail(ErrIO, "%w: bind to a port above 1023", err)
+	}
+	return fail(ErrIO, "%w", err)
+}
+
+// closeSockets closes the ports first, so that a watcher whose link ends finds them closed.
+func (m *Member) closeSockets() {
+	if m.udp != nil {
+		m.udp.Close()
+		m.listener.Close()
+	}
+	for _, s := range m.streams.open {
+		if s.conn != nil {
+			s.conn.Close()
+		}
+	}
+}
+
+// socketCode returns the engine's code for the error of a socket; 0 for the end of a stream.
+func socketCode(err error) C.int {
+	var number syscall.Errno
+	var family *net.AddrError
+	switch {
+	case errors.Is(err, io.EOF):
+		return 0
+	case errors.As(err, &number):
+		if code := Code(core.SocketError(number)); code != ErrNoMemory && code != ErrExists {
+			return C.int(code)
+		}
+	case errors.As(err, &family):
+		return C.BRUIT_EUNREACHABLE
+	}
+	return C.BRUIT_EIO
+}

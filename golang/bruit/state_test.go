@@ -1,0 +1,115 @@
+package bruit_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"bruit/golang/bruit"
+)
+
+var onBoth = &bruit.WriteOptions{Ack: 2}
+
+func TestAWatcherSeesAllKeysAndThenEachChange(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	expect(t, a.Put(ctx, "app/color", []byte("red"), onBoth), nil)
+	watcher := b.Watch("app/")
+	changes := must(watcher.Next(ctx))
+	expect(t, []any{changes.All, len(changes.Entries), changes.Entries[0].Key}, []any{true, 1, "app/color"})
+	expect(t, a.Put(ctx, "other", nil, onBoth), nil)
+	expectError(t, errorOf(watcher.Next(soon(t))), bruit.ErrTimeout, "no key has changed")
+	expect(t, a.Delete(ctx, "app/color", nil), nil)
+	expect(t, must(watcher.Next(ctx)), bruit.Changes{Deleted: []string{"app/color"}})
+	expect(t, a.Put(ctx, "app/lease", nil, &bruit.WriteOptions{TTL: time.Hour}), nil)
+	expect(t, must(watcher.Next(ctx)).Entries[0].TTL > 59*time.Minute, true)
+	expect(t, a.Put(ctx, "app/leader", nil, &bruit.WriteOptions{Owned: true}), nil)
+	expect(t, must(watcher.Next(ctx)).Entries[0].Owner, "a")
+	expect(t, len(must(b.List(ctx, "app/"))), 2)
+}
+
+func TestConcurrentWritesAreSiblingsUntilTheyAreMerged(t *testing.T) {
+	ctx := begin(t)
+	a, b := start(t, bruit.Config{Name: "a"}), start(t, bruit.Config{Name: "b"})
+	expect(t, a.Put(ctx, "k", []byte("a"), nil), nil)
+	expect(t, b.Put(ctx, "k", []byte("b"), nil), nil)
+	stale := must(b.Get(ctx, "k")).Version
+	expect(t, b.Join(ctx, a.Addr().String()), nil)
+	eventually(ctx, t, "siblings", func() bool { return len(must(b.Get(ctx, "k")).Siblings) == 1 })
+	expectError(t, b.Put(ctx, "k", nil, &bruit.WriteOptions{IfVersion: &stale}), bruit.ErrChanged, "read it again")
+	entry := must(b.Get(ctx, "k"))
+	expect(t, b.Put(ctx, "k", []byte("ab"), &bruit.WriteOptions{Replaces: &entry, Ack: 2}), nil)
+	entry = must(a.Get(ctx, "k"))
+	expect(t, []any{string(entry.Value), len(entry.Siblings)}, []any{"ab", 0})
+	expectError(t, a.Put(ctx, "k", nil, &bruit.WriteOptions{Ack: 3, AckTimeout: time.Millisecond}), bruit.ErrTimeout,
+		"of 3 members hold the write")
+	expectError(t, a.Put(ctx, "k", make([]byte, 1<<20), nil), bruit.ErrTooBig, "value")
+}
+
+func TestStateOutlivesItsMemberOnTheDisk(t *testing.T) {
+	ctx := begin(t)
+	config := bruit.Config{Name: "a", Bind: bind, DataDir: t.TempDir(), Logger: quiet}
+	a := start(t, config)
+	value := bytes.Repeat([]byte{0, 1}, 30_000)
+	for i := 0; i < 5; i++ {
+		expect(t, a.Put(ctx, fmt.Sprint("k", i), value, nil), nil)
+	}
+	expect(t, a.Delete(ctx, "k0", nil), nil)
+	expectError(t, errorOf(bruit.Start(ctx, config)), bruit.ErrBusy, "another member")
+	a.Close()
+	a = start(t, config)
+	entries := must(a.List(ctx, ""))
+	expect(t, []any{len(entries), entries[0].Key, entries[0].Value}, []any{4, "k1", value})
+	a.Close()
+	expect(t, os.WriteFile(filepath.Join(config.DataDir, "state.db"), value, 0o600), nil)
+	expectError(t, errorOf(bruit.Start(ctx, config)), bruit.ErrFormat, "state.db")
+}
+
+func TestServicesFollowTheirChecksAndTheirMember(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	watcher := a.WatchService("web")
+	expect(t, len(must(watcher.Next(ctx))), 0)
+	web := bruit.Service{Name: "web", ID: "web-1", Port: 8080, Weight: 3, Tags: []string{"v2"},
+		Meta: map[string]string{"zone": "a"}, Checks: []bruit.Check{{Name: "db", Output: "ok"}}}
+	expect(t, b.Register(ctx, web), nil)
+	found := must(watcher.Next(ctx))
+	web.Address = "127.63.0.2"
+	expect(t, found, []bruit.Instance{{Service: web, Member: "b"}})
+	expect(t, must(a.Lookup(ctx, "web"))[0].HostPort(), "127.63.0.2:8080")
+	web.Checks[0].Health = bruit.Critical
+	expect(t, b.Register(ctx, web), nil)
+	expect(t, must(watcher.Next(ctx))[0].Health, bruit.Critical)
+	expect(t, len(must(a.Lookup(ctx, "web"))), 0)
+	expectError(t, b.Register(ctx, bruit.Service{Name: "a\x00b"}), bruit.ErrInvalid, "zero byte")
+	expectError(t, b.Deregister(ctx, "web"), bruit.ErrNotFound, `ID "web"`)
+	expect(t, b.Leave(ctx), nil)
+	expect(t, len(must(watcher.Next(ctx))), 0)
+}
+
+func TestAggregatesCoverAllMembers(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	expectError(t, errorOf(a.Aggregate("load", bruit.Mean)), bruit.ErrNotFound, `"load"`)
+	expect(t, a.SetNumber(ctx, "load", 1), nil)
+	expect(t, b.SetNumber(ctx, "load", 4), nil)
+	eventually(ctx, t, "both values", func() bool { return must(a.Aggregate("load", bruit.Sum)).Value == 5 })
+	expect(t, must(a.Aggregate("load", bruit.Quantile(0.5))).Value, 2.5)
+	expect(t, must(a.Top("load", 1)), []bruit.TopItem{{Count: 1, Number: 4, Member: "b"}})
+	expect(t, a.SetText(ctx, "version", "2"), nil)
+	expect(t, must(a.Top("version", 9)), []bruit.TopItem{{Text: "2", Count: 1}})
+	expect(t, a.Withdraw(ctx, "version"), nil)
+	expect(t, must(a.Aggregate("version", bruit.Count)).Value, 0.0)
+}
+
+func TestAMemberOfWeightZeroOwnsNothing(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	expect(t, must(a.Owners(ctx, "key", 3)), must(b.Owners(ctx, "key", 2)))
+	expect(t, b.SetTags(ctx, map[string]string{"weight": "0"}), nil)
+	owners := must(b.Owners(ctx, "key", 2))
+	expect(t, []any{len(owners), owners[0].Name}, []any{1, "a"})
+}

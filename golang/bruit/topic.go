@@ -1,0 +1,183 @@
+package bruit
+
+// #include <bruit/bruit.h>
+import "C"
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// TopicMessage is a message that some member has published.
+type TopicMessage struct {
+	Topic     string
+	Publisher string
+	Payload   []byte
+	Feed      uint64 // identifies one life of the publisher on this topic; order holds within a feed
+	Number    uint64 // in the feed, from 1
+	Age       time.Duration
+}
+
+// Gap is the error with which a subscription says that it has missed messages. The subscription goes on after it.
+type Gap struct {
+	Reason    string // "expired", "refused", "ignored", "overrun" or "unknown"
+	Topic     string // empty if any topic may have lost messages
+	Publisher string
+	Lost      uint64 // 0 if the number is unknown
+}
+
+func (g *Gap) Error() string {
+	if g.Topic == "" {
+		return fmt.Sprintf("bruit: messages were missed (%s)", g.Reason)
+	}
+	return fmt.Sprintf("bruit: messages of %q on %q were missed (%s)", g.Publisher, g.Topic, g.Reason)
+}
+
+// Publish sends up to 8 MiB to the subscriptions of all members, including this one. Each running member gets each
+// message once and in order, or a [*Gap]. A caller that is faster than the network waits.
+func (m *Member) Publish(ctx context.Context, topic string, payload []byte) error {
+	if err := m.needModules(); err != nil {
+		return inOp("publish", err)
+	}
+	name, bytes := borrow(topic), borrow(payload)
+	return inOp("publish", m.until(ctx, "the message was not published", func(now C.bruit_time) (bool, error) {
+		if ctx.Err() != nil {
+			return false, nil
+		}
+		result := C.bruit_topic_publish(m.engine, name, bytes, now)
+		if result == 0 || result == C.BRUIT_EFULL {
+			return result == 0, nil
+		}
+		return true, fail(Code(result), "%s", C.GoString(C.bruit_topic_strerror(result)))
+	}))
+}
+
+// Subscription reads the topics with a prefix. One goroutine at a time may use it. It needs no closing, and a slow one
+// delays nobody.
+type Subscription struct {
+	member *Member
+	prefix C.struct_bruit_bytes
+	cursor *C.uint64_t
+}
+
+// Subscribe returns a subscription to the messages from now on whose topics begin with prefix.
+func (m *Member) Subscribe(prefix string) *Subscription {
+	s := m.Replay(prefix)
+	_ = m.read(func() error { // Next reports a closed member
+		*s.cursor = C.bruit_topic_newest(m.engine)
+		return nil
+	})
+	return s
+}
+
+// Replay is Subscribe, but begins with the oldest message that is kept: those of two minutes, up to 32 MiB.
+func (m *Member) Replay(prefix string) *Subscription {
+	return &Subscription{member: m, prefix: borrow(prefix), cursor: new(C.uint64_t)}
+}
+
+// Next waits for the next message. If messages were missed, the error is a [*Gap].
+func (s *Subscription) Next(ctx context.Context) (message TopicMessage, err error) {
+	m := s.member
+	err = m.until(ctx, "no message has come", func(C.bruit_time) (bool, error) {
+		var raw C.struct_bruit_topic_message
+		if !C.bruit_topic_next_sized(m.engine, s.cursor, s.prefix, &raw, C.sizeof_struct_bruit_topic_message) {
+			return false, m.needModules()
+		}
+		if raw.gap != C.BRUIT_GAP_NONE {
+			return true, &Gap{C.GoString(C.bruit_gap_text(raw.gap)), copyText(raw.topic), copyText(raw.publisher),
+				uint64(raw.lost)}
+		}
+		message = newTopicMessage(&raw)
+		return true, nil
+	})
+	return message, inOp("subscription", err)
+}
+
+func newTopicMessage(raw *C.struct_bruit_topic_message) TopicMessage {
+	return TopicMessage{Topic: copyText(raw.topic), Publisher: copyText(raw.publisher), Payload: copyBytes(raw.payload),
+		Feed: uint64(raw.feed), Number: uint64(raw.number), Age: time.Duration(raw.age)}
+}
+
+// Verdict decides about another member's message before subscriptions and further members get it.
+type Verdict int
+
+// The verdicts.
+const (
+	Accept Verdict = C.BRUIT_TOPIC_ACCEPT
+	Ignore Verdict = C.BRUIT_TOPIC_IGNORE // they get a gap in its place
+	Reject Verdict = C.BRUIT_TOPIC_REJECT // it may be forged: fetch it from another member, and else ignore it
+)
+
+// Validators are functions by the prefix of the topics that they check. The longest prefix that matches counts.
+// They run one at a time on a goroutine of the member, and may call the member.
+type Validators map[string]func(TopicMessage) Verdict
+
+func (v Validators) register(engine *C.struct_bruit_engine, now C.bruit_time) error {
+	for prefix, validate := range v {
+		if validate == nil {
+			return fail(ErrInvalid, "the validator of %q is nil", prefix)
+		}
+		if err := check(C.bruit_topic_check(engine, borrow(prefix), true, now), whys{
+			ErrInvalid:  "the prefix of a validator may have 255 bytes",
+			ErrFull:     "a member may have 64 validators",
+			ErrNotFound: "a memberlist cluster has no topics: leave Validators empty",
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v Validators) judge(message TopicMessage) Verdict {
+	longest := ""
+	for prefix := range v {
+		if strings.HasPrefix(message.Topic, prefix) && len(prefix) > len(longest) {
+			longest = prefix
+		}
+	}
+	if verdict := v[longest](message); verdict == Accept || verdict == Reject {
+		return verdict
+	}
+	return Ignore
+}
+
+// validate runs until the member closes. Close does not wait for it, because a validator may be the caller.
+func (m *Member) validate(validators Validators) {
+	var message TopicMessage
+	var raw C.struct_bruit_topic_message
+	for m.until(m.life, "", func(C.bruit_time) (bool, error) {
+		if !C.bruit_topic_next_unchecked_sized(m.engine, &raw, C.sizeof_struct_bruit_topic_message) {
+			return false, nil
+		}
+		message = newTopicMessage(&raw)
+		return true, nil
+	}) == nil {
+		verdict := C.enum_bruit_topic_verdict(validators.judge(message))
+		m.input(func(now C.bruit_time) { C.bruit_topic_judge(m.engine, raw.cursor, verdict, now) })
+	}
+}
+
+// TopicInfo describes a topic since this member heard of it.
+type TopicInfo struct {
+	Name            string
+	Publishers      int
+	Messages, Bytes uint64
+	Lost            uint64        // messages in gaps
+	Lag             time.Duration // for how long this member has been behind
+	Rate            float64       // messages a second
+}
+
+// Topics returns the topics that had a message in the last hour, in no particular order.
+func (m *Member) Topics() (topics []TopicInfo, err error) {
+	err = m.read(func() error {
+		var raw C.struct_bruit_topic_info
+		for C.bruit_topic_get_sized(m.engine, C.size_t(len(topics)), &raw, C.sizeof_struct_bruit_topic_info) {
+			topics = append(topics, TopicInfo{copyText(raw.name), int(raw.publishers), uint64(raw.messages),
+				uint64(raw.bytes), uint64(raw.lost), time.Duration(raw.lag), float64(raw.rate)})
+		}
+		return m.needModules()
+	})
+	return topics, inOp("topics", err)
+}

@@ -1,0 +1,96 @@
+// Package core compiles bruit's C sources, and wraps the few functions that have no public header.
+package core
+
+/*
+#cgo CFLAGS: -std=gnu17 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${SRCDIR}/../../../include -I${SRCDIR}/../../../src
+#cgo 386 CFLAGS: -msse2 -mfpmath=sse
+#include "base/bytes.h"
+#include "codec/serf.h"
+#include "driver/uv/advertise.h"
+#include "driver/uv/sock.h"
+#include "text/value.h"
+
+static int encode_tags(uint8_t *meta, const uint8_t *texts, const size_t *sizes, size_t count) {
+	struct br_serf_tag tags[BRUIT_META_MAX];
+	struct br_writer writer;
+	for (size_t i = 0; i < count; i++) {
+		tags[i].key = br_bytes(texts, sizes[2 * i]);
+		tags[i].value = br_bytes(texts + sizes[2 * i], sizes[2 * i + 1]);
+		texts += sizes[2 * i] + sizes[2 * i + 1];
+	}
+	br_writer_init(&writer, meta, BRUIT_META_MAX);
+	return br_serf_tags_encode(&writer, tags, count) != 0 ? -1 : (int)br_writer_size(&writer);
+}
+*/
+import "C"
+
+import (
+	"net/netip"
+	"slices"
+	"syscall"
+	"unsafe"
+
+	_ "bruit/include"
+	_ "bruit/src"
+)
+
+// Failure is a code of <bruit/error.h> with a sentence that explains it.
+type Failure struct {
+	Code int
+	Why  string
+}
+
+func (f *Failure) Error() string { return f.Why }
+
+// reason is the buffer in which a C function explains its error.
+type reason [C.BR_WHY_MAX]C.char
+
+func (why *reason) failure(code C.int) error {
+	if code == 0 {
+		return nil
+	}
+	return &Failure{int(code), C.GoString(&why[0])}
+}
+
+// EncodeTags returns Serf's metadata for the tags, or false if they do not fit.
+func EncodeTags(tags map[string]string) ([]byte, bool) {
+	if len(tags) > C.BRUIT_META_MAX {
+		return nil, false
+	}
+	keys := make([]string, 0, len(tags))
+	for key := range tags {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	texts, sizes := make([]byte, 0, 1), make([]C.size_t, 0, 1)
+	for _, key := range keys {
+		texts = append(append(texts, key...), tags[key]...)
+		sizes = append(sizes, C.size_t(len(key)), C.size_t(len(tags[key])))
+	}
+	meta := make([]byte, C.BRUIT_META_MAX)
+	size := C.encode_tags((*C.uint8_t)(&meta[0]), (*C.uint8_t)(unsafe.SliceData(texts)), unsafe.SliceData(sizes),
+		C.size_t(len(keys)))
+	return meta[:max(size, 0)], size >= 0
+}
+
+// Advertise chooses the address that a member announces, as bruit_uv_advertise() does.
+func Advertise(bound, wanted netip.AddrPort, isEncrypted bool) (netip.AddrPort, error) {
+	var why reason
+	var out C.struct_bruit_addr
+	bind, advertise := addrOf(bound), addrOf(wanted)
+	code := C.br_advertise_find(&bind, &advertise, C.bool(isEncrypted), &out, &why[0], C.size_t(len(why)))
+	ip, _ := netip.AddrFromSlice(C.GoBytes(unsafe.Pointer(&out.ip), C.int(out.size)))
+	return netip.AddrPortFrom(ip, uint16(out.port)), why.failure(code)
+}
+
+func addrOf(addr netip.AddrPort) C.struct_bruit_addr {
+	out := C.struct_bruit_addr{port: C.uint16_t(addr.Port())}
+	out.size = C.uint8_t(copy((*[16]byte)(unsafe.Pointer(&out.ip))[:], addr.Addr().AsSlice()))
+	return out
+}
+
+// MakeLink sets the options of a socket that carries a link.
+func MakeLink(fd uintptr, isWatched bool) { C.br_socket_make_link(C.int(fd), C.bool(isWatched)) }
+
+// SocketError returns the code of <bruit/error.h> for the error of a socket.
+func SocketError(number syscall.Errno) int { return int(C.br_uv_error(-C.int(number))) }

@@ -1,0 +1,45 @@
+package core
+
+/*
+#cgo linux LDFLAGS: -ldl
+#include "driver/disk/load.h"
+#include <stdlib.h>
+
+static int open_disk(struct br_sqlite **out, const char *folder, char *why) {
+	return br_sqlite_open(out, folder, (struct br_sqlite_words){"Config.DataDir", "member"}, why);
+}
+*/
+import "C"
+
+import "unsafe"
+
+// Disk is the agent's state.db. One goroutine at a time may use it.
+type Disk struct{ store *C.struct_br_sqlite }
+
+// OpenDisk loads the system's SQLite, and opens or creates the file in the folder.
+func OpenDisk(folder string) (*Disk, error) {
+	path := C.CString(folder)
+	defer C.free(unsafe.Pointer(path))
+	var why reason
+	var store *C.struct_br_sqlite
+	if err := why.failure(C.open_disk(&store, path, &why[0])); err != nil {
+		return nil, err
+	}
+	return &Disk{store}, nil
+}
+
+// Load passes the stored records to a new struct bruit_engine.
+func (d *Disk) Load(engine unsafe.Pointer) error {
+	var why reason
+	var counts C.struct_br_disk_counts
+	return why.failure(C.br_disk_load(d.store, (*C.struct_bruit_engine)(engine), &counts, &why[0]))
+}
+
+// Write makes an array of struct bruit_store_op durable: all operations or none.
+func (d *Disk) Write(ops unsafe.Pointer, count int) error {
+	var why reason
+	return why.failure(C.br_sqlite_write(d.store, (*C.struct_bruit_store_op)(ops), C.size_t(count), &why[0]))
+}
+
+// Close closes the file.
+func (d *Disk) Close() { C.br_sqlite_close(d.store) }

@@ -1,0 +1,12 @@
+package core
+
+// The parts of the C drivers that need no libuv.
+
+// #include "driver/disk/batch.c"
+// #include "driver/disk/folder.c"
+// #include "driver/disk/load.c"
+// #include "driver/disk/sqlite.c"
+// #include "driver/uv/advertise.c"
+// #include "driver/uv/sock.c"
+// #include "text/blob.c"
+import "C"

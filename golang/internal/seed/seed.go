@@ -1,0 +1,210 @@
+// Package seed turns the names of seeds into addresses. It takes the forms of bruit_uv_join_names().
+package seed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	listSizeMax = 256 << 10        // 4,096 lines of 64 bytes
+	patience    = 30 * time.Second // for a file or command; the tools of the clouds take a few seconds
+)
+
+// Resolver looks up seeds.
+type Resolver struct {
+	Port      uint16 // for hosts without one
+	IsTrusted bool   // admits files and commands
+}
+
+// Check refuses a seed that can never be looked up.
+func (r Resolver) Check(seed string) error {
+	scheme, rest, hasScheme := strings.Cut(seed, "://")
+	switch {
+	case !hasScheme:
+		_, _, err := r.split(seed)
+		return err
+	case scheme != "srv" && scheme != "file" && scheme != "exec":
+		return errors.New("write host, host:port, srv://NAME, file://PATH or exec://COMMAND")
+	case scheme != "srv" && !r.IsTrusted:
+		return errors.New("files and commands need Config.TrustSeeds")
+	case rest == "":
+		return errors.New("nothing follows " + seed)
+	}
+	return nil
+}
+
+// IsLiteral reports whether the seed is an IP address, with or without a port.
+func (r Resolver) IsLiteral(seed string) bool {
+	host, _, _ := r.split(seed)
+	_, err := netip.ParseAddr(host)
+	return err == nil && !strings.Contains(seed, "://")
+}
+
+// Lookup returns the addresses of a seed: at least one, or an error.
+func (r Resolver) Lookup(ctx context.Context, seed string) ([]netip.AddrPort, error) {
+	if err := r.Check(seed); err != nil {
+		return nil, err
+	}
+	if name, ok := strings.CutPrefix(seed, "srv://"); ok {
+		return r.lookupService(ctx, name)
+	}
+	if path, ok := strings.CutPrefix(seed, "file://"); ok {
+		return r.lookupList(ctx, readFile, path)
+	}
+	if command, ok := strings.CutPrefix(seed, "exec://"); ok {
+		return r.lookupList(ctx, runCommand, command)
+	}
+	host, port, _ := r.split(seed)
+	return LookupHost(ctx, host, port)
+}
+
+// split takes "host" or "host:port" apart, and drops a "NAME/" before them.
+func (r Resolver) split(seed string) (string, uint16, error) {
+	host, port, err := SplitHost(seed[strings.LastIndexByte(seed, '/')+1:], r.Port)
+	switch {
+	case err == nil && host == "":
+		err = errors.New("the host name is empty")
+	case err == nil && port == 0:
+		err = errors.New("the port is not a number from 1 to 65535")
+	}
+	return host, port, err
+}
+
+// SplitHost takes "host", "host:port", "[v6]", "[v6]:port" or a bare IPv6 address apart.
+func SplitHost(text string, defaultPort uint16) (string, uint16, error) {
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		return text[1 : len(text)-1], defaultPort, nil
+	}
+	if !strings.HasPrefix(text, "[") && strings.Count(text, ":") != 1 {
+		return text, defaultPort, nil
+	}
+	host, digits, err := net.SplitHostPort(text)
+	if err != nil {
+		return "", 0, err
+	}
+	port, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil {
+		return "", 0, errors.New("the port is not a number from 1 to 65535")
+	}
+	return host, uint16(port), nil
+}
+
+// LookupHost returns the addresses of a host name or IP address: at least one, or an error.
+func LookupHost(ctx context.Context, host string, port uint16) ([]netip.AddrPort, error) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), port)}, nil
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	addrs := make([]netip.AddrPort, len(ips))
+	for i, ip := range ips {
+		addrs[i] = netip.AddrPortFrom(ip.Unmap(), port)
+	}
+	return addrs, err
+}
+
+func (r Resolver) lookupService(ctx context.Context, name string) ([]netip.AddrPort, error) {
+	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", name)
+	if len(records) == 0 && err != nil {
+		return nil, err
+	}
+	targets := make([]string, len(records))
+	for i, record := range records {
+		targets[i] = net.JoinHostPort(record.Target, strconv.Itoa(int(record.Port)))
+	}
+	return r.lookupAll(ctx, targets)
+}
+
+func (r Resolver) lookupList(ctx context.Context, read func(context.Context, string) ([]byte, error),
+	source string) ([]netip.AddrPort, error) {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	list, err := read(limited, source)
+	if err != nil {
+		return nil, err
+	}
+	var words []string
+	for _, line := range strings.Split(strings.TrimPrefix(string(list), "\ufeff"), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		words = append(words, strings.Fields(strings.ReplaceAll(line, ",", " "))...)
+	}
+	r.IsTrusted = false // a list may not name further files or commands
+	return r.lookupAll(ctx, words)
+}
+
+// lookupAll fails only if no name has an address.
+func (r Resolver) lookupAll(ctx context.Context, names []string) ([]netip.AddrPort, error) {
+	var addrs []netip.AddrPort
+	failure := errors.New("it lists no address")
+	for _, name := range names {
+		found, err := r.Lookup(ctx, name)
+		if err != nil {
+			failure = fmt.Errorf("%q: %w", name, err)
+		}
+		addrs = append(addrs, found...)
+	}
+	if len(addrs) == 0 {
+		return nil, failure
+	}
+	return addrs, nil
+}
+
+// readList stops with the context also if the writer of a pipe stays silent.
+func readList(ctx context.Context, file *os.File) ([]byte, error) {
+	defer file.Close()
+	defer context.AfterFunc(ctx, func() { file.Close() })()
+	list, err := io.ReadAll(io.LimitReader(file, listSizeMax+1))
+	switch {
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("it did not end in time: %w", ctx.Err())
+	case len(list) > listSizeMax:
+		return nil, errors.New("it has more than 256 KiB")
+	}
+	return list, err
+}
+
+func readFile(ctx context.Context, path string) ([]byte, error) {
+	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO must not block the open
+	if err != nil {
+		return nil, err
+	}
+	return readList(ctx, file)
+}
+
+func runCommand(ctx context.Context, text string) ([]byte, error) {
+	output, input, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	command := exec.CommandContext(ctx, "/bin/sh", "-c", text)
+	command.Stdout, command.Stderr = input, os.Stderr
+	// The command has its own process group, so that a timeout ends a whole pipeline.
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
+	err = command.Start()
+	input.Close()
+	if err != nil {
+		output.Close()
+		return nil, err
+	}
+	list, err := readList(ctx, output)
+	if err != nil {
+		cancel()
+	}
+	if status := command.Wait(); err == nil && status != nil {
+		err = fmt.Errorf("the command failed: %w", status)
+	}
+	return list, err
+}
