@@ -22,7 +22,7 @@ struct br_detector {
     const char *name;
     /* Members spread only by syncs and gossip. Otherwise a sync is needed only for the document of the modules. */
     bool needs_syncs;
-    /* Its news about members carries their lives (codec/life.h), without which there are no links. */
+    /* Its news about members carries their lives (codec/life.h), without which there is no watching. */
     bool has_lives;
 
     /* Is this a message of the other detector? */

@@ -274,21 +274,30 @@ static const char *check_module(const struct bruit_module *module)
     return NULL;
 }
 
+bool br_config_skips_module(const struct bruit_config *c, size_t index)
+{
+    const struct bruit_module *module = c->modules[index];
+    bool is_service = module->capability == 64 && strcmp(module->name, "service") == 0;
+    for (size_t i = 0; i < c->module_count; i++)
+        if (c->modules[i] == module ? i < index : is_service && c->modules[i]->capability == 64)
+            return true;
+    return false;
+}
+
 static const char *check_modules(const struct bruit_config *c)
 {
     if (c->module_count > 0 && c->modules == NULL)
         return "module_count is above 0, and modules is NULL";
     if (c->module_count > BR_MODULES_MAX)
         return "at most 16 modules";
-    for (size_t i = 0; i < c->module_count; i++) {
-        const char *why = check_module(c->modules[i]);
+    const char *why = NULL;
+    for (size_t i = 0; i < c->module_count && why == NULL; i++)
+        why = check_module(c->modules[i]);
+    for (size_t i = 0; i < c->module_count && why == NULL; i++)
         for (size_t j = 0; j < i && why == NULL; j++)
-            if (c->modules[i] != c->modules[j])
+            if (!br_config_skips_module(c, i) && !br_config_skips_module(c, j))
                 why = check_pair(c->modules[i], c->modules[j]);
-        if (why != NULL)
-            return why;
-    }
-    return NULL;
+    return why;
 }
 
 const char *bruit_config_check(const struct bruit_config *config)

@@ -130,25 +130,16 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     engine->wants_payload |= module->ack_payload != NULL;
     warn_of_taken_capability(engine, module);
     engine->core.capabilities |= module->capability;
-    if (module->capability != 0 && engine->detector->has_lives)
+    if (module->capability != 0)
         engine->core.life |= BR_TRAIT_LINKS;
     return module->init == NULL ? 0 : module->init(state, host);
-}
-
-static bool is_listed_before(const struct bruit_config *config, size_t index)
-{
-    for (size_t i = 0; i < index; i++)
-        if (config->modules[i] == config->modules[index])
-            return true;
-    return false;
 }
 
 /* After an error, *part is the name of the module that failed. */
 static int add_modules(struct bruit_engine *engine, const struct bruit_config *config, const char **part)
 {
     for (size_t i = 0; i < config->module_count; i++) {
-        /* A program may add a module to the standard ones that a later release has made standard. */
-        if (is_listed_before(config, i))
+        if (br_config_skips_module(config, i))
             continue;
         int status = add_module(engine, config->modules[i]);
         if (status != 0) {
@@ -161,8 +152,11 @@ static int add_modules(struct bruit_engine *engine, const struct bruit_config *c
 
 static int create_self(struct bruit_engine *engine, const struct bruit_config *config)
 {
-    const uint8_t vsn[BR_VSN_SIZE] = {BR_PROTOCOL_MIN,      BR_PROTOCOL_MAX,      config->protocol,
-                                      config->delegate_min, config->delegate_max, config->delegate_current};
+    uint8_t highest =
+        engine->detector->has_lives || engine->core.life == 0 ? BR_PROTOCOL_MAX : BR_PROTOCOL_LINKS;
+    const uint8_t vsn[BR_VSN_SIZE] = {BR_PROTOCOL_MIN,      highest,
+                                      config->protocol,     config->delegate_min,
+                                      config->delegate_max, config->delegate_current};
     struct br_alive self = {.node = config->name,
                             .addr = br_addr_ip(&config->advertise),
                             .port = config->advertise.port,

@@ -55,6 +55,8 @@
  * 11.1). */
 #define BR_PROTOCOL_MIN 1
 #define BR_PROTOCOL_MAX 5
+/* Heartbeats have no place for a life. A member that takes links says so with this as its highest protocol. */
+#define BR_PROTOCOL_LINKS 6
 
 /*
  * The most events that wait for the program. Not counted are news of members, of which each member has one at most, and
@@ -210,6 +212,14 @@ void br_engine_other_detector(struct bruit_engine *engine, const struct bruit_ad
 /* The state or the life of a member has changed: tells the parts of the engine that keep something for it. */
 void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot);
 
+/* ---- config.c ---- */
+
+/*
+ * A released program may add its own modules to the standard ones, and these have grown since. So a module that is
+ * listed again is left out, and so is the service module if the program's own has its capability.
+ */
+bool br_config_skips_module(const struct bruit_config *config, size_t index);
+
 /* ---- swim.c ---- */
 
 extern const struct br_detector br_swim_detector;
@@ -319,6 +329,8 @@ void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_
 void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* Completes a life that the view lacks: from an alive, or from the member's own ping, ack or hello. */
 void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation, uint32_t life);
+/* The same for a detector without lives, after the identity of the member has changed. */
+void br_life_from_versions(struct bruit_engine *engine, uint32_t slot);
 void br_life_from_member(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* Others know us with `life`. Returns true if it is that of an earlier process, so that we have to refute. */
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t life);

@@ -71,6 +71,16 @@ void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t in
     learn_life(engine, slot, life);
 }
 
+void br_life_from_versions(struct bruit_engine *engine, uint32_t slot)
+{
+    struct br_core *core = &engine->core;
+    uint32_t life = br_core_version(core, slot, BR_VSN_PMAX) >= BR_PROTOCOL_LINKS ? BR_TRAIT_LINKS : 0;
+    if (core->life == 0 || slot == core->self || ((core->view.life[slot] ^ life) & BR_TRAIT_LINKS) == 0)
+        return;
+    br_view_set_life(&core->view, slot, life);
+    br_hosts_told(engine, slot, BRUIT_CHANGE_PEER);
+}
+
 /* A ping may be a late one of an earlier process, so it proves no restart. */
 void br_life_from_member(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {

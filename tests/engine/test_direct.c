@@ -76,6 +76,8 @@ static void run(struct world *w, bruit_time duration)
 
 static const struct bruit_module *const modules[] = {&bruit_direct_module};
 
+static enum bruit_detector detector;
+
 /* The last `plain` members lack the module. */
 static struct world *cluster_of(uint32_t count, uint32_t plain, bool is_memberlist)
 {
@@ -87,6 +89,8 @@ static struct world *cluster_of(uint32_t count, uint32_t plain, bool is_memberli
     w->trace_level = BRUIT_TRACE_WARN;
     if (is_memberlist)
         bruit_config_memberlist(&w->config);
+    w->config.detector = detector;
+    detector = BRUIT_DETECTOR_SWIM;
     for (uint32_t i = 0; i < count; i++) {
         world_add(w);
         w->nodes[i].config.modules = modules;
@@ -309,6 +313,17 @@ static void test_results_stay_true_under_faults(void **state)
     world_free(w);
 }
 
+static void test_heartbeats_tell_who_takes_links(void **state)
+{
+    detector = BRUIT_DETECTOR_HEARTBEAT;
+    struct world *w = cluster_of(4, 1, false);
+    (void)state;
+    assert_int_equal(outcome(w, bruit_direct_request, 1, 2, 100000), 0);
+    assert_int_equal(programs.nodes[1].answer_size, 100000);
+    assert_int_equal(outcome(w, bruit_direct_request, 1, 3, 4), BRUIT_ENOSYS);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -319,6 +334,7 @@ int main(void)
         cmocka_unit_test(test_a_message_that_crosses_the_close_of_an_idle_link_arrives_once),
         cmocka_unit_test(test_plain_members_get_and_send_user_messages),
         cmocka_unit_test(test_results_stay_true_under_faults),
+        cmocka_unit_test(test_heartbeats_tell_who_takes_links),
     };
     for (size_t i = 0; i < sizeof payload; i++)
         payload[i] = (uint8_t)(i % 251);

@@ -106,6 +106,7 @@ void br_heartbeat_become(struct bruit_engine *engine, uint32_t slot, enum bruit_
     br_view_believe(&core->view, slot, state, core->view.incarnation[slot], core->now);
     if (state != BRUIT_DEAD) /* that is our own verdict, which others must not take over */
         br_digest_tell(&engine->digest, slot);
+    br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, br_transition_change(before, state));
 }
 

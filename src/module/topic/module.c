@@ -351,8 +351,6 @@ int bruit_topic_publish(struct bruit_engine *engine, struct bruit_bytes topic, s
         return BRUIT_ETOOBIG;
     if (t->is_leaving)
         return BRUIT_ECLOSED;
-    if (bruit_host_config(t->host)->detector == BRUIT_DETECTOR_HEARTBEAT)
-        return BRUIT_ENOSYS;
     if (br_topic_holds_back(t)) {
         t->stats.held_back++;
         return BRUIT_EFULL;
@@ -376,7 +374,6 @@ const char *bruit_topic_strerror(int code)
                "4096); use fewer topics, or raise the limit";
     case BRUIT_EINVAL: return "the name of a topic must have 1 to 255 bytes";
     case BRUIT_ETOOBIG: return "a message may have at most 8 MiB (8388608 bytes): split it";
-    case BRUIT_ENOSYS: return "topics need links, which the heartbeat detector lacks: use the SWIM detector";
     case BRUIT_ENOENT: return "this member has no topic module: add bruit_topic_module to its modules";
     default: return bruit_strerror(code);
     }
