@@ -430,6 +430,32 @@ static void test_senders_wait_for_room_and_for_their_answers(void **state)
     bruit_thread_free(b.member);
 }
 
+static int check_synced(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context, (void)now;
+    return bruit_kv_is_synced(engine);
+}
+
+/* The seed is like a Serf agent. The join once waited for its state, which the engine gives up after 30 s. */
+static void test_a_join_expects_no_state_of_members_without_it(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module};
+    struct program a = {0};
+    struct bruit_config config;
+    struct bruit_thread *seed;
+    (void)state;
+    bruit_config_lan(&config);
+    config.modules = modules;
+    config.module_count = 1;
+    struct bruit_thread_options options = {.name = "seed", .bind = ANY_PORT, .config = &config};
+    assert_int_equal(bruit_thread_start(&seed, &options, NULL, 0), 0);
+    start_program(&a, "a", ANY_PORT);
+    assert_int_equal(bruit_thread_join(a.member, bruit_thread_address(seed), 25 * BRUIT_SECOND, NULL, 0), 0);
+    assert_true(bruit_thread_call(a.member, check_synced, NULL));
+    bruit_thread_free(a.member);
+    bruit_thread_free(seed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -442,6 +468,7 @@ int main(void)
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
         cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),
+        cmocka_unit_test(test_a_join_expects_no_state_of_members_without_it),
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),

@@ -296,7 +296,7 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
     if (is_expected) {
         begin_catchup(kv);
         c->is_awaited = c->is_active;
-        c->round_at = has_peer ? br_kv_now(kv) : c->round_at;
+        c->round_at = has_peer || kv->has_joined ? br_kv_now(kv) : c->round_at;
     } else if (c->is_active && !has_peer) {
         end_catchup(kv);
     }
