@@ -88,12 +88,17 @@ static int resolve_bind(const struct setup *setup, struct bruit_addr *out)
 }
 
 /* Uses the agent's settings, so that both find the same owners. Each call fails only if its module is absent. */
-static void configure_modules(struct bruit_engine *engine)
+static void configure_modules(struct bruit_engine *engine, const struct bruit_thread_options *options)
 {
+    struct bruit_kv_options state;
     struct bruit_aggregate_options aggregates;
     bruit_aggregate_options_default(&aggregates);
     aggregates.life = (uint32_t)time(NULL);
     (void)bruit_aggregate_configure(engine, &aggregates);
+    bruit_kv_options_default(&state);
+    state.value_max = BRUIT_KV_LARGE_VALUE_MAX;
+    if (options->takes_large_values)
+        (void)bruit_kv_configure(engine, &state);
     (void)bruit_owner_configure(engine, bruit_owner_site_of_tags, NULL);
 }
 
@@ -145,7 +150,7 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
         error = bruit_uv_new(&thread->uv, &thread->loop, &options, setup->why, setup->why_size);
     if (error != 0)
         return error;
-    configure_modules(bruit_uv_engine(thread->uv));
+    configure_modules(bruit_uv_engine(thread->uv), &setup->options);
     struct bruit_addr bound = bruit_uv_bound(thread->uv);
     br_text_init(&text, thread->address, sizeof thread->address);
     br_text_addr(&text, &bound);
