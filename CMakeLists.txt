@@ -45,6 +45,10 @@ if(NOT PROJECT_IS_TOP_LEVEL)
     bruit_offer(BRUIT_AGENT BRUIT_UV AND BRUIT_JANSSON_FOUND)
 endif()
 
+if(BRUIT_PYTHON)
+    include(cmake/python-programs.cmake)
+endif()
+
 option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ${BRUIT_STANDALONE})
 option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ${BRUIT_STANDALONE})
 option(BRUIT_SIM "Build the simulator (libbruit-sim)" ${BRUIT_STANDALONE})

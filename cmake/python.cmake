@@ -22,6 +22,20 @@ target_link_libraries(python PRIVATE br-python br-abi)
 if(NOT APPLE) # Another libbruit in the same process must not replace our functions.
     target_link_options(python PRIVATE LINKER:--exclude-libs,ALL LINKER:--gc-sections)
 endif()
-add_dependencies(python bruit-sim-program)
 install(TARGETS python DESTINATION bruit COMPONENT python)
-install(TARGETS bruit-sim-program DESTINATION bruit/sim COMPONENT python)
+
+# Both programs lie in one folder, where `bruit sim` looks for bruit-sim. python/bin/bruit starts the first.
+if(BRUIT_PYTHON_PROGRAMS)
+    install(PROGRAMS ${BRUIT_PYTHON_PROGRAMS}/bruit ${BRUIT_PYTHON_PROGRAMS}/bruit-sim DESTINATION bruit/bin
+        COMPONENT python)
+else()
+    set(programs bruit-sim-program)
+    if(BRUIT_AGENT)
+        list(APPEND programs bruit)
+    endif()
+    add_dependencies(python ${programs})
+    install(TARGETS ${programs} DESTINATION bruit/bin COMPONENT python)
+endif()
+if(SKBUILD_SCRIPTS_DIR)
+    install(PROGRAMS python/bin/bruit DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT python)
+endif()

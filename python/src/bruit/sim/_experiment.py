@@ -44,7 +44,7 @@ class Report:
 
 
 def program() -> Path:
-    return Path(_ffi.__file__).parent / "sim" / "bruit-sim"  # an editable installation keeps these two elsewhere
+    return Path(_ffi.__file__).parent / "bin" / "bruit-sim"  # an editable installation keeps these two elsewhere
 
 
 def flag_value(value: object) -> str:
