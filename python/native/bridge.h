@@ -16,7 +16,7 @@
 
 struct br_py_member;
 
-/* The arguments of an operation; the table in operations.c says which ones each takes. */
+/* The arguments of an operation; the tables of operations.h say which ones each takes. */
 struct br_py_call {
     const char *operation;
     struct bruit_bytes name;
@@ -28,9 +28,12 @@ struct br_py_call {
     struct br_blob out;
 };
 
+/* Adapts a profile to plain memberlist, with the modules that send those programs nothing unasked. */
+void br_py_config_memberlist(struct bruit_config *config);
+
 /* Starts a member, which writes to the descriptor `wakeup` when it has news. Returns as bruit_thread_start(). */
 int br_py_start(struct br_py_member **out, const struct bruit_config *config, const char *bind,
-                int trace_level, int wakeup, char *why, size_t why_size);
+                const char *data_dir, int trace_level, int wakeup, char *why, size_t why_size);
 
 /* Ends the thread and closes the sockets, also during calls of other threads. Later calls return BRUIT_ECLOSED. */
 void br_py_stop(struct br_py_member *member);

@@ -48,12 +48,13 @@ static void on_event(struct bruit_thread *thread, void *context, const struct br
     struct br_py_member *member = context;
     bool may_drop = event->type == BRUIT_EVENT_STATUS || event->type == BRUIT_EVENT_USER ||
                     event->type == BRUIT_EVENT_QUERY || event->type == BRUIT_EVENT_QUERY_RESPONSE;
-    (void)thread;
+    const struct bruit_engine *engine = bruit_uv_engine(thread->uv);
+    may_drop |= event->type == BRUIT_EVENT_MEMBER && br_py_is_plain(engine);
     uv_mutex_lock(&member->lock);
     if (may_drop && member->news.size > NEWS_SIZE_MAX)
         member->dropped_count++;
     else
-        br_py_pack_event(&member->news, event);
+        br_py_pack_event(&member->news, engine, event);
     unlock_news(member);
 }
 
@@ -87,8 +88,16 @@ uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out)
 
 /* ---- start and stop ---- */
 
+void br_py_config_memberlist(struct bruit_config *config)
+{
+    static const struct bruit_module *const modules[] = {&bruit_owner_module, &bruit_direct_module};
+    bruit_config_memberlist(config);
+    config->modules = modules;
+    config->module_count = sizeof modules / sizeof modules[0];
+}
+
 int br_py_start(struct br_py_member **out, const struct bruit_config *config, const char *bind,
-                int trace_level, int wakeup, char *why, size_t why_size)
+                const char *data_dir, int trace_level, int wakeup, char *why, size_t why_size)
 {
     BR_ASSERT(wakeup >= 0);
     struct br_py_member *member = calloc(1, sizeof *member);
@@ -103,8 +112,13 @@ int br_py_start(struct br_py_member **out, const struct bruit_config *config, co
     }
     member->wakeup = wakeup;
     struct bruit_env env = {.context = member, .trace = on_trace, .trace_level = trace_level};
-    struct bruit_thread_options options = {
-        .bind = bind, .config = config, .env = &env, .on_event = on_event, .context = member};
+    struct bruit_thread_options options = {.bind = bind,
+                                           .config = config,
+                                           .env = &env,
+                                           .on_event = on_event,
+                                           .context = member,
+                                           .data_dir = data_dir,
+                                           .takes_large_values = true};
     int error = 0;
     if (config->key_count > 0) {
         error = bruit_cipher_openssl(&member->cipher);

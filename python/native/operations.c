@@ -1,86 +1,14 @@
 /* What Python asks of an engine. Each operation copies its results, because the engine runs on when it returns. */
-#include "bridge.h"
-#include "records.h"
+#include "operations.h"
 
 #include "base/check.h"
 #include "base/pattern.h"
 
 #include <stdlib.h>
 
-#define SENTENCE_SIZE 256
-/* A listing pauses after this many bytes, so that a large store does not keep the member from its probes. */
-#define PAGE_SIZE_MAX (256 * 1024)
-
-struct context {
-    const struct br_py_call *call;
-    struct br_blob *out;
-    struct bruit_engine *engine;
-    bruit_time now;
-    char why[SENTENCE_SIZE];
-};
-
-/* ---- members ---- */
-
-static int list_members(struct context *c)
-{
-    struct bruit_status_member member;
-    for (size_t position = 0; bruit_status_next(c->engine, &position, &member);)
-        br_py_pack_member(c->out, &member);
-    return 0;
-}
-
-static int pack_node(struct context *c, bruit_node node)
-{
-    struct bruit_status_member member;
-    int error = bruit_status_find(c->engine, bruit_member_name(c->engine, node), &member);
-    if (error == 0)
-        br_py_pack_member(c->out, &member);
-    return error;
-}
-
-static int find_self(struct context *c)
-{
-    return pack_node(c, bruit_member_self(c->engine));
-}
-
-static int count_live(struct context *c)
-{
-    br_pack_uint(c->out, NULL, bruit_member_alive_count(c->engine));
-    return 0;
-}
-
-/* With `number`, a member that has company begins to wait for its state. */
-static int check_synced(struct context *c)
-{
-    if (c->call->number != 0 && bruit_member_alive_count(c->engine) > 1)
-        (void)bruit_kv_expect_join(c->engine, true, c->now); /* without the module it is synced */
-    br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
-    return 0;
-}
-
-static int find_owners(struct context *c)
-{
-    bruit_node owners[BRUIT_OWNERS_MAX];
-    BR_ASSERT(c->call->number <= BRUIT_OWNERS_MAX);
-    int count = bruit_owner_find(c->engine, c->call->name, owners, (size_t)c->call->number);
-    for (int i = 0; i < count; i++)
-        (void)pack_node(c, owners[i]); /* leaves out a member that was just pruned */
-    return count < 0 ? count : 0;
-}
-
-static int set_meta(struct context *c)
-{
-    return bruit_set_meta(c->engine, c->call->value, c->now);
-}
-
-static int start_leave(struct context *c)
-{
-    return bruit_leave(c->engine, c->call->number, c->now);
-}
-
 /* ---- events and queries ---- */
 
-static int send_event(struct context *c)
+static int send_event(struct br_py_context *c)
 {
     int error = bruit_user_event(c->engine, c->call->name, c->call->value, c->call->number != 0, c->now);
     if (error == BRUIT_ETOOBIG)
@@ -88,14 +16,14 @@ static int send_event(struct context *c)
     return error;
 }
 
-static int count_held(struct context *c)
+static int count_held(struct br_py_context *c)
 {
     br_pack_uint(c->out, NULL, bruit_event_held(c->engine));
     return 0;
 }
 
 /* Members ignore a query with an invalid filter, so the caller would only see that nobody responds. */
-static bool is_valid_filter(struct context *c, struct bruit_bytes text)
+static bool is_valid_filter(struct br_py_context *c, struct bruit_bytes text)
 {
     struct br_alloc alloc;
     struct br_pattern *pattern = NULL;
@@ -108,7 +36,7 @@ static bool is_valid_filter(struct context *c, struct bruit_bytes text)
     return error == 0;
 }
 
-static int start_query(struct context *c)
+static int start_query(struct br_py_context *c)
 {
     const struct bruit_query_params *params = c->call->options;
     uint32_t request = 0;
@@ -123,12 +51,12 @@ static int start_query(struct context *c)
     return error;
 }
 
-static int stop_query(struct context *c)
+static int stop_query(struct br_py_context *c)
 {
     return bruit_query_stop(c->engine, (uint32_t)c->call->number, c->now);
 }
 
-static int respond_to_query(struct context *c)
+static int respond_to_query(struct br_py_context *c)
 {
     int error = bruit_query_respond(c->engine, c->call->number, c->call->value, c->now);
     if (error != 0)
@@ -137,6 +65,15 @@ static int respond_to_query(struct context *c)
 }
 
 /* ---- replicated state ---- */
+
+/* With `number`, a member that has company begins to wait for its state. */
+static int check_synced(struct br_py_context *c)
+{
+    if (c->call->number != 0 && bruit_member_alive_count(c->engine) > 1)
+        (void)bruit_kv_expect_join(c->engine, true, c->now); /* without the module it is synced */
+    br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
+    return 0;
+}
 
 static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
 {
@@ -155,7 +92,7 @@ static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
     br_py_pack_bytes(out, entry->seen);
 }
 
-static int read_key(struct context *c)
+static int read_key(struct br_py_context *c)
 {
     struct bruit_kv_entry entry;
     for (uint32_t sibling = 0; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
@@ -163,19 +100,19 @@ static int read_key(struct context *c)
     return 0;
 }
 
-static int list_keys(struct context *c)
+static int list_keys(struct br_py_context *c)
 {
     struct bruit_kv_entry entry = {.key = c->call->value};
-    while (c->out->size < PAGE_SIZE_MAX && bruit_kv_list(c->engine, c->call->name, entry.key, &entry))
+    while (c->out->size < BR_PY_PAGE_SIZE && bruit_kv_list(c->engine, c->call->name, entry.key, &entry))
         pack_entry(c->out, &entry);
     return 0;
 }
 
-static int write_key(struct context *c, bool is_delete)
+static int write_key(struct br_py_context *c, bool is_delete)
 {
     const struct br_py_call *call = c->call;
     const struct bruit_kv_write *how = call->options;
-    uint32_t number = 0, *request = how != NULL && how->ack > 1 ? &number : NULL;
+    uint32_t number = 0, *request = call->number != 0 ? &number : NULL;
     int error = is_delete ? bruit_kv_delete(c->engine, call->name, how, request, c->now)
                           : bruit_kv_put(c->engine, call->name, call->value, how, request, c->now);
     if (error != 0 && bruit_kv_check(c->engine, call->name, call->value, c->why, sizeof c->why) != error)
@@ -184,24 +121,24 @@ static int write_key(struct context *c, bool is_delete)
     return error;
 }
 
-static int put_key(struct context *c)
+static int put_key(struct br_py_context *c)
 {
     return write_key(c, false);
 }
 
-static int delete_key(struct context *c)
+static int delete_key(struct br_py_context *c)
 {
     return write_key(c, true);
 }
 
-static int forget_write(struct context *c)
+static int forget_write(struct br_py_context *c)
 {
     BR_ASSERT(c->call->number <= UINT32_MAX);
     bruit_kv_forget(c->engine, (uint32_t)c->call->number);
     return 0;
 }
 
-static int list_changes(struct context *c)
+static int list_changes(struct br_py_context *c)
 {
     struct bruit_kv_change change = {.cursor = c->call->number};
     while (bruit_kv_next_change(c->engine, change.cursor, c->call->name, &change)) {
@@ -216,22 +153,22 @@ static int list_changes(struct context *c)
 
 /* ---- aggregates ---- */
 
-static int publish_number(struct context *c)
+static int publish_number(struct br_py_context *c)
 {
     return bruit_aggregate_publish_number(c->engine, c->call->name, c->call->real, c->now);
 }
 
-static int publish_text(struct context *c)
+static int publish_text(struct br_py_context *c)
 {
     return bruit_aggregate_publish_text(c->engine, c->call->name, c->call->value, c->now);
 }
 
-static int withdraw_value(struct context *c)
+static int withdraw_value(struct br_py_context *c)
 {
     return bruit_aggregate_withdraw(c->engine, c->call->name, c->now);
 }
 
-static int compute_aggregate(struct context *c)
+static int compute_aggregate(struct br_py_context *c)
 {
     struct bruit_aggregate_answer answer;
     int error = bruit_aggregate_ask(c->engine, c->call->name, (enum bruit_aggregate_what)c->call->number,
@@ -246,7 +183,7 @@ static int compute_aggregate(struct context *c)
     return 0;
 }
 
-static int list_top(struct context *c)
+static int list_top(struct br_py_context *c)
 {
     size_t count = (size_t)c->call->number;
     BR_ASSERT(count > 0);
@@ -265,45 +202,64 @@ static int list_top(struct context *c)
 
 /* ---- the table ---- */
 
-static const struct operation {
-    const char *name;
-    int (*execute)(struct context *context);
-} operations[] = {
-    {"send", send_event},               /* name, value, number: coalesce */
-    {"held", count_held},               /* -> the number of our events that wait for gossip */
-    {"get", read_key},                  /* name -> entries, the winner first */
-    {"put", put_key},                   /* name, value, options: bruit_kv_write -> request */
-    {"delete", delete_key},             /* name, options: bruit_kv_write -> request */
-    {"forget write", forget_write},     /* number: request */
-    {"list", list_keys},                /* name: prefix, value: the last key -> entries */
-    {"changes", list_changes},          /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
-    {"members", list_members},          /* -> members */
-    {"self", find_self},                /* -> member */
-    {"count live", count_live},         /* -> number */
-    {"synced", check_synced},           /* number: expects state -> bool */
-    {"owners", find_owners},            /* name, number: count -> members */
-    {"set meta", set_meta},             /* value */
-    {"leave", start_leave},             /* number: timeout */
-    {"query", start_query},             /* options: bruit_query_params -> request */
-    {"stop query", stop_query},         /* number: request */
-    {"respond", respond_to_query},      /* number: handle, value */
-    {"publish number", publish_number}, /* name, real */
-    {"publish text", publish_text},     /* name, value */
-    {"withdraw", withdraw_value},       /* name */
-    {"aggregate", compute_aggregate},   /* name, number: what, real -> the answer's fields, or nothing */
-    {"top", list_top},                  /* name, number: count -> pairs */
-    {NULL, NULL},
+static const struct br_py_operation operations[] = {
+    {"send", send_event, &bruit_event_module}, /* name, value, number: coalesce */
+    {"held", count_held, &bruit_event_module}, /* -> the number of our events that wait for gossip */
+
+    {"query", start_query, &bruit_query_module},        /* options: bruit_query_params -> request */
+    {"stop query", stop_query, &bruit_query_module},    /* number: request */
+    {"respond", respond_to_query, &bruit_query_module}, /* number: handle, value */
+
+    {"get", read_key, &bruit_kv_module}, /* name -> entries, the winner first */
+    /* name, value, number: is awaited, options: bruit_kv_write -> request */
+    {"put", put_key, &bruit_kv_module},
+    {"delete", delete_key, &bruit_kv_module},         /* the same without a value */
+    {"forget write", forget_write, &bruit_kv_module}, /* number: request */
+    {"list", list_keys, &bruit_kv_module},            /* name: prefix, value: the last key -> entries */
+    /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
+    {"changes", list_changes, &bruit_kv_module},
+    {"synced", check_synced, NULL}, /* number: expects state -> bool */
+
+    {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
+    {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */
+    {"withdraw", withdraw_value, &bruit_aggregate_module},       /* name */
+    /* name, number: what, real -> the answer's fields, or nothing */
+    {"aggregate", compute_aggregate, &bruit_aggregate_module},
+    {"top", list_top, &bruit_aggregate_module}, /* name, number: count -> pairs */
+    {0},
 };
+
+static const struct br_py_operation *find_operation(const char *name)
+{
+    static const struct br_py_operation *const tables[] = {
+        operations, br_py_cluster_operations, br_py_message_operations, br_py_service_operations};
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
+        for (const struct br_py_operation *operation = tables[i]; operation->name != NULL; operation++)
+            if (strcmp(operation->name, name) == 0)
+                return operation;
+    return NULL;
+}
+
+/* Without its module a read would find nothing, which is not the same as "there is nothing". */
+static int require_module(struct br_py_context *c, const struct bruit_module *module)
+{
+    if (module == NULL || bruit_engine_module(c->engine, module) != NULL)
+        return 0;
+    (void)snprintf(c->why, sizeof c->why,
+                   "this needs the module \"%s\", which a member with memberlist=True does not have",
+                   module->name);
+    return BRUIT_ENOSYS;
+}
 
 int br_py_execute(void *argument, struct bruit_engine *engine, bruit_time now)
 {
     struct br_py_call *call = argument;
-    struct context context = {.call = call, .out = &call->out, .engine = engine, .now = now};
-    const struct operation *operation = operations;
-    while (operation->name != NULL && strcmp(operation->name, call->operation) != 0)
-        operation++;
-    BR_ASSERT(operation->name != NULL);
-    int error = operation->execute(&context);
+    struct br_py_context context = {.call = call, .out = &call->out, .engine = engine, .now = now};
+    const struct br_py_operation *operation = find_operation(call->operation);
+    BR_ASSERT(operation != NULL);
+    int error = require_module(&context, operation->module);
+    if (error == 0)
+        error = operation->execute(&context);
     if (error == 0 && !call->out.failed)
         return 0;
     br_blob_release(&call->out);

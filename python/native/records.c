@@ -29,28 +29,127 @@ static void pack_tags(struct br_blob *out, struct bruit_bytes meta)
     }
 }
 
-void br_py_pack_member(struct br_blob *out, const struct bruit_status_member *member)
+void br_py_pack_addr(struct br_blob *out, const struct bruit_addr *addr)
 {
     char address[BRUIT_ADDR_TEXT_MAX];
     struct br_text text;
     br_text_init(&text, address, sizeof address);
-    br_text_addr(&text, &member->addr);
+    br_text_addr(&text, addr);
     (void)br_text_end(&text); /* every address fits */
-    br_pack_array(out, NULL, 4);
-    br_pack_text(out, NULL, member->name);
     br_pack_string(out, NULL, address);
-    br_pack_string(out, NULL, bruit_status_text(member->status));
-    pack_tags(out, member->meta);
 }
 
-static void pack_status(struct br_blob *out, const struct bruit_event *event)
+bool br_py_is_plain(const struct bruit_engine *engine)
+{
+    return bruit_engine_module(engine, &bruit_status_module) == NULL;
+}
+
+int br_py_find_member(const struct bruit_engine *engine, bruit_node node, struct bruit_status_member *out)
+{
+    static const enum bruit_status statuses[] = {[BRUIT_ALIVE] = BRUIT_STATUS_ALIVE,
+                                                 [BRUIT_SUSPECT] = BRUIT_STATUS_ALIVE,
+                                                 [BRUIT_DEAD] = BRUIT_STATUS_FAILED,
+                                                 [BRUIT_LEFT] = BRUIT_STATUS_LEFT};
+    struct bruit_member member;
+    if (!br_py_is_plain(engine))
+        return bruit_status_find(engine, bruit_member_name(engine, node), out);
+    int error = bruit_member_get(engine, node, &member);
+    if (error == 0)
+        *out = (struct bruit_status_member){.name = member.name,
+                                            .meta = member.meta,
+                                            .addr = member.addr,
+                                            .status = statuses[member.state],
+                                            .cause = member.cause,
+                                            .evidence = member.evidence};
+    return error;
+}
+
+static void pack_evidence(struct br_blob *out, uint32_t evidence)
+{
+    br_pack_array(out, NULL, (size_t)__builtin_popcount(evidence));
+    for (uint32_t bit = 1; bit != 0; bit <<= 1)
+        if ((evidence & bit) != 0)
+            br_pack_string(out, NULL, bruit_evidence_text(bit));
+}
+
+/* Only a live member has one: when a restart is reported as a failure, the engine holds the next life already. */
+static uint32_t find_life(const struct bruit_engine *engine, const struct bruit_status_member *member)
+{
+    struct bruit_member current;
+    bool is_live = member->status == BRUIT_STATUS_ALIVE &&
+                   bruit_member_get(engine, bruit_member_find(engine, member->name), &current) == 0;
+    return is_live ? current.life : 0;
+}
+
+void br_py_pack_member(struct br_blob *out, const struct bruit_engine *engine,
+                       const struct bruit_status_member *member)
+{
+    /* Serf reads metadata without its marker as the tag `role`. In a plain cluster it is the program's own format. */
+    bool has_tags = !br_py_is_plain(engine) || (member->meta.size > 0 && member->meta.data[0] == 0xff);
+    br_pack_array(out, NULL, 8);
+    br_pack_text(out, NULL, member->name);
+    br_py_pack_addr(out, &member->addr);
+    br_pack_string(out, NULL, bruit_status_text(member->status));
+    if (has_tags)
+        pack_tags(out, member->meta);
+    else
+        br_pack_map(out, NULL, 0);
+    br_pack_string(out, NULL, bruit_cause_text(member->cause));
+    pack_evidence(out, member->evidence);
+    br_pack_uint(out, NULL, find_life(engine, member));
+    br_py_pack_bytes(out, member->meta);
+}
+
+static void pack_change(struct br_blob *out, const struct bruit_engine *engine, uint32_t change,
+                        const struct bruit_status_member *member)
+{
+    br_py_pack_head(out, "member", 2);
+    br_pack_uint(out, NULL, change);
+    br_py_pack_member(out, engine, member);
+}
+
+static void pack_status(struct br_blob *out, const struct bruit_engine *engine,
+                        const struct bruit_event *event)
 {
     struct bruit_status_member member;
     int error = bruit_status_event(event, &member);
     BR_ASSERT(error == 0);
-    br_py_pack_head(out, "member", 2);
-    br_pack_uint(out, NULL, event->changes);
-    br_py_pack_member(out, &member);
+    pack_change(out, engine, event->changes, &member);
+}
+
+/* The engine combines the changes since its last event. The member's present state tells their order. */
+static void pack_plain_changes(struct br_blob *out, const struct bruit_engine *engine,
+                               const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    if (!br_py_is_plain(engine) || br_py_find_member(engine, event->node, &member) != 0)
+        return;
+    bool has_ended = (event->changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)) != 0;
+    bool has_left = (event->changes & BRUIT_CHANGE_LEFT) != 0, is_live = member.status == BRUIT_STATUS_ALIVE;
+    uint32_t end = has_left ? BRUIT_MEMBER_LEAVE : BRUIT_MEMBER_FAILED;
+    struct bruit_status_member began = member, ended = member;
+    began.status = BRUIT_STATUS_ALIVE;
+    ended.status = has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED;
+    if (has_ended && is_live)
+        pack_change(out, engine, end, &ended);
+    if ((event->changes & BRUIT_CHANGE_JOINED) != 0)
+        pack_change(out, engine, BRUIT_MEMBER_JOIN, &began);
+    else if ((event->changes & BRUIT_CHANGE_UPDATED) != 0)
+        pack_change(out, engine, BRUIT_MEMBER_UPDATE, &began);
+    if (has_ended && !is_live)
+        pack_change(out, engine, end, &ended);
+    if ((event->changes & BRUIT_CHANGE_FORGOTTEN) != 0)
+        pack_change(out, engine, BRUIT_MEMBER_REAP, &member);
+}
+
+static void pack_cut(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_event *event)
+{
+    struct bruit_reach reach;
+    bruit_reach_get(engine, &reach);
+    br_py_pack_head(out, "cut", 3);
+    br_pack_bool(out, NULL, event->changes != 0);
+    br_pack_uint(out, NULL, reach.reached);
+    br_pack_uint(out, NULL, reach.total);
 }
 
 static void pack_user_event(struct br_blob *out, const struct bruit_event *event)
@@ -106,17 +205,70 @@ static void pack_done(struct br_blob *out, const char *kind, uint32_t request)
     br_pack_uint(out, NULL, request);
 }
 
-void br_py_pack_event(struct br_blob *out, const struct bruit_event *event)
+static void pack_keys_answer(struct br_blob *out, const struct bruit_event *event)
+{
+    struct bruit_keys_answer answer;
+    struct bruit_bytes key;
+    int error = bruit_keys_answer_read(event, &answer);
+    BR_ASSERT(error == 0);
+    size_t count = 0;
+    for (struct bruit_keys_answer rest = answer; bruit_keys_next(&rest, &key);)
+        count++;
+    br_py_pack_head(out, "keys answer", 3);
+    br_pack_uint(out, NULL, event->request);
+    br_pack_text(out, NULL, answer.from);
+    br_pack_array(out, NULL, 3 + count);
+    br_pack_bool(out, NULL, answer.is_good);
+    br_pack_text(out, NULL, answer.message);
+    br_pack_text(out, NULL, answer.primary);
+    while (bruit_keys_next(&answer, &key))
+        br_pack_text(out, NULL, key);
+}
+
+static void pack_result(struct br_blob *out, const char *kind, uint32_t request, uint64_t result)
+{
+    br_py_pack_head(out, kind, 2);
+    br_pack_uint(out, NULL, request);
+    br_pack_uint(out, NULL, result);
+}
+
+static void pack_direct_done(struct br_blob *out, const struct bruit_event *event)
+{
+    br_py_pack_head(out, "direct", 3);
+    br_pack_uint(out, NULL, event->request);
+    br_pack_uint(out, NULL, (uint64_t)-event->error);
+    br_py_pack_bytes(out, event->data);
+}
+
+/* Wakes the coroutines that wait for `subject`, which then pull from the engine. */
+static void pack_signal(struct br_blob *out, const char *subject)
+{
+    br_py_pack_head(out, "signal", 1);
+    br_pack_string(out, NULL, subject);
+}
+
+void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_event *event)
 {
     switch (event->type) {
-    case BRUIT_EVENT_STATUS: pack_status(out, event); break;
+    case BRUIT_EVENT_STATUS: pack_status(out, engine, event); break;
+    case BRUIT_EVENT_MEMBER: pack_plain_changes(out, engine, event); break;
+    case BRUIT_EVENT_CUT_OFF: pack_cut(out, engine, event); break;
+    case BRUIT_EVENT_FORCE_LEAVE: pack_result(out, "forced", event->request, (uint64_t)-event->error); break;
+    case BRUIT_EVENT_KEYS_ANSWER: pack_keys_answer(out, event); break;
+    case BRUIT_EVENT_KEYS_DONE: pack_result(out, "keys", event->request, event->changes); break;
+    case BRUIT_EVENT_DIRECT_DONE: pack_direct_done(out, event); break;
+    case BRUIT_EVENT_DIRECT: pack_signal(out, "inbox"); break;
+    case BRUIT_EVENT_TOPIC: pack_signal(out, "topic"); break;
+    case BRUIT_EVENT_TOPIC_WRITABLE: pack_signal(out, "writable"); break;
+    case BRUIT_EVENT_TOPIC_UNCHECKED: pack_signal(out, "unchecked"); break;
     case BRUIT_EVENT_USER: pack_user_event(out, event); break;
     case BRUIT_EVENT_QUERY: pack_query(out, event); break;
     case BRUIT_EVENT_QUERY_RESPONSE: pack_response(out, event); break;
     case BRUIT_EVENT_QUERY_DONE: pack_done(out, "asked", event->request); break;
     case BRUIT_EVENT_LEAVE_DONE: pack_done(out, "left", 0); break;
     case BRUIT_EVENT_KV_DONE: pack_written(out, event); break;
-    case BRUIT_EVENT_KV_SYNCED:
+    case BRUIT_EVENT_SERVICE_CHANGED:
+    case BRUIT_EVENT_KV_SYNCED: pack_signal(out, "services"); break;
     case BRUIT_EVENT_KV_CHANGED: br_py_pack_head(out, "changed", 0); break;
     case BRUIT_EVENT_NAME_LOST: br_py_pack_head(out, "name lost", 0); break;
     default: break;

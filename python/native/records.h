@@ -12,10 +12,21 @@ void br_py_pack_head(struct br_blob *out, const char *kind, size_t count);
 /* Unlike br_pack_bin(), this never writes nil. */
 void br_py_pack_bytes(struct br_blob *out, struct bruit_bytes bytes);
 
-/* [name, address, status, tags] */
-void br_py_pack_member(struct br_blob *out, const struct bruit_status_member *member);
+/* "ip:port" */
+void br_py_pack_addr(struct br_blob *out, const struct bruit_addr *addr);
+
+/* Whether the engine is in a plain memberlist cluster, and so lacks Serf's table of members. */
+bool br_py_is_plain(const struct bruit_engine *engine);
+
+/* Fills `out` from Serf's table, or else from the engine's. Returns 0, or BRUIT_ENOENT. */
+int br_py_find_member(const struct bruit_engine *engine, bruit_node node, struct bruit_status_member *out);
+
+/* The fields of a Peer. */
+void br_py_pack_member(struct br_blob *out, const struct bruit_engine *engine,
+                       const struct bruit_status_member *member);
 
 /* Writes nothing for an event that Python does not use. */
-void br_py_pack_event(struct br_blob *out, const struct bruit_event *event);
+void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine,
+                      const struct bruit_event *event);
 
 #endif

@@ -65,7 +65,7 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
     struct br_blob *news = context;
     if (event->type == BRUIT_EVENT_STATUS || event->type == BRUIT_EVENT_USER) {
         begin_news(news, sim, node);
-        br_py_pack_event(news, event);
+        br_py_pack_event(news, bruit_sim_engine(sim, node), event);
     } else if (event->type == EVENT_MESSAGE) {
         begin_news(news, sim, node);
         br_py_pack_head(news, "message", 1);

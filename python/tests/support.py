@@ -9,6 +9,7 @@ HOST = "127.61.0.1"
 NOBODY = "127.61.0.2:9"
 PATIENCE = 60  # only ends a test that hangs
 OPTIONS = {"bind": HOST + ":0", "join_timeout": PATIENCE, "config": {"gossip_interval": 0.01}}
+QUICK_PROBES = {"gossip_interval": 0.01, "probe_interval": 0.1, "probe_timeout": 0.05}
 
 
 def member(name, **options):

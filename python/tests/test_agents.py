@@ -5,6 +5,8 @@ import json
 import os
 import shutil
 import subprocess
+import sysconfig
+from pathlib import Path
 
 import pytest
 from support import PATIENCE, blocking_member, wait_until
@@ -71,5 +73,14 @@ def test_state_owners_and_aggregates_are_those_of_the_agent():
         owners = [line.split()[1] for line in command("owner", *keys).splitlines()]
         assert owners == [member.owners(key)[0].name for key in keys]
 
+        member.services.register("web", 80)
+        wait_until(lambda: "web" in command("service list"))
+
         member.publish("jobs", 42)
         wait_until(lambda: json.loads(command("agg sum", "-format=json", "jobs") or "{}").get("value") == 42)
+
+
+def test_the_package_brings_the_command():
+    program = Path(sysconfig.get_path("scripts")) / "bruit"
+    assert bruit.__version__ in subprocess.check_output([program, "version"], text=True)
+    assert "swarm" in subprocess.check_output([program, "sim", "--help"], text=True, env={})

@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support import HOST, NOBODY, PATIENCE, cluster, member, next_event, until, wait_until
+from support import HOST, NOBODY, PATIENCE, QUICK_PROBES, cluster, member, next_event, until, wait_until
 
 import bruit
 
@@ -188,6 +188,25 @@ async def test_only_the_right_key_joins(caplog):
             assert len(c.members) == 1
 
 
+async def test_the_key_of_a_running_cluster_is_replaced():
+    old, new = (base64.b64encode(os.urandom(32)).decode() for _ in range(2))
+    async with cluster("a", "b", key=old) as (a, _):
+        with pytest.raises(bruit.Error, match="2 of 2 members have refused"):
+            await a.keyring.use(new)
+        await a.keyring.install(new)
+        await a.keyring.use(new)
+        assert await a.keyring.list() == dict.fromkeys("ab", (new, old))
+        await a.keyring.remove(old)
+        async with member("c", key=new, join=a.addr) as c:
+            await c.wait(3)
+
+
+async def test_round_trip_times_are_known_after_a_probe():
+    async with cluster("a", "b", config=QUICK_PROBES | {"suspicion_mult": 1000}) as (a, _):
+        await until(lambda: a.rtt("b") is not None)
+        assert a.rtt("nobody") is None
+
+
 async def test_the_advertised_address_gets_the_bound_port():
     async with member("a", advertise="127.61.0.4") as a:
         assert a.addr.startswith("127.61.0.4:") and not a.addr.endswith(":0")
@@ -227,6 +246,11 @@ async def test_a_log_handler_that_raises_loses_no_event(caplog, monkeypatch):
     ({"bind": HOST + ":99999"}, bruit.Invalid, "port"),
     ({"join": HOST + ":x"}, bruit.Invalid, "port"),
     ({"join": NOBODY, "join_timeout": 0.05}, bruit.Timeout, NOBODY),
+    ({"watch": "fats"}, bruit.Invalid, "did you mean 'fast'"),
+    ({"data_dir": __file__}, bruit.Error, "data_dir wants the name of a directory"),
+    ({"data_dir": ""}, bruit.Invalid, "no path"),
+    ({"data_dir": "data", "memberlist": True}, bruit.Invalid, "no state"),
+    ({"tags": {"a": "b"}, "meta": "c"}, bruit.Invalid, "not both"),
     ({"profile": "fast"}, bruit.Invalid, "lan, local, wan"),
     ({"config": {"probe_intervall": 1}}, bruit.Invalid, "did you mean 'probe_interval'"),
     ({"config": {"probe_timeout": 5}}, bruit.Invalid, "probe_timeout"),
@@ -250,7 +274,7 @@ async def test_a_failed_start_explains_itself_and_closes_everything(options, kin
     (lambda a: a.owners("key", 33), bruit.Invalid, "1 to 32"),
     (lambda a: a.publish("load", float("inf")), bruit.Invalid, "cannot publish"),
     (lambda a: a.kv.put("", "v"), bruit.Invalid, "key"),
-    (lambda a: a.kv.put("k", bytes(70_000)), bruit.Invalid, "65,?536"),
+    (lambda a: a.kv.put("k", bytes(600_000)), bruit.Invalid, "524,?288"),
     (lambda a: a.start(), RuntimeError, "only once"),
     (lambda a: member("b", bind=a.addr).start(), bruit.Error, "in use"),
     (lambda a: anext(member("b").events()), bruit.Closed, "async with"),

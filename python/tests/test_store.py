@@ -1,6 +1,9 @@
 """Replicated state."""
+import subprocess
+import sys
+
 import pytest
-from support import PATIENCE, cluster, member, until
+from support import HOST, PATIENCE, blocking_member, cluster, member, until
 
 import bruit
 
@@ -81,3 +84,15 @@ async def test_a_newcomer_has_the_state_when_its_join_returns():
             assert (new.kv.synced, new.kv.get("limit")) == (True, b"500")
             with pytest.raises(bruit.Changed):
                 await new.kv.put("limit", "default", version=0)
+
+
+def test_an_acknowledged_write_is_on_the_disk_after_a_kill(tmp_path):
+    program = f"""import bruit, os
+with bruit.BlockingMember("a", bind="{HOST}:0", data_dir={str(tmp_path / "data")!r}) as member:
+    member.kv.put("color", "red", timeout={PATIENCE})
+    os.kill(os.getpid(), 9)"""
+    assert subprocess.run([sys.executable, "-c", program]).returncode == -9
+    with blocking_member("a", data_dir=tmp_path / "data") as a:
+        assert a.kv["color"] == b"red"
+        with pytest.raises(bruit.Error, match="in use by another member"):
+            blocking_member("b", data_dir=tmp_path / "data").start()

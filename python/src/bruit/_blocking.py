@@ -1,75 +1,23 @@
-"""A member for programs with threads. All such members share one asyncio loop, on a thread in the background."""
+"""A member for programs with threads. Its calls run the coroutines of Member on a loop in the background."""
 import asyncio
 import os
-import queue
-import threading
 import time
-from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
-from ._config import Profile, Settings
+from ._background import BlockingIterator, background
+from ._config import Profile, Settings, Watching
 from ._convert import Data
-from ._events import Event
-from ._inbox import within
+from ._direct import Direct, DirectMessage, Listener
+from ._events import Event, Lost
+from ._keyring import Keyring
 from ._local import LocalMember
 from ._member import SEND_PAUSE, Member
+from ._services import Health, Instance, LocalServices, Services
 from ._store import Change, LocalStore, Store
+from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
 
-T = TypeVar("T")
-
-
-class BackgroundLoop:
-    def __init__(self) -> None:
-        self.reset()
-
-    def reset(self) -> None:
-        self._lock = threading.RLock()  # a signal handler may call complete() again
-        self._loop: asyncio.AbstractEventLoop | None = None
-
-    def complete(self, work: Coroutine[Any, Any, T]) -> T:
-        with self._lock:
-            if self._loop is None:
-                self._loop = asyncio.new_event_loop()
-                self._thread = threading.Thread(target=self._loop.run_forever, name="bruit", daemon=True)
-                self._thread.start()
-        if threading.current_thread() is self._thread:
-            work.close()
-            raise RuntimeError("a handler of bruit's log cannot wait for a member: use logging.handlers.QueueHandler")
-        return complete_on(self._loop, work)
-
-
-def complete_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
-    """Unlike a concurrent future, this holds no lock that would stop the loop while a signal handler runs."""
-    started: list[asyncio.Task[T]] = []
-    finished: queue.SimpleQueue[asyncio.Task[T]] = queue.SimpleQueue()
-
-    def start_task() -> None:
-        started.append(loop.create_task(work))
-        started[0].add_done_callback(finished.put)
-
-    try:
-        loop.call_soon_threadsafe(start_task)
-        task = finished.get()
-    except BaseException:  # Ctrl-C
-        loop.call_soon_threadsafe(lambda: started and started[0].cancel())
-        raise
-    return task.result()
-
-
-background = BackgroundLoop()
-os.register_at_fork(after_in_child=background.reset)
-
-
-class BlockingIterator(Iterator[T]):
-    def __init__(self, source: AsyncIterator[T], timeout: float | None) -> None:
-        self._source, self._timeout = source, timeout
-
-    def __next__(self) -> T:
-        try:
-            return background.complete(
-                within(self._timeout, self._source.__anext__, lambda: f"nothing has happened for {self._timeout} s"))
-        except StopAsyncIteration:
-            raise StopIteration from None
+BlockingCheck = Callable[[Message], Verdict]
 
 
 class BlockingStore(LocalStore):
@@ -92,19 +40,123 @@ class BlockingStore(LocalStore):
         return BlockingIterator(self._store.watch(prefix), timeout)
 
 
+class BlockingServices(LocalServices):
+    """`BlockingMember.services`, with the methods of Services."""
+
+    def __init__(self, services: Services) -> None:
+        super().__init__(services._engine)
+        self._services = services
+
+    def watch(self, name: str, *, tag: str | None = None, health: Health = "passing",
+              timeout: float | None = None) -> Iterator[list[Instance]]:
+        """As Services.watch(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
+        return BlockingIterator(self._services.watch(name, tag=tag, health=health), timeout)
+
+
+class BlockingKeyring:
+    """`BlockingMember.keyring`, with the methods of Keyring."""
+
+    def __init__(self, keyring: Keyring) -> None:
+        self._keyring = keyring
+
+    def install(self, key: str | bytes) -> None:
+        background.complete(self._keyring.install(key))
+
+    def use(self, key: str | bytes) -> None:
+        background.complete(self._keyring.use(key))
+
+    def remove(self, key: str | bytes) -> None:
+        background.complete(self._keyring.remove(key))
+
+    def list(self) -> dict[str, tuple[str, ...]]:
+        return background.complete(self._keyring.list())
+
+
+class BlockingSubscription(BlockingIterator[Message | Lost]):
+    """Subscription for threads."""
+
+    def __init__(self, subscription: Subscription, timeout: float | None) -> None:
+        super().__init__(subscription, timeout)
+        self.name = subscription.name
+        self._subscription = subscription
+
+    def __next__(self) -> Message | Lost:
+        try:
+            return self._subscription._pending.popleft()  # spares two switches of threads for most of a burst
+        except IndexError:
+            return super().__next__()
+
+    def close(self) -> None:
+        background.call(self._subscription.close)
+
+
+class BlockingTopic(BlockingSubscription):
+    """Topic for threads."""
+
+    def __init__(self, topic: Topic, timeout: float | None) -> None:
+        super().__init__(topic, timeout)
+        self._topic = topic
+
+    def publish(self, payload: Data) -> None:
+        if not self._topic._inbox.engine.call("publish", self.name, payload)[0]:
+            background.complete(self._topic.publish(payload))
+
+
+def on_own_thread(check: BlockingCheck | None) -> Check | None:
+    """A check may block, or use the member, so it cannot run on the shared loop."""
+    if check is None or not callable(check):
+        return check
+    executor = ThreadPoolExecutor(1, "bruit-check")
+    return lambda message: asyncio.get_running_loop().run_in_executor(executor, check, message)
+
+
+class BlockingListener(BlockingIterator[DirectMessage]):
+    """Listener for threads."""
+
+    def __init__(self, listener: Listener, timeout: float | None) -> None:
+        super().__init__(listener, timeout)
+        self._listener = listener
+
+    def close(self) -> None:
+        background.call(self._listener.close)
+
+
+class BlockingDirect:
+    """`BlockingMember.direct`, with the methods of Direct."""
+
+    def __init__(self, direct: Direct) -> None:
+        self._direct = direct
+
+    def send(self, to: str, payload: Data = b"", *, timeout: float = 5) -> None:
+        background.complete(self._direct.send(to, payload, timeout=timeout))
+
+    def request(self, to: str, payload: Data = b"", *, timeout: float = 5) -> bytes:
+        return background.complete(self._direct.request(to, payload, timeout=timeout))
+
+    def listen(self, timeout: float | None = None) -> BlockingListener:
+        """As Direct.listen(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
+        return BlockingListener(background.call(self._direct.listen), timeout)
+
+
 class BlockingMember(LocalMember):
     """Member without `async` and `await`. Any number of threads may use it at once."""
 
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
                  join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
-                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "") -> None:
+                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
+                 data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
+                 memberlist: bool = False, meta: Data | None = None) -> None:
         self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout, tags=tags,
                               key=key, label=label, profile=profile, config=config, backlog=backlog,
-                              datacenter=datacenter)
+                              datacenter=datacenter, watch=watch, data_dir=data_dir, service_grace=service_grace,
+                              memberlist=memberlist, meta=meta)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)
+        self.services = BlockingServices(self._member.services)
+        self.keyring = BlockingKeyring(self._member.keyring)
+        self.direct = BlockingDirect(self._member.direct)
 
     def __repr__(self) -> str:
         return f"<bruit.BlockingMember {self.name!r}>"
@@ -122,8 +174,8 @@ class BlockingMember(LocalMember):
     def leave(self, timeout: float = 5) -> None:
         background.complete(self._member.leave(timeout))
 
-    def close(self) -> None:
-        background.complete(self._member.close())
+    def close(self, *, restart: bool = False) -> None:
+        background.complete(self._member.close(restart=restart))
 
     def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
              trusted: bool = False) -> None:
@@ -132,9 +184,27 @@ class BlockingMember(LocalMember):
     def wait(self, members: int, timeout: float | None = None) -> None:
         background.complete(self._member.wait(members, timeout))
 
+    def force_leave(self, name: str, *, prune: bool = False) -> None:
+        background.complete(self._member.force_leave(name, prune=prune))
+
     def events(self, timeout: float | None = None) -> Iterator[Event]:
         """As Member.events(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
         return BlockingIterator(self._member.events(), timeout)
+
+    def topic(self, name: str, *, check: BlockingCheck | None = None, replay: bool = False,
+              timeout: float | None = None) -> BlockingTopic:
+        """As Member.topic(), with a `timeout` for each step as in events(). `check` runs on a thread of its own."""
+        return BlockingTopic(
+            background.call(lambda: self._member.topic(name, check=on_own_thread(check), replay=replay)), timeout)
+
+    def subscribe(self, prefix: str = "", *, check: BlockingCheck | None = None, replay: bool = False,
+                  timeout: float | None = None) -> BlockingSubscription:
+        return BlockingSubscription(
+            background.call(lambda: self._member.subscribe(prefix, check=on_own_thread(check), replay=replay)), timeout)
+
+    @property
+    def topics(self) -> list[TopicInfo]:
+        return self._member.topics
 
     def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
         while self._engine.call("held")[0]:

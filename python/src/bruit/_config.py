@@ -6,15 +6,17 @@ from typing import Any, Literal
 
 import msgpack
 
-from ._convert import to_bytes, to_count, to_nanoseconds
+from ._convert import Data, to_bytes, to_count, to_nanoseconds
 from ._errors import Invalid
 from ._ffi import ffi, lib
 
 Profile = Literal["lan", "wan", "local"]
+Watching = bool | Literal["on", "fast", "off"]
 Settings = Mapping[str, float | str]
 
 PROFILES = {"lan": lib.bruit_config_lan, "wan": lib.bruit_config_wan, "local": lib.bruit_config_local}
 DETECTORS = {"swim": lib.BRUIT_DETECTOR_SWIM, "heartbeat": lib.BRUIT_DETECTOR_HEARTBEAT}
+WATCHES = {"off": lib.BRUIT_WATCH_OFF, "on": lib.BRUIT_WATCH_ON, "fast": lib.BRUIT_WATCH_FAST}
 # The fields that are settings, by their C type. All 64-bit ones are durations.
 FIELDS = {name: field.type for name, field in ffi.typeof("struct bruit_config").fields
           if field.type.kind in ("primitive", "enum") and name != "key_count"}
@@ -34,6 +36,8 @@ def configure(config: Any, profile: Profile, settings: Mapping[str, Any]) -> Non
         kind = choose("setting", name, FIELDS)
         if name == "detector":
             config.detector = choose("detector", value, DETECTORS)
+        elif name == "watch":
+            config.watch = choose("way to watch", ("off", "on")[value] if isinstance(value, bool) else value, WATCHES)
         elif kind.cname == "uint64_t":
             setattr(config, name, to_nanoseconds(name, value))
         else:
@@ -50,6 +54,13 @@ def encode_tags(tags: Mapping[str, str]) -> bytes:
     if len(meta) > lib.BRUIT_META_MAX:
         raise Invalid(f"the tags take {len(meta)} bytes, and the limit is {lib.BRUIT_META_MAX}: shorten them")
     return meta
+
+
+def check_meta(meta: Data) -> bytes:
+    raw = to_bytes(meta)
+    if len(raw) > lib.BRUIT_META_MAX:
+        raise Invalid(f"the metadata has {len(raw)} bytes, and the limit is {lib.BRUIT_META_MAX}: shorten it")
+    return raw
 
 
 def decode_key(key: str | bytes) -> bytes:

@@ -27,6 +27,10 @@ def to_address(address: str) -> bytes:
     return to_bytes(address)
 
 
+def host_of(addr: str) -> str:
+    return addr.rpartition(":")[0].strip("[]")
+
+
 def to_list(texts: str | Iterable[str]) -> list[str]:
     return [texts] if isinstance(texts, str) else list(texts)
 
@@ -58,6 +62,14 @@ class Arena:
         raw = to_bytes(data)
         return self.new("uint8_t[]", raw), len(raw)
 
+    def text(self, what: str, text: str) -> Any:
+        """A C string."""
+        if not isinstance(text, str):
+            raise TypeError(f"{what} must be a str, not {text!r}")
+        if "\0" in text:
+            raise Invalid(f"{what} must not contain a zero character: {text!r}")
+        return self.new("char[]", to_bytes(text))
+
 
 def call_explained(function: Callable[..., int], *arguments: Any) -> None:
     """Calls a C function whose last parameters are `why` and `why_size`."""
@@ -83,7 +95,7 @@ def unpack(data: bytes) -> list[Any]:
 
 
 class Engine:
-    """An engine that runs the operations of python/native/operations.c."""
+    """An engine that runs the operations of python/native/operations.h."""
 
     def execute(self, call: Any) -> int:
         raise NotImplementedError

@@ -37,12 +37,43 @@ class Changed(Error):
     code = "BRUIT_ECHANGED"
 
 
+class Unsynced(Error):
+    """The member has not got the cluster's state yet, so an answer could be incomplete."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EBUSY"
+
+
+class Unreachable(Error):
+    """The other member has failed, has left or is unknown, or we are cut off from it."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EUNREACHABLE"
+
+
+class Refused(Error):
+    """The other member does not listen for direct messages, or its inbox is full."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EREFUSED"
+
+
+class RemoteError(Error):
+    """The other program has answered a request with fail(). The message is its text."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EREMOTE"
+
+
 CLASSES: dict[int, type[Error]] = {
     lib.BRUIT_EINVAL: Invalid,
     lib.BRUIT_ETOOBIG: Invalid,
     lib.BRUIT_ETIMEOUT: Timeout,
     lib.BRUIT_ECLOSED: Closed,
     lib.BRUIT_ECHANGED: Changed,
+    lib.BRUIT_EUNREACHABLE: Unreachable,
+    lib.BRUIT_EREFUSED: Refused,
+    lib.BRUIT_EREMOTE: RemoteError,
 }
 
 

@@ -2,24 +2,34 @@
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Literal
 
-from ._convert import Data, Engine
+from ._convert import Data, Engine, host_of
 from ._errors import Timeout
 from ._ffi import lib
 
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A member of the cluster as we saw it at one moment. `addr` is "ip:port"."""
+    """A member of the cluster as we saw it at one moment. `addr` is "ip:port".
+
+    cause     why it has failed; otherwise ""
+    evidence  what that verdict rests on, as phrases such as "connection refused"
+    life      a number for the process of a live member, which a restart changes; 0 unless both sides watch
+    meta      the metadata as bytes, which holds the tags
+    """
 
     name: str
     addr: str
     state: Literal["alive", "leaving", "left", "failed", "none"]
     tags: dict[str, str] = field(hash=False)
+    cause: Literal["", "silent", "crashed", "unreachable", "stalled", "restarted"] = field(default="", compare=False)
+    evidence: tuple[str, ...] = field(default=(), compare=False)
+    life: int = field(default=0, compare=False, repr=False)
+    meta: bytes = field(default=b"", compare=False, repr=False)
 
     @property
     def host(self) -> str:
         """The IP address without the port."""
-        return self.addr.rpartition(":")[0].strip("[]")
+        return host_of(self.addr)
 
 
 @dataclass(frozen=True)
@@ -38,7 +48,7 @@ class Left(MemberEvent):
 
 
 class Failed(MemberEvent):
-    """The member has stopped answering."""
+    """The member is dead: see `member.cause`. If it has restarted, Joined follows at once."""
 
 
 class Updated(MemberEvent):
@@ -47,6 +57,22 @@ class Updated(MemberEvent):
 
 class Reaped(MemberEvent):
     """A member that failed or left is no longer listed."""
+
+
+@dataclass(frozen=True, slots=True)
+class CutOff:
+    """We reach less than half of the members. Those that count as failed here may be well."""
+
+    reached: int
+    total: int
+
+
+@dataclass(frozen=True, slots=True)
+class Reconnected:
+    """We are no longer cut off."""
+
+    reached: int
+    total: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,12 +106,19 @@ class Query:
 
 @dataclass(frozen=True, slots=True)
 class Lost:
-    """The reader was too slow, and `count` events were dropped. `members` has the current state."""
+    """The reader has missed `count` events, or messages of a topic; 0 if their number is unknown.
+
+    Among events, the reader was too slow, and `members` has the current state. On a topic, `reason` is a word of
+    bruit_gap_text(). `topic` and `publisher` are empty if the gap may concern any.
+    """
 
     count: int
+    topic: str = ""
+    publisher: str = ""
+    reason: Literal["overrun", "expired", "refused", "ignored", "unknown"] = "overrun"
 
 
-Event = MemberEvent | UserEvent | Query | Lost
+Event = MemberEvent | CutOff | Reconnected | UserEvent | Query | Lost
 
 MEMBER_EVENTS: dict[int, type[MemberEvent]] = {
     lib.BRUIT_MEMBER_JOIN: Joined,

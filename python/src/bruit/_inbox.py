@@ -2,13 +2,15 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import Awaitable, Callable
+import weakref
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
 from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
-from ._events import MEMBER_EVENTS, Backlog, Lost, Peer, Query, UserEvent
+from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, UserEvent
 from ._thread import EngineThread
 
 T = TypeVar("T")
@@ -40,6 +42,7 @@ class Inbox:
         self.engine = engine
         self.backlog = Backlog(backlog)
         self.responses: dict[int, dict[str, bytes]] = {}
+        self.keys_answers: dict[int, dict[str, tuple[Any, ...]]] = {}
         self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
         self.is_stopping = False  # because the program asked for it
@@ -47,7 +50,10 @@ class Inbox:
         self._name = name
         self._loop: asyncio.AbstractEventLoop | None = None
         self._wakeup = -1
-        self._news = asyncio.Event()
+        self._news: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
+        self._prepared: list[Callable[[], object]] | None = []  # None after the start
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._turns = weakref.WeakValueDictionary[tuple[str, ...], asyncio.Lock]()
         self._requests: dict[tuple[str, int], asyncio.Future[list[Any]]] = {}
 
     def open(self, wakeup: int) -> None:
@@ -55,12 +61,43 @@ class Inbox:
         self._wakeup = wakeup
         self._loop.add_reader(wakeup, self._on_wakeup)
 
+    @property
+    def has_started(self) -> bool:
+        return self._prepared is None
+
+    def prepare(self, call: Callable[[], object]) -> None:
+        """Makes a call now. Before the start, it is made when the engine exists and has not joined yet."""
+        if self._prepared is None:
+            call()
+        else:
+            self._prepared.append(call)
+
+    def run_prepared(self) -> None:
+        calls, self._prepared = self._prepared or [], None
+        for call in calls:
+            call()
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Runs a task until the member stops."""
+        task = asyncio.ensure_future(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def turn(self, *queue: str) -> asyncio.Lock:
+        """The lock that keeps the order of callers who wait in this queue."""
+        return self._turns.setdefault(queue, asyncio.Lock())
+
     def close(self) -> asyncio.Future[None]:
         """Stops the member and ends all waits. The future is done when the sockets are closed."""
         assert self._loop is not None
         if self.stopped is None:
             self._loop.remove_reader(self._wakeup)
             self._read_news()
+            for subject in self._news:
+                self.wake(subject)
+            for task in self._tasks:
+                task.cancel()
             executor = ThreadPoolExecutor(1)  # all threads of the loop's own executor may be waiting for this stop
             try:
                 self.stopped = self._loop.run_in_executor(executor, self.engine.stop)
@@ -81,10 +118,13 @@ class Inbox:
         if asyncio.get_running_loop() is not self._loop:
             raise RuntimeError("this member was started on another event loop: threads can share a BlockingMember")
 
-    async def news(self) -> None:
-        """Waits until anything has happened."""
+    def until_stopped(self) -> "IterationEnd":
+        return IterationEnd(self)
+
+    async def news(self, subject: str = "") -> None:
+        """Waits until anything has happened, or something about `subject`."""
         self.require_open()
-        await self._news.wait()
+        await self._news[subject].wait()
 
     async def result(self, kind: str, request: int, cancel: str | None = None) -> list[Any]:
         """Waits for the end of a request. If the caller gives up, the operation `cancel` frees its place."""
@@ -103,7 +143,8 @@ class Inbox:
     def _on_wakeup(self) -> None:
         self._read_news()
         if self.has_lost_name:
-            self.engine.why_closed = f"another member has the name {self._name!r}: choose a unique name"
+            self.engine.why_closed = (f"another member has the name {self._name!r}: choose a unique name; processes "
+                                      "that share a host can add os.getpid()")
             self._log(logging.ERROR, "name_lost", self.engine.why_closed)
             self.close()
 
@@ -113,8 +154,12 @@ class Inbox:
             self._dispatch(record)
         if dropped:
             self.backlog.add(Lost(dropped))
-        self._news.set()
-        self._news.clear()
+            self.wake("services")
+        self.wake("")
+
+    def wake(self, subject: str) -> None:
+        self._news[subject].set()
+        self._news[subject].clear()
 
     def _dispatch(self, record: Any) -> None:
         match record:
@@ -122,15 +167,24 @@ class Inbox:
                 self.backlog.add(UserEvent(name, payload, ltime))
             case "member", change, peer:
                 self.backlog.add(MEMBER_EVENTS[change](Peer(*peer)))
+                self.wake("services")
+            case "cut", is_cut_off, reached, total:
+                self.backlog.add(CutOff(reached, total) if is_cut_off else Reconnected(reached, total))
+            case "signal", subject:
+                self.wake(subject)
             case "query", name, payload, source, handle:
                 self.backlog.add(Query(name, payload, source, _engine=self.engine, _handle=handle))
             case "response", request, source, payload if request in self.responses:
                 self.responses[request][source] = payload
+            case "keys answer", request, source, answer if request in self.keys_answers:
+                self.keys_answers[request][source] = answer
             case "log", level, trace, line:
                 self._log(LOG_LEVELS[level], trace, line)
             case ["name lost"]:
                 self.has_lost_name = True
-            case ("joined" | "asked" | "written" | "left") as kind, request, *result:
+            case ("joined" | "asked" | "written" | "left" | "forced" | "keys" | "direct") as kind, request, *result:
+                if kind == "direct":
+                    self.wake("direct done")
                 self.open_joins -= kind == "joined"
                 future = self._requests.get((kind, request))
                 if future is not None and not future.done():
@@ -142,3 +196,17 @@ class Inbox:
             logger.log(level, "%s: %s", self._name, line, extra={"member": self._name, "trace": trace})
         except Exception as error:  # coroutines wait for the records after this one
             self._loop.call_exception_handler({"message": "a handler of bruit's log has failed", "exception": error})
+
+
+class IterationEnd:
+    """Around a step of an iterator: a stop that the program asked for ends the iteration, any other raises Closed."""
+
+    def __init__(self, inbox: Inbox) -> None:
+        self._inbox = inbox
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if isinstance(error, Closed) and self._inbox.is_stopping:
+            raise StopAsyncIteration from None

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Literal, get_args
 
-from ._config import choose, encode_tags
+from ._config import check_meta, choose, encode_tags
 from ._convert import Data, Engine, to_count
 from ._errors import Error, Invalid
 from ._events import Peer
@@ -23,6 +23,15 @@ class Aggregate:
     age: float
     nodes: int
     is_exact: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Reach:
+    """We reach `reached` of `total` members, including us. Those that left or crashed do not count."""
+
+    reached: int
+    total: int
+    is_cut_off: bool
 
 
 class LocalMember:
@@ -51,6 +60,19 @@ class LocalMember:
     def set_tags(self, tags: Mapping[str, str]) -> None:
         """Replaces all our tags. Members receive Updated."""
         self._engine.call("set meta", value=encode_tags(tags))
+
+    def set_meta(self, meta: Data) -> None:
+        """Replaces our metadata, for a plain memberlist cluster. The tags are a format of the same bytes."""
+        self._engine.call("set meta", value=check_meta(meta))
+
+    @property
+    def reach(self) -> Reach:
+        """How much of the cluster we reach. With less than half we are cut off."""
+        return Reach(*self._engine.call("reach"))
+
+    def rtt(self, name: str) -> float | None:
+        """The estimated round-trip time to a member in seconds, or None until we have probed it."""
+        return next(iter(self._engine.call("rtt", name)), None)
 
     def owners(self, key: Data, count: int = 1) -> list[Peer]:
         """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count."""

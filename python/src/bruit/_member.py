@@ -1,19 +1,25 @@
 """A member of a cluster, for asyncio."""
 import asyncio
 import contextlib
+import functools
 import itertools
+import os
 import socket
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
-from ._config import Profile, Settings, configure, decode_key, encode_tags
+from ._config import Profile, Settings, Watching, check_meta, configure, decode_key, encode_tags
 from ._convert import Arena, Data, call_explained, to_address, to_count, to_list, to_nanoseconds
-from ._errors import Closed, Invalid, Timeout
+from ._direct import Direct
+from ._errors import Closed, Invalid, Timeout, check
 from ._events import Event
 from ._ffi import ffi, lib
 from ._inbox import Inbox, trace_level, within
+from ._keyring import Keyring
 from ._local import LocalMember
+from ._services import Services
 from ._store import Store
 from ._thread import EngineThread
+from ._topics import Check, Judge, Subscription, Topic, TopicInfo
 
 # The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little.
 JOIN_PAUSE_MIN = 0.05
@@ -38,6 +44,11 @@ class Member(LocalMember):
     profile     the timing of the cluster
     config      single fields of <bruit/config.h>, with durations in seconds
     backlog     the number of events kept for events()
+    watch       keeps idle connections, which show a crash in milliseconds; "fast" also finds dead hosts sooner
+    data_dir    keeps replicated state in this directory
+    service_grace  how long the services of a crashed member keep their health here; by default a suspicion
+    memberlist  joins plain memberlist programs, which have no events, queries, state or services
+    meta        our metadata as bytes instead of `tags`, for such a cluster
     """
 
     _engine: EngineThread
@@ -45,7 +56,9 @@ class Member(LocalMember):
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
                  join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
-                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "") -> None:
+                 config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
+                 data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
+                 memberlist: bool = False, meta: Data | None = None) -> None:
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
@@ -53,11 +66,22 @@ class Member(LocalMember):
         self._seeds, self._join_timeout = to_list(join), join_timeout
         self._arena = arena = Arena()
         self._config = ffi.new("struct bruit_config *")
-        configure(self._config, profile, config or {})
+        configure(self._config, profile, {"watch": watch, **(config or {})})
+        if memberlist:
+            if data_dir is not None or service_grace is not None:
+                raise Invalid("a plain memberlist cluster has no state or services: omit data_dir and service_grace")
+            lib.br_py_config_memberlist(self._config)
+        self._data_dir = None if data_dir is None else os.fsencode(data_dir)
+        if self._data_dir is not None and (not self._data_dir or b"\0" in self._data_dir):
+            raise Invalid(f"data_dir is no path: {data_dir!r}; pass None to keep the state in memory")
         self._config.name = arena.borrow(self.name)
         self._config.label = arena.borrow(label)
         self._config.datacenter = arena.borrow(datacenter)
-        self._config.meta = arena.borrow(encode_tags(tags or {}))
+        if tags and meta is not None:
+            raise Invalid("pass tags or meta, not both: the tags are a format of the metadata")
+        if tags or (meta is None and not memberlist):
+            meta = encode_tags(tags or {})
+        self._config.meta = arena.borrow(check_meta(meta or b""))
         if key is not None:
             keys = [key] if isinstance(key, (str, bytes)) else key
             if not keys:
@@ -70,7 +94,14 @@ class Member(LocalMember):
         self._leaving = asyncio.Lock()
         self._sending = asyncio.Lock()
         self._was_started = False
-        self.kv = Store(self._inbox)
+        self.kv = Store(self._inbox, has_disk=data_dir is not None)
+        self.services = Services(self._inbox)
+        self.keyring = Keyring(self._inbox)
+        self.direct = Direct(self._inbox)
+        self._judge = Judge(self._inbox)
+        if service_grace is not None:
+            grace = to_nanoseconds("service_grace", service_grace)
+            self._inbox.prepare(functools.partial(self._engine.call, "service grace", number=grace))
 
     def __repr__(self) -> str:
         return f"<bruit.Member {self.name!r}>"
@@ -89,8 +120,9 @@ class Member(LocalMember):
             advertise = ffi.addressof(self._config, "advertise")
             call_explained(lib.bruit_uv_resolve, to_address(self._advertise), 0, advertise)
         try:
-            self._inbox.open(self._engine.start(self._config, self._bind, trace_level()))
+            self._inbox.open(self._engine.start(self._config, self._bind, self._data_dir, trace_level()))
             self._was_started = True
+            self._inbox.run_prepared()
             if self._seeds:
                 await self.join(self._seeds, timeout=self._join_timeout, trusted=True)
         except BaseException as error:
@@ -124,8 +156,20 @@ class Member(LocalMember):
             finally:
                 await self.close()
 
-    async def close(self) -> None:
-        """Stops at once. The others then detect a failure."""
+    async def close(self, *, restart: bool = False) -> None:
+        """Stops at once. The others then detect a failure.
+
+        With `restart`, they first hear that a successor will come. If it comes within a suspicion, they get no event.
+        """
+        try:
+            if restart:
+                with contextlib.suppress(Closed):
+                    self._engine.call("announce restart")
+                    await asyncio.sleep(lib.BRUIT_RESTART_LEAD / 1e9)
+        finally:
+            await self._stop()
+
+    async def _stop(self) -> None:
         if self._was_started and not self._engine.is_inherited:  # a forked child shares the parent's selector
             self._inbox.is_stopping = True
             await asyncio.shield(self._inbox.close())
@@ -134,7 +178,7 @@ class Member(LocalMember):
 
     async def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
                    trusted: bool = False) -> None:
-        """Tries all addresses until one answers, or raises Timeout. The default port is our own.
+        """Tries all addresses until one answers, or raises Timeout. The default port is ours; 7946 if we bound 0.
 
         An address is "host", "host:port" or "srv://NAME"; if `trusted`, also "file://PATH" or "exec://COMMAND". After a
         success all stay seeds, and are looked up again until we leave. A join that reaches only ourselves succeeds,
@@ -190,12 +234,37 @@ class Member(LocalMember):
 
         await within(timeout, until_enough, lambda: f"only {count_live()} of {members} members after {timeout} s")
 
+    async def force_leave(self, name: str, *, prune: bool = False) -> None:
+        """Marks a failed member as left on all members; `prune` also removes it. A live member refutes this."""
+        self._inbox.require_open()
+        [request] = self._engine.call("force leave", name, number=prune)
+        [error] = await self._inbox.result("forced", request)
+        check(-error)
+
     def events(self) -> AsyncIterator[Event]:
         """Iterates over the events until the member stops.
 
         A new iterator begins with the oldest event that nobody has read. From there on, each iterator gets all events.
         """
         return EventReader(self._inbox)
+
+    def topic(self, name: str, *, check: Check | None = None, replay: bool = False) -> Topic:
+        """A topic to publish on, and to read from now on; with `replay`, from the oldest message that we keep.
+
+        `check`, a function or coroutine function, gets each Message of others before we read it or pass it on. It
+        returns True, False (readers get Lost), or "reject" (it may be forged: ask another neighbour). Make the topic
+        before start() so that no message passes unchecked.
+        """
+        return Topic(self._inbox, self._judge, name, replay, check)
+
+    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False) -> Subscription:
+        """As topic(), to read all topics that begin with `prefix`."""
+        return Subscription(self._inbox, self._judge, prefix, replay, check)
+
+    @property
+    def topics(self) -> list[TopicInfo]:
+        """The topics with a message in the last hour, by name."""
+        return [TopicInfo(*fields) for fields in sorted(self._engine.call("topics"))]
 
     async def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
         """Sends a UserEvent to all members, including us. With `coalesce`, agents may skip it for a newer one.

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
-from ._errors import Closed, Error, Invalid, Timeout, check
+from ._errors import Error, Invalid, Timeout, check
 from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 
@@ -77,13 +77,15 @@ def write_options(ack: int, timeout: float, version: int | None) -> Any:
 class Store(LocalStore):
     """`Member.kv`. Every member holds all keys in memory, and may write."""
 
-    def __init__(self, inbox: Inbox) -> None:
+    def __init__(self, inbox: Inbox, has_disk: bool) -> None:
         super().__init__(inbox.engine)
-        self._inbox = inbox
+        self._inbox, self._has_disk = inbox, has_disk
 
     async def put(self, key: Data, value: Data, *, ack: int = 1, timeout: float = 5, ttl: float | None = None,
                   owned: bool = False, version: int | None = None, seen: bytes | None = None) -> None:
         """Writes, and waits until `ack` members hold the write, including us. After Timeout it still spreads.
+
+        With a data directory, the write is on our disk when this returns.
 
         The value ends after `ttl` seconds, or with `owned` some time after this member. With `version` (0: no value)
         it raises Changed if our copy has another one. With `seen` of an Entry it replaces only the values read then.
@@ -128,13 +130,16 @@ class Store(LocalStore):
         if (how.mode == lib.BRUIT_KV_COMPARE or (operation == "delete" and key not in self)) and not self.synced:
             await within(how.ack_timeout / 1e9, self._until_synced,
                          lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
-        [request] = self._engine.call(operation, key, value, options=how)
-        if how.ack <= 1:
+        is_awaited = how.ack > 1 or self._has_disk
+        [request] = self._engine.call(operation, key, value, number=is_awaited, options=how)
+        if not is_awaited:
             return await asyncio.sleep(0)  # a loop of writes must not starve other tasks
         error, held = await self._inbox.result("written", request, cancel="forget write")
         if -error == lib.BRUIT_ETIMEOUT:
             raise Timeout(f"only {held} of {how.ack} members hold the write of {key!r}; it continues to spread")
-        check(-error)
+        if -error == lib.BRUIT_EBUSY:
+            raise Timeout(f"our disk has not taken the write of {key!r} in time; it spreads when the disk answers")
+        check(-error, f"the write of {key!r} spreads from memory, but our disk has failed or is full: check data_dir")
 
 
 class Watch(AsyncIterator[Change]):
@@ -147,13 +152,9 @@ class Watch(AsyncIterator[Change]):
         self._pending: list[str] = []  # the next key is the last
 
     async def __anext__(self) -> Change:
-        try:
+        with self._inbox.until_stopped():
             while (change := self._next_change()) is None:
                 await self._inbox.news()
-        except Closed:
-            if not self._inbox.is_stopping:
-                raise
-            raise StopAsyncIteration from None
         return change
 
     def _next_change(self) -> Change | None:

@@ -31,11 +31,12 @@ class EngineThread(Engine):
         self._pointer: Any = None
         self._wakeup: tuple[int, ...] = ()
 
-    def start(self, config: Any, bind: str, trace_level: int) -> int:
+    def start(self, config: Any, bind: str, data_dir: bytes | None, trace_level: int) -> int:
         """Returns a descriptor that is readable when there is news. Call stop() also after a failure."""
         out = ffi.new("struct br_py_member **")
         self._wakeup = open_wakeup()
-        call_explained(lib.br_py_start, out, config, to_address(bind), trace_level, self._wakeup[-1])
+        call_explained(lib.br_py_start, out, config, to_address(bind), data_dir or ffi.NULL, trace_level,
+                       self._wakeup[-1])
         self._pointer = ffi.gc(out[0], lib.br_py_free)  # a call under way keeps the memory beyond stop()
         self.why_closed = "the member has stopped: make a new one to join again"
         running.add(self)

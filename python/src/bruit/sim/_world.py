@@ -8,6 +8,7 @@ from .._errors import check
 from .._events import MEMBER_EVENTS
 from .._ffi import ffi, lib
 from .._local import LocalMember
+from .._services import LocalServices
 from .._store import LocalStore
 from ._simulation import Nodes, Simulation, new_config
 from ._table import Table
@@ -125,6 +126,7 @@ class Node(LocalMember):
         self.id = node
         self.name = f"n{node}"
         self.kv = SimulatedStore(self._engine)
+        self.services = LocalServices(self._engine)
 
     def __repr__(self) -> str:
         return f"<bruit.sim.Node {self.id}>"

@@ -1,0 +1,113 @@
+/* The operations on members: who is there, who owns a key, and how to leave. */
+#include "operations.h"
+
+#include "base/check.h"
+
+static int pack_node(struct br_py_context *c, bruit_node node)
+{
+    struct bruit_status_member member;
+    int error = br_py_find_member(c->engine, node, &member);
+    if (error == 0)
+        br_py_pack_member(c->out, c->engine, &member);
+    return error;
+}
+
+static int list_members(struct br_py_context *c)
+{
+    struct bruit_status_member member;
+    if (br_py_is_plain(c->engine)) {
+        for (bruit_node node = 0; (node = bruit_member_next(c->engine, node)) != 0;)
+            (void)pack_node(c, node); /* the engine has just named it */
+        return 0;
+    }
+    for (size_t position = 0; bruit_status_next(c->engine, &position, &member);)
+        br_py_pack_member(c->out, c->engine, &member);
+    return 0;
+}
+
+static int find_self(struct br_py_context *c)
+{
+    return pack_node(c, bruit_member_self(c->engine));
+}
+
+static int count_live(struct br_py_context *c)
+{
+    br_pack_uint(c->out, NULL, bruit_member_alive_count(c->engine));
+    return 0;
+}
+
+static int measure_reach(struct br_py_context *c)
+{
+    struct bruit_reach reach;
+    bruit_reach_get(c->engine, &reach);
+    br_pack_uint(c->out, NULL, reach.reached);
+    br_pack_uint(c->out, NULL, reach.total);
+    br_pack_bool(c->out, NULL, reach.is_cut_off);
+    return 0;
+}
+
+static int estimate_rtt(struct br_py_context *c)
+{
+    struct bruit_coordinate own, other;
+    if (bruit_coord_get(c->engine, bruit_member_name(c->engine, bruit_member_self(c->engine)), &own) == 0 &&
+        bruit_coord_get(c->engine, c->call->name, &other) == 0)
+        br_pack_float(c->out, NULL, (double)bruit_coord_distance(&own, &other) / BRUIT_SECOND);
+    return 0;
+}
+
+static int find_owners(struct br_py_context *c)
+{
+    bruit_node owners[BRUIT_OWNERS_MAX];
+    BR_ASSERT(c->call->number <= BRUIT_OWNERS_MAX);
+    int count = bruit_owner_find(c->engine, c->call->name, owners, (size_t)c->call->number);
+    for (int i = 0; i < count; i++)
+        (void)pack_node(c, owners[i]); /* leaves out a member that was just pruned */
+    return count < 0 ? count : 0;
+}
+
+static int set_meta(struct br_py_context *c)
+{
+    return bruit_set_meta(c->engine, c->call->value, c->now);
+}
+
+static int start_leave(struct br_py_context *c)
+{
+    return bruit_leave(c->engine, c->call->number, c->now);
+}
+
+static int announce_restart(struct br_py_context *c)
+{
+    return bruit_announce_restart(c->engine, c->now);
+}
+
+static int force_leave(struct br_py_context *c)
+{
+    uint32_t request = 0;
+    int error = bruit_force_leave(c->engine, c->call->name, c->call->number != 0, &request, c->now);
+    br_pack_uint(c->out, NULL, request);
+    return error;
+}
+
+static int ask_keyring(struct br_py_context *c)
+{
+    uint32_t request = 0;
+    int error =
+        bruit_keys_ask(c->engine, (enum bruit_keys_command)c->call->number, c->call->value, &request, c->now);
+    br_pack_uint(c->out, NULL, request);
+    return error;
+}
+
+const struct br_py_operation br_py_cluster_operations[] = {
+    {"members", list_members, NULL},                    /* -> members */
+    {"self", find_self, NULL},                          /* -> member */
+    {"count live", count_live, NULL},                   /* -> number */
+    {"reach", measure_reach, &bruit_status_module},     /* -> the fields of struct bruit_reach */
+    {"rtt", estimate_rtt, &bruit_coord_module},         /* name -> seconds, or nothing */
+    {"owners", find_owners, &bruit_owner_module},       /* name, number: count -> members */
+    {"set meta", set_meta, NULL},                       /* value */
+    {"leave", start_leave, NULL},                       /* number: timeout */
+    {"announce restart", announce_restart, NULL},       /* nothing */
+    {"force leave", force_leave, &bruit_status_module}, /* name, number: prune -> request */
+    {"keyring", ask_keyring, &bruit_keys_module},       /* number: command, value: key -> request */
+    {0},
+};

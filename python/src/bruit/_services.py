@@ -1,0 +1,150 @@
+"""Registers and finds services; docs/concepts/services.md has the guarantees."""
+import contextlib
+import threading
+from collections.abc import AsyncIterator, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ._config import choose
+from ._convert import Arena, Engine, host_of, to_count, to_list
+from ._errors import Invalid, Unreachable, Unsynced
+from ._ffi import ffi, lib
+from ._inbox import Inbox
+
+Health = Literal["passing", "warning", "critical"]
+HEALTHS = {"passing": lib.BRUIT_HEALTH_PASSING, "warning": lib.BRUIT_HEALTH_WARNING,
+           "critical": lib.BRUIT_HEALTH_CRITICAL}
+COUNT_MAX = 65535  # of the C struct's fields; the engine has lower limits
+
+
+@dataclass(frozen=True, slots=True)
+class Instance:
+    """A service on one member. `host` is the address of the service, or else that of the member."""
+
+    name: str
+    member: str
+    id: str
+    host: str
+    port: int
+    tags: tuple[str, ...]
+    meta: dict[str, str] = field(hash=False)
+    health: Health
+
+    @property
+    def addr(self) -> str:
+        """The text "host:port", as URLs have it."""
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+class LocalServices:
+    """The calls on services that do not wait, from any thread."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._own: dict[str, tuple[Any, Arena]] = {}  # by ID: a struct bruit_service, and the memory of its fields
+        self._lock = threading.RLock()
+
+    def register(self, name: str, port: int = 0, *, id: str | None = None, address: str = "",
+                 tags: str | Iterable[str] = (), meta: Mapping[str, str] | None = None,
+                 health: Health = "passing") -> None:
+        """Offers a service until we stop, or replaces ours with this `id`, which is by default the name."""
+        id = name if id is None else id
+        if not name or not id:
+            raise Invalid("a service needs a name, and its ID must not be empty")
+        arena = Arena()
+        texts = [arena.text("a tag", tag) for tag in to_list(tags)]
+        pairs = [(arena.text("a key of meta", key), arena.text("a value of meta", value))
+                 for key, value in (meta or {}).items()]
+        service = arena.new("struct bruit_service *", {
+            "struct_size": ffi.sizeof("struct bruit_service"),
+            "name": arena.text("the name", name), "id": arena.text("the ID", id),
+            "address": arena.text("the address", address), "port": to_count("port", port, 0, 65535),
+            "tags": arena.new("char *[]", texts), "tag_count": min(len(texts), COUNT_MAX),
+            "meta": arena.new("struct bruit_service_pair[]", pairs), "meta_count": min(len(pairs), COUNT_MAX),
+            "check_count": 1, "weight_passing": 1, "weight_warning": 1,
+        })
+        with self._lock:
+            self._put(id, service, health, "")
+            self._own[id] = service, arena
+
+    def set_health(self, id: str, health: Health, output: str = "") -> None:
+        """Tells all members the result of our own check. Keep `output` short: every member stores it."""
+        with self._lock:
+            if id not in self._own:
+                raise Invalid(f"we have no service with the ID {id!r}: register it first")
+            self._put(id, self._own[id][0], health, output)
+
+    def deregister(self, id: str) -> bool:
+        """Removes a service of ours. Returns whether there was one."""
+        arena = Arena()
+        with self._lock:
+            [existed] = self._engine.call("remove service", options=arena.text("the ID", id))
+            self._own.pop(id, None)
+        return bool(existed)
+
+    def find(self, name: str, *, tag: str | None = None, health: Health = "passing") -> list[Instance]:
+        """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
+
+        In doubt it raises: Unsynced before the first sync, Unreachable if we are cut off from all that were healthy.
+        """
+        if not name:
+            raise Invalid("the name of the service is empty: names() lists them")
+        worst = choose("health", health, HEALTHS)
+        tagged = [(instance, last) for instance, last in self._list(name) if tag is None or tag in instance.tags]
+        found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
+        if not found and any(HEALTHS[last] <= worst for _, last in tagged):
+            raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last list")
+        return sorted(found, key=lambda instance: (instance.member, instance.id))
+
+    def names(self) -> list[str]:
+        """The names of all services, whatever their health. Raises Unsynced as find() does."""
+        return sorted({instance.name for instance, _ in self._list("")})
+
+    def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
+        """Each instance with the health that it had while we reached it."""
+        is_synced, *rows = self._engine.call("instances", wanted)
+        if not is_synced:
+            raise Unsynced("this member has not got the cluster's services yet: try again, or use watch()")
+        return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)
+                for name, member, id, member_addr, address, port, tags, meta, health, last in rows]
+
+    def _put(self, id: str, service: Any, health: Health, output: str) -> None:
+        arena = Arena()
+        service.checks = arena.new("struct bruit_check *", {
+            "id": arena.text("the ID", "service:" + id), "name": service.name,
+            "output": arena.text("the output", output), "health": choose("health", health, HEALTHS)})
+        self._engine.call("put service", options=service)
+
+
+class Services(LocalServices):
+    """`Member.services`: the catalogue that agents serve by DNS and HTTP."""
+
+    def __init__(self, inbox: Inbox) -> None:
+        super().__init__(inbox.engine)
+        self._inbox = inbox
+
+    def watch(self, name: str, *, tag: str | None = None, health: Health = "passing") -> AsyncIterator[list[Instance]]:
+        """Yields the result of find() now and after each change. In doubt it yields nothing, so the last list stands.
+
+        The iteration ends when the member stops.
+        """
+        return ServiceWatch(self, name, tag, health)
+
+
+class ServiceWatch(AsyncIterator[list[Instance]]):
+    """A class instead of a generator, because a timeout around one step would end a generator."""
+
+    def __init__(self, services: Services, name: str, tag: str | None, health: Health) -> None:
+        self._services, self._name, self._tag, self._health = services, name, tag, health
+        self._last: list[Instance] | None = None
+
+    async def __anext__(self) -> list[Instance]:
+        inbox = self._services._inbox
+        with inbox.until_stopped():
+            while True:
+                with contextlib.suppress(Unsynced, Unreachable):
+                    found = self._services.find(self._name, tag=self._tag, health=self._health)
+                    if found != self._last:
+                        self._last = found
+                        return list(found)
+                await inbox.news("services")

@@ -1,0 +1,181 @@
+"""Publishes to all members, and reads what they publish; docs/concepts/topics.md has the guarantees."""
+import asyncio
+import contextlib
+import inspect
+from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ._config import choose
+from ._convert import Data, to_bytes
+from ._errors import Closed, Invalid
+from ._events import Lost
+from ._ffi import ffi, lib
+from ._inbox import Inbox, logger
+
+Verdict = bool | Literal["accept", "ignore", "reject"]
+VERDICTS = {"accept": lib.BRUIT_TOPIC_ACCEPT, "ignore": lib.BRUIT_TOPIC_IGNORE, "reject": lib.BRUIT_TOPIC_REJECT}
+CHECKS_MAX = 64  # that run at once; further messages wait in the engine, which bounds their memory
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """A message of a topic. `feed` names one life of its publisher on this topic, in which `number` counts from 1."""
+
+    topic: str
+    payload: bytes
+    publisher: str
+    feed: int = field(default=0, compare=False, repr=False)
+    number: int = field(default=0, compare=False)
+
+
+@dataclass(frozen=True, slots=True)
+class TopicInfo:
+    """What we have seen of a topic. `rate` is messages a second; `lag` is how long we have been behind a neighbour."""
+
+    name: str
+    publishers: int
+    messages: int
+    lost: int
+    rate: float
+    lag: float
+
+
+Check = Callable[[Message], Verdict | Awaitable[Verdict]]
+
+
+def decode(fields: tuple[Any, ...]) -> Message | Lost:
+    topic, payload, publisher, feed, number, gap, lost = fields
+    return Lost(lost, topic, publisher, gap) if gap else Message(topic, payload, publisher, feed, number)
+
+
+class Subscription(AsyncIterator[Message | Lost]):
+    """Iterates over the messages of all topics with a prefix, until close() or until the member stops.
+
+    It is a position in the messages that the member keeps, so an unread subscription costs nothing.
+    """
+
+    _operation = "read prefix"
+
+    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, check: Check | None) -> None:
+        if len(to_bytes(name)) > lib.BRUIT_TOPIC_NAME_MAX:
+            raise Invalid(f"the name of a topic has at most {lib.BRUIT_TOPIC_NAME_MAX} bytes")
+        self.name = name
+        self._inbox, self._judge = inbox, judge
+        self._pending: deque[Message | Lost] = deque()
+        self._is_closed = False
+        if check is not None:  # before the cursor is taken, so that no unchecked message lies behind it
+            judge.add(self, check)
+        self._cursor: int = 0 if replay or not inbox.has_started else inbox.engine.call("newest")[0]
+
+    def __repr__(self) -> str:
+        return f"<bruit.{type(self).__name__} {self.name!r}>"
+
+    def _covers(self, topic: str) -> bool:
+        return to_bytes(topic).startswith(to_bytes(self.name))
+
+    async def __anext__(self) -> Message | Lost:
+        with self._inbox.until_stopped():
+            if not self._pending:
+                await asyncio.sleep(0)  # a busy topic must not starve other tasks
+            while not self._is_closed and not self._pending and not self._fetch():
+                await self._inbox.news("topic")
+        if self._is_closed:
+            raise StopAsyncIteration
+        return self._pending.popleft()
+
+    def _fetch(self) -> bool:
+        self._inbox.require_open()
+        *rows, self._cursor = self._inbox.engine.call(self._operation, self.name, number=self._cursor)
+        self._pending.extend(map(decode, rows))
+        return bool(rows)
+
+    def close(self) -> None:
+        """Ends the iteration and the check."""
+        self._is_closed = True
+        self._pending.clear()
+        self._judge.remove(self)
+        self._inbox.wake("topic")
+
+
+class Topic(Subscription):
+    """One topic: publishes on it, and iterates over its messages, including our own."""
+
+    _operation = "read topic"
+
+    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, check: Check | None) -> None:
+        if not name:
+            raise Invalid("the name of the topic is empty: subscribe('') reads all topics")
+        super().__init__(inbox, judge, name, replay, check)
+
+    def _covers(self, topic: str) -> bool:
+        return to_bytes(topic) == to_bytes(self.name)
+
+    async def publish(self, payload: Data) -> None:
+        """Publishes up to 8 MiB. Callers that are faster than the network wait for their turn, in their order."""
+        inbox = self._inbox
+        inbox.require_open()
+        async with inbox.turn("topic", self.name):
+            while not inbox.engine.call("publish", self.name, payload)[0]:
+                await inbox.news("writable")
+        await asyncio.sleep(0)  # a loop of publishing must not starve the readers
+
+
+class Judge:
+    """Runs the checks of a member's subscriptions. A message passes if all checks that cover it accept it."""
+
+    def __init__(self, inbox: Inbox) -> None:
+        self._inbox = inbox
+        self._checks: dict[Subscription, Check] = {}
+        self._running: set[asyncio.Task[None]] = set()
+        self._puller: asyncio.Task[None] | None = None
+
+    def add(self, subscription: Subscription, check: Check) -> None:
+        if not callable(check):
+            raise TypeError(f"check must be a function of the message, not {check!r}")
+        if self._inbox.has_started:
+            self._inbox.require_open()
+        self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=True))
+        self._checks[subscription] = check
+        self._inbox.prepare(self._start)
+
+    def remove(self, subscription: Subscription) -> None:
+        if self._checks.pop(subscription, None) and all(other.name != subscription.name for other in self._checks):
+            with contextlib.suppress(Closed):
+                self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=False))
+
+    def _start(self) -> None:
+        if self._puller is None:
+            self._puller = self._inbox.spawn(self._pull())
+
+    async def _pull(self) -> None:
+        with contextlib.suppress(Closed):
+            while True:
+                if len(self._running) >= CHECKS_MAX:
+                    await asyncio.wait(self._running, return_when=asyncio.FIRST_COMPLETED)
+                elif taken := self._inbox.engine.call("unchecked"):
+                    task = self._inbox.spawn(self._judge(taken[0], Message(*taken[1][:5])))
+                    self._running.add(task)
+                    task.add_done_callback(self._running.discard)
+                else:
+                    await self._inbox.news("unchecked")
+
+    async def _judge(self, ticket: int, message: Message) -> None:
+        verdict = lib.BRUIT_TOPIC_ACCEPT
+        for subscription, check in list(self._checks.items()):
+            if verdict == lib.BRUIT_TOPIC_ACCEPT and subscription._covers(message.topic):
+                verdict = await run_check(check, message)
+        with contextlib.suppress(Closed):
+            self._inbox.engine.call("judge", number=ticket, options=ffi.new("enum bruit_topic_verdict *", verdict))
+
+
+async def run_check(check: Check, message: Message) -> int:
+    """A check that raises, or returns no verdict, must not let the message pass."""
+    try:
+        result = check(message)
+        verdict = await result if inspect.isawaitable(result) else result
+        return int(choose("verdict", ("ignore", "accept")[verdict] if isinstance(verdict, bool) else verdict, VERDICTS))
+    except Exception:
+        logger.exception("the check of the topic %r has failed, so its message is ignored", message.topic)
+        return int(lib.BRUIT_TOPIC_IGNORE)

@@ -1,0 +1,46 @@
+"""Members of a plain memberlist cluster."""
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from support import HOST, PATIENCE, blocking_member, cluster, wait_until
+
+import bruit
+
+MEMBERLIST = "github.com/hashicorp/memberlist@v0.7.0"
+
+
+async def test_members_have_metadata_and_owners_and_refuse_what_needs_serf():
+    async with cluster("a", "b", memberlist=True, meta=b"\x00one") as (a, b):
+        assert [(peer.meta, peer.tags) for peer in a.members] == [(b"\x00one", {})] * 2
+        assert a.owners("key") == b.owners("key")
+        for call in lambda: a.kv.get("key"), lambda: a.services.find("web"), lambda: a.topic("t"):
+            with pytest.raises(bruit.Error, match="memberlist=True"):
+                call()
+        b.set_meta("two")
+        events = a.events()
+        seen = [await anext(events) for _ in range(3)]
+        await b.leave()
+        seen.append(await anext(events))
+    assert [(type(event), event.member.name, event.member.meta) for event in seen] == [
+        (bruit.Joined, "a", b"\x00one"), (bruit.Joined, "b", b"\x00one"), (bruit.Updated, "b", b"two"),
+        (bruit.Left, "b", b"two")]
+
+
+@pytest.mark.long
+@pytest.mark.skipif(shutil.which("go") is None, reason="needs go")
+def test_a_program_on_memberlist_sees_us_and_gets_our_message(tmp_path):
+    shutil.copy(Path(__file__).parents[2] / "tests/memberlist/member.go", tmp_path)
+    for words in ["mod", "init", "member"], ["get", MEMBERLIST], ["build", "-o", "member"]:
+        subprocess.run(["go", *words], cwd=tmp_path, check=True)
+    with subprocess.Popen([tmp_path / "member", HOST], stdout=subprocess.PIPE, text=True) as peer:
+        try:
+            with blocking_member("py", join=peer.stdout.readline().strip(), memberlist=True, meta="hello") as member:
+                assert peer.stdout.readline() == "joined py hello\n"
+                wait_until(lambda: member.members[0].meta == b"probed")
+                member.direct.send("go", "reliable", timeout=PATIENCE)
+                assert peer.stdout.readline() == "unexpected user message\n"
+            assert peer.stdout.read() == "gone py\n"
+        finally:
+            peer.kill()

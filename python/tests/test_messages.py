@@ -1,0 +1,150 @@
+"""Topics and direct messages."""
+import asyncio
+import os
+import threading
+
+import pytest
+from support import PATIENCE, blocking_member, cluster, member, until
+
+import bruit
+
+MIB = 2**20
+
+
+async def take(reader, count):
+    return [await anext(reader) for _ in range(count)]
+
+
+async def test_every_reader_gets_its_topics_in_order():
+    async with cluster("a", "b") as (a, b):
+        own, exact, below = a.topic("cache"), b.topic("cache"), b.subscribe("cache")
+        await a.topic("cache/other").publish("")
+        await a.topic("chat").publish("hello")
+        payloads = [b"%d" % number for number in range(300)]
+        await asyncio.gather(*map(own.publish, payloads))
+        for reader in own, exact:
+            assert await take(reader, 300) == [bruit.Message("cache", payload, "a") for payload in payloads]
+        assert bruit.Message("cache/other", b"", "a") in await take(below, 301)
+        assert (await anext(b.topic("chat", replay=True))).payload == b"hello"
+        assert [(each.name, each.messages) for each in b.topics] == [("cache", 300), ("cache/other", 1), ("chat", 1)]
+        waiting = asyncio.ensure_future(anext(below, "ended"))
+        await asyncio.sleep(0.01)
+        below.close()
+        assert await waiting == "ended"
+    assert [each async for each in exact] == []
+
+
+async def test_a_fast_publisher_waits_and_a_slow_reader_learns_of_its_loss():
+    async with cluster("a", "b") as (a, b):
+        topic, prompt, slow = a.topic("large"), b.topic("large"), b.topic("large")
+        payloads = [bytes([number]) * 8 * MIB for number in range(5)]
+        publishing = asyncio.gather(*map(topic.publish, payloads))
+        assert [each.payload for each in await take(prompt, 5)] == payloads
+        await publishing
+        assert await anext(slow) == bruit.Lost(0, reason="overrun")
+        assert (await anext(slow)).payload in payloads[1:]
+
+
+async def test_a_check_decides_what_is_read(caplog):
+    async def check(message):
+        await asyncio.sleep(0.01 if message.payload == b"slow" else 0)
+        return {b"slow": True, b"bad": False, b"forged": "reject", b"forgotten": None, b"good": True}[message.payload]
+
+    b = member("b")
+    checked, other = b.topic("tx", check=check), b.topic("tx2")
+    async with member("a") as a, b:
+        await b.join(a.addr)
+        for payload in "slow", "bad", "forged", "forgotten", "raises", "good":
+            await a.topic("tx").publish(payload)
+        await a.topic("tx2").publish("bad")
+        assert (await anext(checked)).payload == b"slow"
+        lost = 0
+        while isinstance(last := await anext(checked), bruit.Lost):
+            assert (last.topic, last.publisher, last.reason) == ("tx", "a", "ignored")
+            lost += last.count
+        assert (lost, last.payload) == (4, b"good")
+        assert (await anext(other)).payload == b"bad"
+        assert sum("the check of the topic" in record.message for record in caplog.records) == 2
+        checked.close()
+        unchecked = b.topic("tx")
+        await a.topic("tx").publish("bad")
+        assert (await anext(unchecked)).payload == b"bad"
+
+
+async def serve(listener, heard):
+    async for message in listener:
+        match message:
+            case bruit.Request(b"fail"):
+                message.fail("no such {key}")
+            case bruit.Request(b"hang"):
+                pass
+            case bruit.Request(payload, source):
+                message.respond(payload + source.encode())
+            case _:
+                heard.append(message)
+
+
+async def test_direct_messages_arrive_or_the_sender_learns_why_not():
+    async with cluster("a", "b") as (a, b):
+        with pytest.raises(bruit.Refused, match="listen"):
+            await a.direct.send("b", "early", timeout=PATIENCE)
+        heard, large = [], os.urandom(MIB)
+        server = asyncio.ensure_future(serve(b.direct.listen(), heard))
+        await asyncio.gather(*(a.direct.send("b", b"%d" % number, timeout=PATIENCE) for number in range(100)))
+        assert heard == [bruit.DirectMessage(b"%d" % number, "a") for number in range(100)]
+        assert heard[0].addr == a.addr
+        assert await a.direct.request("b", large, timeout=PATIENCE) == large + b"a"
+        assert await b.direct.request("b", "to ", timeout=PATIENCE) == b"to b"
+        with pytest.raises(bruit.RemoteError, match="^no such {key}$"):
+            await a.direct.request("b", "fail", timeout=PATIENCE)
+        with pytest.raises(bruit.Timeout, match="'b'"):
+            await a.direct.request("b", "hang", timeout=0.05)
+        await b.close()
+        await server
+        await until(lambda: len(a.alive) == 1)
+        with pytest.raises(bruit.Unreachable, match="'b'"):
+            await a.direct.send("b", "late")
+
+
+async def test_sends_beyond_the_limit_wait_for_their_turn():
+    async with member("a") as a:
+        listener = a.direct.listen()
+        sends = asyncio.gather(*(a.direct.send("a", bytes([n]) * 8 * MIB, timeout=PATIENCE) for n in range(5)))
+        assert [each.payload[0] for each in await take(listener, 5)] == [0, 1, 2, 3, 4]
+        await sends
+        listener.close()
+        with pytest.raises(bruit.Refused):
+            await a.direct.send("a", "closed")
+
+
+def test_threads_publish_check_and_answer():
+    with blocking_member("a") as a, blocking_member("b", join=a.addr) as b:
+        a.wait(2, PATIENCE)
+        topic = b.topic("t", check=lambda message: b.direct.request("a", message.payload) == b"yes", timeout=PATIENCE)
+        listener = a.direct.listen()
+        server = threading.Thread(target=lambda: [request.respond(request.payload) for request in listener])
+        server.start()
+        try:
+            for payload in "no", "yes":
+                a.topic("t").publish(payload)
+            assert [next(topic), next(topic)] == [bruit.Lost(1, "t", "a", "ignored"), bruit.Message("t", b"yes", "a")]
+        finally:
+            listener.close()
+            server.join()
+
+
+@pytest.mark.parametrize("mistake, kind, words", [
+    (lambda a: a.topic(""), bruit.Invalid, "empty"),
+    (lambda a: a.topic("x" * 256), bruit.Invalid, "255"),
+    (lambda a: a.topic("t", check=True), TypeError, "function"),
+    (lambda a: a.topic("t").publish(bytes(8 * MIB + 1)), bruit.Invalid, "8 MiB|8,?388,?608"),
+    (lambda a: a.topic("t").publish({}), TypeError, "json"),
+    (lambda a: member("b").topic("t").publish(""), bruit.Closed, "async with"),
+    (lambda a: a.direct.send("a", bytes(8 * MIB + 1)), bruit.Invalid, "8388608"),
+    (lambda a: a.direct.send("a", "x", timeout=0), bruit.Invalid, "above 0"),
+    (lambda a: a.direct.request("nobody"), bruit.Unreachable, "no live member has the name 'nobody'"),
+])
+async def test_a_wrong_call_explains_itself(mistake, kind, words):
+    async with member("a") as a:
+        with pytest.raises(kind, match=words):
+            await mistake(a)
