@@ -48,12 +48,13 @@ static const struct br_tool_usage usage = {
         "  Each seed is a random cluster with a random network and random faults. When the faults have ended,\n"
         "  the cluster must recover; the rules are checked all the time (\"bruit sim run --language\" lists\n"
         "  them). The scenario of a failing seed is written to a file. The exit codes are those of bruit-sim\n"
-        "  run.\n",
+        "  run. Every tenth seed publishes on topics, and all from 1000M on do.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "failures",
     .examples = "  bruit sim swarm --seeds 20k\n"
                 "  bruit sim swarm --from 20001 --minutes 5 --keep-going\n"
+                "  bruit sim swarm --from 1000M --seeds 20k\n"
                 "  bruit sim swarm --show 17 > seed-17.scn\n",
 };
 

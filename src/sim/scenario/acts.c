@@ -1,5 +1,6 @@
 /* The actions of a scenario: the verbs after `at TIME`. */
 #include "sim/scenario/parts.h"
+#include "sim/scenario/topics.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -495,6 +496,12 @@ const struct br_form br_forms_act[] = {
      BR_ACT_QUERY},
     {"put", "put NODES KEY VALUE [if absent]", "they write a replicated key; needs \"modules kv\"", read_put,
      BR_ACT_PUT},
+    {"publish", "publish NODES TOPIC [BYTES] [every D for D]",
+     "they publish a message; needs \"modules topic\"", br_read_publish, BR_ACT_PUBLISH},
+    {"keep", "keep NODES D BYTES [feeds N]", "their limits for topics, also in later lives", br_read_keep,
+     BR_ACT_KEEP},
+    {"judge", "judge NODES PREFIX [refuse 5%] [after D]", "they check these topics, also in later lives",
+     br_read_judge, BR_ACT_JUDGE},
     {"partition", "partition NODES [for D]", "cuts them off from all others", read_partition, BR_ACT_RULE},
     {"unplug", "unplug NODES [for D]", "pulls their cables: nothing passes, and sending fails", read_unplug,
      BR_ACT_RULE},

@@ -6,6 +6,7 @@
  */
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
+#include "sim/scenario/topics.h"
 
 #include <bruit/event.h>
 #include <bruit/kv.h>
@@ -157,6 +158,8 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
     struct bruit_query_done done;
     if (event->type == BRUIT_EVENT_USER)
         hear(run, node, event);
+    else if (event->type == BRUIT_EVENT_TOPIC_UNCHECKED)
+        br_run_topic_unchecked(run, node);
     else if (event->type == BRUIT_EVENT_QUERY && bruit_query_read(event, &query) == 0 && !query.is_internal)
         (void)bruit_query_respond(engine, query.handle, (struct bruit_bytes){0},
                                   bruit_sim_clock(run->sim, node));
@@ -175,6 +178,9 @@ void br_run_ask(struct br_run_statement *st, uint32_t node)
     case BR_ACT_KEY: change_key(st->run, node, s->key, text); break;
     case BR_ACT_THROW: throw_at(st, node); break;
     case BR_ACT_FORGET: forget(st, node); break;
+    case BR_ACT_PUBLISH:
+    case BR_ACT_KEEP:
+    case BR_ACT_JUDGE: br_run_topic_act(st, node); break;
     case BR_ACT_EVENT:
         if (can_ask)
             send_event(st, node);

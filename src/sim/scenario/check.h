@@ -32,6 +32,7 @@ enum br_check_id {
     BR_CHECK_SEPARATION,
     BR_CHECK_CRASHES,
     BR_CHECK_ANSWERS,
+    BR_CHECK_TOPICS,
     BR_CHECK_COUNT,
 };
 
@@ -80,5 +81,6 @@ extern const struct br_check br_check_reunion;
 extern const struct br_check br_check_separation;
 extern const struct br_check br_check_crashes;
 extern const struct br_check br_check_answers;
+extern const struct br_check br_check_topics;
 
 #endif

@@ -7,6 +7,7 @@
  */
 #include "base/check.h"
 #include "sim/scenario/run.h"
+#include "sim/scenario/topics.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -121,6 +122,7 @@ static void join_as_told(struct br_run *run, uint32_t node)
 static void begin_program(struct br_run *run, uint32_t node)
 {
     br_run_offer(run, node, run->nodes[node].join != BR_JOIN_ALONE);
+    br_run_topic_begin(run, node);
     join_as_told(run, node);
 }
 

@@ -24,6 +24,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_META:
     case BR_ACT_EVENT:
     case BR_ACT_PUT:
+    case BR_ACT_PUBLISH:
     case BR_ACT_QUERY: return takes_requests;
     case BR_ACT_JOIN:
     case BR_ACT_FORGET:

@@ -6,6 +6,7 @@
  */
 #include "base/check.h"
 #include "sim/scenario/run.h"
+#include "sim/scenario/topics.h"
 
 #include <bruit/event.h>
 #include <bruit/kv.h>
@@ -161,6 +162,8 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
     case BR_EXPECT_ONE_VIEW: return bruit_sim_all_agree(st->run->sim, NULL);
     case BR_EXPECT_STATE: return holds_state(st, why);
     case BR_EXPECT_VALUES: return holds_values(st, why);
+    case BR_EXPECT_MESSAGES:
+    case BR_EXPECT_GAP: return br_run_topic_holds(st, why, WHY_MAX);
     case BR_EXPECT_HEARD:
     case BR_EXPECT_ANSWERED:
     case BR_EXPECT_REFUSED: return holds_of_requests(st, why);

@@ -9,6 +9,7 @@
 #include <bruit/query.h>
 #include <bruit/service.h>
 #include <bruit/status.h>
+#include <bruit/topic.h>
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@ const struct br_scenario_module br_scenario_modules[] = {
     {"status", &bruit_status_module, NULL},  {"event", &bruit_event_module, NULL},
     {"query", &bruit_query_module, NULL},    {"coord", &bruit_coord_module, NULL},
     {"kv", &bruit_kv_module, bruit_kv_load}, {"service", &bruit_service_module, NULL},
+    {"topic", &bruit_topic_module, NULL},
 };
 const size_t br_scenario_module_count = sizeof br_scenario_modules / sizeof br_scenario_modules[0];
 
@@ -172,7 +174,7 @@ static void set_modules(struct br_words *w)
     for (size_t i = 0; i < br_scenario_module_count; i++)
         names[i + 1] = br_scenario_modules[i].name;
     do {
-        size_t choice = br_words_choice(w, "none, status, event, query, coord, kv or service", names,
+        size_t choice = br_words_choice(w, "none, status, event, query, coord, kv, service or topic", names,
                                         br_scenario_module_count + 1);
         modules |= choice > 0 && choice <= br_scenario_module_count ? 1u << (choice - 1) : 0;
     } while (br_words_more(w));
@@ -304,7 +306,7 @@ static const struct setting settings[] = {
     {"profile", "profile lan|wan|local", "the engine's configuration; stands before its single keys",
      set_profile},
     {"node", "node NODES KEY VALUE", "a key of the engine's configuration, for these alone", set_node},
-    {"modules", "modules none | status event query coord kv service",
+    {"modules", "modules none | status event query coord kv service topic",
      "what the engines carry; the default is status", set_modules},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},

@@ -1,5 +1,6 @@
 /* Writing a recording; see record.h, and record_parts.h for the file. */
 #include "sim/scenario/record_parts.h"
+#include "sim/scenario/topics.h"
 
 #include "base/bytes.h"
 #include "engine/engine.h"
@@ -321,6 +322,18 @@ void br_recorder_offer(struct br_recorder *r, uint32_t node, bool will_join, bru
         return;
     put_head(r, BR_RECORD_OFFER, now);
     put_u8(r, will_join);
+}
+
+void br_recorder_topic(struct br_recorder *r, uint32_t node, const struct br_topic_request *request,
+                       bruit_time now)
+{
+    if (node != r->node)
+        return;
+    put_head(r, BR_RECORD_TOPIC, now);
+    put_u8(r, (uint8_t)request->kind);
+    put_bytes(r, request->name);
+    for (size_t i = 0; i < 3; i++)
+        put_u64(r, request->values[i]);
 }
 
 void br_recorder_put(struct br_recorder *r, uint32_t node, struct bruit_bytes key, struct bruit_bytes value,

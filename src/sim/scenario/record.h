@@ -38,6 +38,9 @@ void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct brui
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);
 void br_recorder_offer(struct br_recorder *recorder, uint32_t node, bool will_join, bruit_time now);
+struct br_topic_request;
+void br_recorder_topic(struct br_recorder *recorder, uint32_t node, const struct br_topic_request *request,
+                       bruit_time now);
 void br_recorder_put(struct br_recorder *recorder, uint32_t node, struct bruit_bytes key,
                      struct bruit_bytes value, bruit_time now);
 void br_recorder_event(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, uint64_t size,

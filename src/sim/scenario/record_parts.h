@@ -14,6 +14,7 @@
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
  *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
  *     OFFER      1 if the process is going to join, u8
+ *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64
  *
@@ -42,6 +43,7 @@ enum br_record_type {
     BR_RECORD_PUT,
     BR_RECORD_SEEDS,
     BR_RECORD_OFFER,
+    BR_RECORD_TOPIC,
 };
 
 #endif

@@ -1,5 +1,6 @@
 /* Reads a recording and runs its engine again; see record.h and record_parts.h. */
 #include "sim/scenario/record_parts.h"
+#include "sim/scenario/topics.h"
 
 #include "base/bytes.h"
 #include "engine/shared.h"
@@ -395,6 +396,16 @@ static void send_event(struct replay *p, bruit_time now)
     free(payload);
 }
 
+static void request_topic(struct replay *p, bruit_time now)
+{
+    struct br_topic_request request = {.kind = (enum br_topic_request_kind)br_read_u8(&p->reader)};
+    request.name = get_bytes(&p->reader);
+    for (size_t i = 0; i < 3; i++)
+        request.values[i] = br_read_u64(&p->reader);
+    if (!p->reader.failed)
+        (void)br_scenario_topic_request(p->engine, &request, now);
+}
+
 static void start_query(struct replay *p, bruit_time now)
 {
     struct bruit_query_params params = {.struct_size = sizeof params, .until = BRUIT_QUERY_UNTIL_RESPONDED};
@@ -477,6 +488,7 @@ static void replay_entry(struct replay *p)
             break;
         case BR_RECORD_SEEDS: set_seeds(p, now); break;
         case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r) != 0, now); break;
+        case BR_RECORD_TOPIC: request_topic(p, now); break;
         case BR_RECORD_EVENT: send_event(p, now); break;
         case BR_RECORD_QUERY: start_query(p, now); break;
         case BR_RECORD_STOP: stop(p); break;

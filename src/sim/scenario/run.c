@@ -39,6 +39,7 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
     [BR_CHECK_SEPARATION] = &br_check_separation,
     [BR_CHECK_CRASHES] = &br_check_crashes,
     [BR_CHECK_ANSWERS] = &br_check_answers,
+    [BR_CHECK_TOPICS] = &br_check_topics,
 };
 
 /* ------------------------------------------------------------------ findings */

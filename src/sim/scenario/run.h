@@ -50,6 +50,8 @@ struct br_run_node {
     enum br_join_how join;
     uint32_t target; /* BR_JOIN_WHOM: the first it was told to join */
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
+    const struct br_statement *keep;  /* likewise `keep` and `judge` */
+    const struct br_statement *judge;
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
     bool has_retry;

@@ -84,6 +84,9 @@ enum br_verb {
     BR_ACT_EVENT,
     BR_ACT_QUERY,
     BR_ACT_PUT,
+    BR_ACT_PUBLISH,
+    BR_ACT_KEEP,
+    BR_ACT_JUDGE,
     BR_ACT_RULE, /* cut, lose, delay, clog, duplicate, corrupt, mtu, partition */
     BR_ACT_HEAL,
     BR_ACT_NETWORK, /* the links are others from now on */
@@ -96,6 +99,8 @@ enum br_verb {
     BR_EXPECT_DROP,
     BR_EXPECT_HEARD,
     BR_EXPECT_VALUES,
+    BR_EXPECT_MESSAGES,
+    BR_EXPECT_GAP,
     BR_EXPECT_ANSWERED,
     BR_EXPECT_REFUSED,
     BR_NEVER_CHANGE,
@@ -136,7 +141,7 @@ struct br_statement {
     struct bruit_sim_rule rule; /* RULE: all but its sets */
     struct bruit_sim_link link; /* NETWORK: all of it, as it is after this line */
     struct bruit_sim_link across;
-    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout */
+    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after */
     bruit_time stall;
     int64_t jump; /* CLOCK */
     int32_t drift;

@@ -1,5 +1,6 @@
 /* The expectations of a scenario: `at TIME expect ...` and `never ...`. */
 #include "sim/scenario/parts.h"
+#include "sim/scenario/topics.h"
 
 #include "base/trace.h"
 
@@ -134,12 +135,22 @@ static void expect_at(struct br_words *w, struct br_statement *s, enum br_verb v
     end_expect(w, s);
 }
 
+static void expect_of_topics(struct br_words *w, struct br_statement *s, enum br_verb verb)
+{
+    s->verb = verb;
+    br_read_need_topics(w);
+    if (verb == BR_EXPECT_MESSAGES)
+        s->size = br_words_number(w, "messages", 0, UINT32_MAX);
+    read_observers(w, s);
+    end_expect(w, s);
+}
+
 static const char *const states[] = {"alive", "suspect", "dead", "left", "unknown", "gone", "here"};
 
 static void expect_state(struct br_words *w, struct br_statement *s)
 {
-    static const char *const firsts[] = {"one",   "trace",    "quiet",   "memory", "drop",
-                                         "heard", "answered", "refused", "values"};
+    static const char *const firsts[] = {"one",      "trace",   "quiet",  "memory",   "drop", "heard",
+                                         "answered", "refused", "values", "messages", "gap"};
     s->verb = BR_EXPECT_STATE;
     if (br_words_more(w) && w->words[w->next].text[0] != 'n' && !br_words_peek(w, "all")) {
         uint32_t word = w->next;
@@ -147,7 +158,7 @@ static void expect_state(struct br_words *w, struct br_statement *s)
         if (w->failed && w->next == word) {
             w->failed = false;
             br_words_expected(w, "nodes, or one view, trace, quiet, memory, drop, heard, answered or refused",
-                              firsts, 9);
+                              firsts, sizeof firsts / sizeof firsts[0]);
         }
     } else {
         br_words_nodes(w, &s->who);
@@ -212,6 +223,10 @@ void br_read_expect(struct br_words *w, struct br_statement *s)
         expect_heard(w, s);
     else if (br_words_accept(w, "values"))
         expect_values(w, s);
+    else if (br_words_accept(w, "messages"))
+        expect_of_topics(w, s, BR_EXPECT_MESSAGES);
+    else if (br_words_accept(w, "gap"))
+        expect_of_topics(w, s, BR_EXPECT_GAP);
     else if (br_words_accept(w, "answered"))
         expect_at(w, s, BR_EXPECT_ANSWERED);
     else if (br_words_accept(w, "refused"))
@@ -236,10 +251,13 @@ const struct br_form br_forms_want[] = {
     {"heard", "at T expect heard NAME [at NODES] [within D]", "all of them are told of the event", NULL, 0},
     {"values", "at T expect values KEY N [at NODES] [within D] [stays D]",
      "the replicated key has N values there; more than 1 are siblings", NULL, 0},
+    {"messages", "at T expect messages N [at NODES] [within D] [stays D]",
+     "their processes have had N messages of topics, and no gap", NULL, 0},
+    {"gap", "at T expect gap [at NODES] [within D]", "their processes have had a gap in a topic", NULL, 0},
     {"answered", "at T expect answered at NODES [within D]", "everybody has answered their last query", NULL,
      0},
     {"refused", "at T expect refused at NODES [within D]",
-     "their engines took an event or a query not at all", NULL, 0},
+     "their engines refused an event, a query or a message", NULL, 0},
     {"never", "never joined|failed|suspected|left|cleared|forgotten NODES [at NODES] [from T] [until T]",
      "nobody, or none of those behind at, is told this of them", NULL, 0},
     {"never", "never trace RECORD [at NODES] [from T] [until T]", "nobody writes it", NULL, 0},

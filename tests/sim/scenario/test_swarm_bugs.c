@@ -10,6 +10,7 @@
 #include "engine/engine.h"
 #include "member/transition.h"
 #include "module/kv/core.h"
+#include "module/topic/state.h"
 #include "sim/scenario/shrink.h"
 #include "sim/scenario/swarm.h"
 
@@ -44,6 +45,11 @@ enum bug {
     TAKES_RESET_FOR_FIN, /* any end of a watch link counts as closed by the kernel */
     IGNORES_ADDRESSEE,   /* gossip for another member is taken */
     SYNCED_BY_A_PING,    /* a new store counts as synced when a peer answers, before it has the state */
+    SKIPS_SILENTLY,      /* messages that no neighbour keeps are passed over without a gap */
+    REPEATS_MESSAGE,     /* a member that loses its parent fetches its newest message again */
+    NEVER_CATCHES_UP,    /* a member that is behind asks nobody */
+    SPOILS_PIECES,       /* the last byte of a message of several pieces is wrong */
+    DROPS_MESSAGES,      /* some messages become gaps, although nobody has judged them */
 };
 
 static enum bug bug;
@@ -200,6 +206,46 @@ void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t f
     __real_br_kv_catchup_on_answer(kv, from, flags);
     if (bug == SYNCED_BY_A_PING)
         br_kv_catchup_on_compared(kv, true, false);
+}
+
+bool __real_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
+                             uint64_t lost);
+bool __wrap_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
+                             uint64_t lost);
+bool __wrap_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
+                             uint64_t lost)
+{
+    return bug == SKIPS_SILENTLY || __real_br_topic_log_gap(t, feed, gap, lost);
+}
+
+void __real_br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
+void __wrap_br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
+void __wrap_br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (bug == REPEATS_MESSAGE && !feed->is_own && feed->kept.count > 0) {
+        br_topic_drop_pending(t, feed);
+        feed->head--;
+        feed->kept.count--;
+    }
+    __real_br_topic_orphan(t, feed);
+}
+
+void __real_br_topic_review(struct br_topic *t, struct br_topic_feed *feed);
+void __wrap_br_topic_review(struct br_topic *t, struct br_topic_feed *feed);
+void __wrap_br_topic_review(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (bug != NEVER_CATCHES_UP || feed->head == 0)
+        __real_br_topic_review(t, feed);
+}
+
+void __real_br_topic_complete(struct br_topic *t, struct br_topic_entry *entry);
+void __wrap_br_topic_complete(struct br_topic *t, struct br_topic_entry *entry);
+void __wrap_br_topic_complete(struct br_topic *t, struct br_topic_entry *entry)
+{
+    if (bug == SPOILS_PIECES && entry->size > BR_TOPIC_PIECE_SIZE)
+        entry->data[entry->size - 1]++;
+    __real_br_topic_complete(t, bug == DROPS_MESSAGES && entry->number == 7 ? br_topic_entry_ignore(t, entry)
+                                                                            : entry);
 }
 
 /* ------------------------------------------------------------------ finding and shrinking */
@@ -360,6 +406,34 @@ static void test_answers_finds_a_store_that_counts_as_synced_too_early(void **st
     expect_found(SYNCED_BY_A_PING, "answers");
 }
 
+/* The sentence shows that the rule which is there for this mistake has found it. */
+static void expect_found_in_topics(enum bug which, const char *sentence)
+{
+    char text[BR_SWARM_TEXT_MAX];
+    struct br_judgement verdict = {0};
+    size_t size = 0;
+    bug = which;
+    for (uint64_t seed = 0; seed < SEEDS && strstr(verdict.text, sentence) == NULL; seed++) {
+        size = br_swarm_text(BR_SWARM_TOPIC_SEEDS + seed, text);
+        judge_small(bytes(text, size), &verdict);
+    }
+    assert_string_equal(verdict.check, "topics");
+    assert_non_null(strstr(verdict.text, sentence));
+    bug = NO_BUG;
+    br_swarm_judge(bytes(text, size), &verdict);
+    assert_int_equal(verdict.outcome, BR_OUTCOME_GOOD);
+}
+
+static void test_topics_finds_each_breach_of_the_promise(void **state)
+{
+    (void)state;
+    expect_found_in_topics(SKIPS_SILENTLY, "neither the message before it nor a gap");
+    expect_found_in_topics(REPEATS_MESSAGE, "a second time");
+    expect_found_in_topics(NEVER_CATCHES_UP, "has had neither message");
+    expect_found_in_topics(SPOILS_PIECES, "with other bytes");
+    expect_found_in_topics(DROPS_MESSAGES, "without any reason");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +453,7 @@ int main(void)
         cmocka_unit_test_teardown(test_crashes_finds_a_firewall_that_passes_for_a_crash, mend),
         cmocka_unit_test_teardown(test_separation_finds_gossip_that_is_taken_by_another_member, mend),
         cmocka_unit_test_teardown(test_answers_finds_a_store_that_counts_as_synced_too_early, mend),
+        cmocka_unit_test_teardown(test_topics_finds_each_breach_of_the_promise, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

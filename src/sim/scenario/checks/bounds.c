@@ -3,6 +3,7 @@
  * messages are sent and then removed.
  */
 #include "sim/scenario/run.h"
+#include "sim/scenario/topics.h"
 
 #include <inttypes.h>
 
@@ -25,6 +26,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
     uint64_t members = bruit_member_count(engine), limit = BYTES_ALONE + members * BYTES_A_MEMBER;
     if (run->has_events)
         limit += BYTES_OF_EVENTS;
+    limit += br_run_topic_memory_max(run, node);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,
                     "n%u holds %" PRIu64 " bytes for %" PRIu64 " members: more than %" PRIu64, (unsigned)node,
