@@ -1,6 +1,8 @@
 /* The agent as a process: its command line, its resources and its loop; see agent.h. */
 #include "agent/agent.h"
 
+#include "agent/dropin/feature.h"
+#include "agent/dropin/settings.h"
 #include "agent/features/list.h"
 
 #include <fcntl.h>
@@ -58,6 +60,14 @@ static void tune_allocator(void)
 #endif
 }
 
+/* The options choose the form of the log before they are complete. */
+static void print_first_note(void *context, const char *note)
+{
+    struct br_agent *agent = context;
+    agent->log.is_json = agent->options.log_json;
+    br_agent_print_note(agent, note);
+}
+
 /*
  * Reads flags and configuration files. Returns false, with the exit code set, if the agent is not to start. As in
  * Serf, syntax errors go to stderr and wrong values to stdout.
@@ -65,10 +75,11 @@ static void tune_allocator(void)
 static bool read_options(struct br_agent *agent)
 {
     char why[BR_WHY_MAX] = "";
-    enum br_flags_result result = br_options_parse(&agent->options, agent->argc, agent->argv, why);
+    enum br_flags_result result = agent->parse_options(&agent->options, agent->argc, agent->argv, why);
+    bool is_consul = agent->options.dialect != NULL;
     if (result == BR_FLAGS_HELP) {
         struct br_blob help = BR_BLOB_EMPTY;
-        br_options_help(&help);
+        (is_consul ? br_dropin_help : br_options_help)(&help);
         (void)fputs(br_blob_string(&help), stdout);
         br_blob_release(&help);
         return false;
@@ -76,8 +87,8 @@ static bool read_options(struct br_agent *agent)
     if (result == BR_FLAGS_BAD_VALUE)
         br_log_note(&agent->log, "Error: %s", why);
     else if (result != BR_FLAGS_OK)
-        (void)fprintf(stderr, "bruit agent: %s\n", why);
-    else if (br_options_check(&agent->options, br_agent_print_note, agent, &agent->syslog, why) != 0)
+        (void)fprintf(stderr, "%s agent: %s\n", is_consul ? "consul" : "bruit", why);
+    else if (br_options_check(&agent->options, print_first_note, agent, &agent->syslog, why) != 0)
         br_log_note(&agent->log, "%s", why);
     else
         return true;
@@ -105,7 +116,13 @@ static bool run_agent(struct br_agent *agent)
     agent->log.sink = agent->syslog.fd < 0 ? NULL : br_syslog_line;
     agent->log.sink_context = &agent->syslog;
     agent->exit_code = 1;
-    if (!br_log_open_files(&agent->log, agent->options.log_file) || uv_loop_init(&agent->loop) != 0)
+    agent->log.is_json = agent->options.log_json;
+    if (agent->options.dialect != NULL && br_dropin_prepare_folder(agent) != 0) {
+        br_log_note(&agent->log, "%s", agent->why);
+        return true;
+    }
+    if (!br_log_open_files(&agent->log, agent->options.log_file, &agent->options.log_rotation) ||
+        uv_loop_init(&agent->loop) != 0)
         return true;
     br_agent_start(agent, br_features);
     (void)uv_run(&agent->loop, UV_RUN_DEFAULT);
@@ -117,9 +134,9 @@ static bool run_agent(struct br_agent *agent)
     return uv_loop_close(&agent->loop) == 0;
 }
 
-int br_agent_main(int argc, char **argv)
+static int agent_main(int argc, char **argv, br_options_parse_fn *parse_options)
 {
-    struct br_agent agent = {.argc = argc, .argv = argv, .syslog.fd = -1};
+    struct br_agent agent = {.argc = argc, .argv = argv, .parse_options = parse_options, .syslog.fd = -1};
     if (!open_standard_descriptors())
         return 1;
     tune_allocator();
@@ -130,4 +147,14 @@ int br_agent_main(int argc, char **argv)
     if (is_resolving)
         _exit(agent.exit_code);
     return agent.exit_code;
+}
+
+int br_agent_main(int argc, char **argv)
+{
+    return agent_main(argc, argv, br_options_parse);
+}
+
+int br_agent_consul_main(int argc, char **argv)
+{
+    return agent_main(argc, argv, br_dropin_parse);
 }

@@ -12,4 +12,7 @@
 /* Runs an agent until it stops. `argv` holds the words after `bruit agent`. Returns the exit code. */
 int br_agent_main(int argc, char **argv);
 
+/* The same with Consul's flags and files, for the words after `consul agent`. */
+int br_agent_consul_main(int argc, char **argv);
+
 #endif

@@ -112,6 +112,8 @@ static void serve_members(struct br_http_request *request)
 
 static const struct br_http_route routes[] = {
     {.path = "/", .handle = br_api_serve_file, .methods = BR_HTTP_GET | BR_HTTP_HEAD, .is_public = true},
+    {.path = "/ui", .handle = br_api_serve_ui, .methods = BR_HTTP_GET | BR_HTTP_HEAD, .is_public = true},
+    {.path = "/ui/*", .handle = br_api_serve_ui, .methods = BR_HTTP_GET | BR_HTTP_HEAD, .is_public = true},
     {.path = "/page/*",
      .handle = br_api_serve_file,
      .methods = BR_HTTP_GET | BR_HTTP_HEAD,

@@ -7,4 +7,7 @@
 /* Answers with the file that the rest of the path names; at "/" with index.html. */
 void br_api_serve_file(struct br_http_request *request);
 
+/* The page at /ui/, where Consul has its own. Paths below it lead there. */
+void br_api_serve_ui(struct br_http_request *request);
+
 #endif

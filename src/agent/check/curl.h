@@ -17,7 +17,7 @@
 #define BR_CURL_FUNCTIONS(X)                                                                        \
     X(global_init) X(version_info) X(free) X(slist_append) X(slist_free_all)                        \
     X(url) X(url_set) X(url_get) X(url_dup) X(url_cleanup)                                          \
-    X(easy_init) X(easy_setopt) X(easy_getinfo) X(easy_strerror) X(easy_cleanup)                    \
+    X(easy_init) X(easy_setopt) X(easy_getinfo) X(easy_strerror) X(easy_cleanup) X(easy_perform)    \
     X(multi_init) X(multi_setopt) X(multi_add_handle) X(multi_remove_handle) X(multi_socket_action) \
     X(multi_assign) X(multi_info_read) X(multi_cleanup)
 /* clang-format on */

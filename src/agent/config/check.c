@@ -37,6 +37,8 @@
 
 int br_options_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX])
 {
+    if (error != 0 && options->dialect != NULL)
+        return options->dialect->cite(options, what, error, why);
     const struct br_config_value *origin =
         error == 0 ? NULL : br_config_origin(&options->files, options, what);
     if (origin == NULL)
@@ -185,7 +187,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     if (options->data_dir != NULL && options->data_dir[0] == 0)
         return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
     options->files = (struct br_config_files){.warn = note, .context = context};
-    int error = br_options_merge(options, why);
+    int error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
     if (error == 0)
         error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
     if (error == 0)
@@ -202,7 +204,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         return error;
     lower_datacenter(options);
     warn_about_options(options, note, context);
-    br_options_note_lost_values(options, note, context);
+    if (options->dialect == NULL)
+        br_options_note_lost_values(options, note, context);
     return 0;
 }
 

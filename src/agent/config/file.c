@@ -1,6 +1,7 @@
 /* Configuration files; see file.h. */
 #include "agent/config/file.h"
 
+#include "agent/config/consul_keys.h"
 #include "agent/config/definition.h"
 #include "agent/config/hcl.h"
 #include "base/check.h"
@@ -24,7 +25,7 @@ struct reader {
     char *errors[ERRORS_MAX];
     size_t error_count;
     char duration_error[BR_WHY_MAX]; /* Serf reports only the first, and only if there is no other error */
-    bool is_out_of_memory;
+    bool is_out_of_memory, has_consul_key;
 };
 
 /* A value in the file, with the name that error messages give it: "protocol", "tags[role]". */
@@ -334,6 +335,9 @@ static void report_unknown(struct reader *reader, const json_t *object, struct b
         br_blob_printf(&list, "%s%.100s", i == 0 ? "" : ", ", name);
         br_blob_printf(&advice, " line %d: ", br_json_file_line(&reader->file, object, name, 0));
         advise_on_key(&advice, guess_option(reader, group, name), name);
+        char key[BR_CONSUL_NAME_MAX];
+        (void)snprintf(key, sizeof key, "%s%s%s", group, group[0] == 0 ? "" : ".", name);
+        reader->has_consul_key |= br_consul_has_key(key) && find_option(reader, key, 0) == NULL;
     }
     add_error(reader, "'%s' has invalid keys: %s:%s", group, br_blob_string(&list), br_blob_string(&advice));
     br_blob_release(&list);
@@ -413,6 +417,10 @@ int br_config_read(const struct br_option *options, size_t count, void *target, 
     warn_about_line(&reader, reader.file.trailing_line,
                     "has text after the closing bracket, which is ignored");
     br_json_file_release(&reader.file);
+    if (error != 0 && reader.has_consul_key) /* the advice must survive the cut of a long list */
+        return br_why(why, error,
+                      "Error %s '%.300s': %.600s\nThe file has keys of Consul: " BR_CONSUL_POINTER ".", step,
+                      path, why);
     return error == 0 ? 0 : br_why(why, error, "Error %s '%.300s': %s", step, path, why);
 }
 

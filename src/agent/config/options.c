@@ -1,6 +1,7 @@
 /* The table of flags and keys, and the merge of defaults, files and flags; see options.h. */
 #include "agent/config/options.h"
 
+#include "agent/config/consul_keys.h"
 #include "agent/config/definition.h"
 #include "agent/config/hcl.h"
 #include "agent/config/repeats.h"
@@ -274,6 +275,22 @@ void br_options_help(struct br_blob *out)
     br_blob_release(&keys);
 }
 
+/* Whether a word is a flag that Consul has and we lack. */
+static bool has_consul_flag(int argc, char **argv)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    for (int at = 0; at < argc; at++) {
+        const char *word = argv[at] + strspn(argv[at], "-");
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+        size_t i = 0;
+        while (i < TABLE_SIZE && (table[i].flag.name == NULL || strcmp(table[i].flag.name, name) != 0))
+            i++;
+        if (word != argv[at] && i == TABLE_SIZE && br_consul_flag_find(name) != NULL)
+            return true;
+    }
+    return false;
+}
+
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
 {
     struct br_flag flags[TABLE_SIZE];
@@ -281,6 +298,8 @@ enum br_flags_result br_options_parse(struct br_options *options, int argc, char
     int rest;
     memset(options, 0, sizeof *options);
     enum br_flags_result result = br_flags_read(flags, count, options, "bruit agent", argc, argv, &rest, why);
+    if (result == BR_FLAGS_BAD_USAGE && has_consul_flag(argc, argv))
+        return br_why(why, result, "%s\n" BR_CONSUL_POINTER ".", why);
     if (result != BR_FLAGS_OK)
         return result;
     options->stray = rest < argc ? argv[rest] : NULL;
@@ -297,6 +316,7 @@ void br_options_release(struct br_options *options)
     br_blob_release(&options->joined_addrs[1]);
     br_scripts_release(&options->scripts);
     br_config_release(&options->files);
+    json_decref(options->consul);
     if (options->keyring != NULL)
         explicit_bzero(options->keyring, sizeof *options->keyring);
     free(options->keyring);
@@ -433,6 +453,8 @@ static bool is_foreign_hcl(const struct br_options *options, const char *path)
     if (error == 0)
         (void)br_why(why, BRUIT_EINVAL, unknown != NULL ? "'%.100s' is not a key of bruit" : "it is empty",
                      unknown);
+    if (error == 0 && unknown != NULL && br_consul_has_key(unknown))
+        (void)br_why(why, BRUIT_EINVAL, "%s; " BR_CONSUL_POINTER, why);
     br_json_file_release(&file);
     (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: %s", path, why);
     if (is_foreign)

@@ -11,6 +11,7 @@
 #include "agent/config/file.h"
 #include "agent/config/script.h"
 #include "agent/config/tags.h"
+#include "agent/log/rotation.h"
 #include "text/blob.h"
 
 #include <bruit/config.h>
@@ -35,6 +36,16 @@ struct br_keyring_file {
         uint8_t bytes[BRUIT_KEY_MAX];
     } keys[BR_KEYRING_KEYS_MAX]; /* the first is the one in use */
 };
+
+struct br_options;
+
+/* What differs if the options come from Consul's flags and files (agent/dropin). */
+struct br_options_dialect {
+    int (*merge)(struct br_options *options, char why[BR_WHY_MAX]);
+    int (*cite)(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
+};
+
+enum br_rpc_use { BR_RPC_AS_GIVEN, BR_RPC_ANY_PORT /* if the given one is taken */, BR_RPC_OFF };
 
 struct br_options {
     /* Texts point into argv or `files`. After br_options_merge a text is never empty: NULL means not given. */
@@ -69,6 +80,16 @@ struct br_options {
     struct br_blob joined_addrs[2]; /* the texts of a repeated -http-addr and -dns-addr */
     bool is_strict;                 /* a file with any of our keys is never taken for another program's */
 
+    /* Only `bruit consul agent` sets these. */
+    const struct br_options_dialect *dialect;
+    char **consul_flags; /* borrowed */
+    int consul_flag_count;
+    struct json_t *consul; /* the settings, which own the texts (agent/dropin/settings.h) */
+    enum br_rpc_use rpc_use;
+    struct br_log_rotation log_rotation;
+    bool log_json, is_server;
+    const char *hidden_service; /* in the catalogue, but not among the agent's own */
+
     /* Set by br_options_read. */
     char lower_datacenter[64];
     struct br_scripts scripts;
@@ -92,6 +113,8 @@ struct br_options {
  */
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv,
                                       char why[BR_WHY_MAX]);
+typedef enum br_flags_result br_options_parse_fn(struct br_options *options, int argc, char **argv,
+                                                 char why[BR_WHY_MAX]);
 void br_options_release(struct br_options *options);
 
 struct br_syslog;

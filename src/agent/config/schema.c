@@ -173,6 +173,23 @@ static bool is_unused_feature(json_t *value)
            strcmp(json_is_string(value) ? json_string_value(value) : "", "default") == 0;
 }
 
+static void fold_key(const char *key, char out[WORD_MAX]);
+
+static const char *explain_unsupported(const char *key)
+{
+    char folded[WORD_MAX];
+    fold_key(key, folded);
+    if (br_word_is_one_of(folded, "kind|proxy|connect"))
+        return "bruit has no service mesh";
+    if (br_word_is_one_of(folded, "namespace|partition"))
+        return "bruit has no namespaces or partitions";
+    if (strcmp(folded, "ports") == 0)
+        return "a service has one port: register it once for each";
+    if (strcmp(folded, "script") == 0)
+        return "as for Consul since 1.1, write \"args\": [\"sh\", \"-c\", \"COMMAND\"]";
+    return "bruit's checks are http, tcp, grpc, args, ttl and alias";
+}
+
 /* Returns null for a zero duration. A number means nanoseconds, which only programs write. */
 static json_t *read_duration_value(struct br_schema_reader *reader, const char *key, json_t *value)
 {
@@ -253,10 +270,7 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
         break;
     case UNSUPPORTED:
         if (!is_unused_feature(value))
-            br_schema_fail(reader,
-                           "'%.60s' is not supported: bruit has no service mesh or namespaces, and its "
-                           "checks are http, tcp, grpc, args, ttl and alias",
-                           key);
+            br_schema_fail(reader, "'%.60s' is not supported: %s", key, explain_unsupported(key));
         return json_null();
     case IGNORED: return json_null();
     }

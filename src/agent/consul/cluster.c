@@ -68,7 +68,7 @@ void br_consul_get_self(struct br_http_request *request)
     br_json_string(json, "NodeName", agent->options.name);
     br_json_string(json, "NodeID", catalog->self == NULL ? "" : catalog->self->id);
     br_json_string(json, "Revision", "bruit " BRUIT_VERSION_STRING);
-    br_json_bool(json, "Server", false);
+    br_json_bool(json, "Server", agent->options.is_server);
     br_json_string(json, "Version", API_VERSION);
     br_json_close(json);
     (void)bruit_coord_get(agent->engine, br_bytes_string(agent->options.name), &coordinate); /* else zeros */

@@ -47,9 +47,10 @@ void br_consul_get_local_services(struct br_http_request *request)
     struct br_row row = service_row(request, NULL);
     if (!br_consul_check_scope(request) || !br_consul_begin_filter(request, br_schema_local_service, &filter))
         return;
+    const char *hidden = request->agent->options.hidden_service;
     br_json_object(&request->json, NULL);
     for (size_t i = 1; (row.service = br_local_service_at(local_of(request), i)) != NULL; i++)
-        if (br_filter_matches(filter, &row))
+        if ((hidden == NULL || strcmp(row.service->id, hidden) != 0) && br_filter_matches(filter, &row))
             br_row_write(&request->json, row.service->id, br_schema_local_service, &row);
     br_consul_end_filter(request, filter);
 }

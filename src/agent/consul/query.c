@@ -10,6 +10,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/core/gate.h"
+#include "agent/http/local.h"
 #include "base/siphash.h"
 #include "base/time.h"
 
@@ -262,11 +263,27 @@ static bool read_query_params(struct br_http_request *request, uint64_t *index, 
     return false;
 }
 
+/* The caller keeps the mark, and gets 304 while its result cannot have changed. */
+static void answer_local_query(struct br_http_request *request, const struct br_source *source)
+{
+    struct br_source_mark *mark = request->context;
+    uint64_t index = mark->index;
+    source->update_mark(request, mark);
+    if (mark->index == index)
+        request->status = 304;
+    else
+        source->render(request, mark);
+}
+
 void br_consul_query(struct br_http_request *request, const struct br_source *source)
 {
     struct br_consul *consul = request->state;
     uint64_t index = 0;
     bruit_time wait;
+    if (br_http_is_local(request)) {
+        answer_local_query(request, source);
+        return;
+    }
     if (!read_query_params(request, &index, &wait))
         return;
     if (consul->results == NULL)

@@ -103,6 +103,8 @@ static int start_rpc_server(struct br_agent *agent)
     int error = br_options_check_rpc(&agent->options, agent->why);
     if (error != 0)
         return error;
+    if (agent->options.rpc_use == BR_RPC_OFF)
+        agent->options.rpc_bind = (struct bruit_addr){.size = 0};
     rpc.bind = agent->options.rpc_bind;
     rpc.auth = agent->options.rpc_auth;
     for (size_t i = 0; i < agent->feature_count; i++) {
@@ -112,6 +114,10 @@ static int start_rpc_server(struct br_agent *agent)
             rpc.table.groups[rpc.table.count++] = group;
     }
     br_log_note(&agent->log, "Starting Bruit agent RPC...");
+    error = br_rpc_new(&agent->rpc, &agent->loop, &rpc, agent->why);
+    if (error == 0 || agent->options.rpc_use != BR_RPC_ANY_PORT)
+        return error;
+    rpc.bind.port = 0;
     return br_rpc_new(&agent->rpc, &agent->loop, &rpc, agent->why);
 }
 

@@ -11,6 +11,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/consul/feature.h"
 #include "agent/dns/feature.h"
+#include "agent/dropin/feature.h"
 #include "agent/events/feature.h"
 #include "agent/http/feature.h"
 #include "agent/metrics/feature.h"
@@ -52,6 +53,9 @@ const struct br_feature *const br_features[] = {
     &br_feature_live,
     &br_feature_prometheus,
     &br_feature_discover,
+    &br_feature_dropin,
+    &br_feature_watches,
+    &br_feature_auto_reload,
     &br_feature_systemd,
     &br_feature_join,
     NULL,

@@ -47,6 +47,8 @@ void br_join_write_stats(const struct br_agent *agent, struct br_blob *out);
  */
 bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited);
 
+extern const struct br_feature br_feature_auto_reload;
+
 /* leave.c: begins a graceful leave, after which the agent stops. Returns 0 or the engine's error. */
 int br_leave_start(struct br_agent *agent);
 

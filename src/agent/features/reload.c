@@ -52,7 +52,8 @@ static void read_fresh_options(void *context)
 {
     struct br_reload_attempt *attempt = context;
     char *why = attempt->why;
-    if (br_options_parse(&attempt->fresh, attempt->agent->argc, attempt->agent->argv, why) != BR_FLAGS_OK ||
+    if (attempt->agent->parse_options(&attempt->fresh, attempt->agent->argc, attempt->agent->argv, why) !=
+            BR_FLAGS_OK ||
         br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
         return;
     if (attempt->token_file != NULL && br_read_http_tokens(attempt->token_file, &attempt->tokens, why) != 0)

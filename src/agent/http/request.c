@@ -38,6 +38,8 @@ void br_http_describe(const struct br_http_request *request, const char *ignored
 
 const char *br_http_header(const struct br_http_request *request, const char *name)
 {
+    if (BR_HTTP_CONNECTION_OF(request)->handle == NULL) /* a request of local.h */
+        return NULL;
     return br_mhd.lookup_connection_value(BR_HTTP_CONNECTION_OF(request)->handle, BR_MHD_HEADER_KIND, name);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "text/blob.h"
+#include "text/json.h"
 #include "text/value.h"
 #include "base/text.h"
 
@@ -22,7 +23,7 @@ void br_log_init(struct br_log *log, int fd, int level)
     *log = (struct br_log){.fd = fd, .level = level, .is_held = true, .second = -1};
 }
 
-bool br_log_open_files(struct br_log *log, const char *path)
+bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation)
 {
     struct stat status;
     BR_ASSERT(log->file == NULL && log->redirected == NULL);
@@ -30,7 +31,7 @@ bool br_log_open_files(struct br_log *log, const char *path)
         log->redirected = br_log_file_new(NULL, log->fd); /* without a thread, the loop writes */
     if (path == NULL)
         return true;
-    log->file = br_log_file_new(path, -1);
+    log->file = br_log_file_new_rotating(path, rotation);
     if (log->file == NULL)
         br_log_note(log, "Failed to open the log file '%s': %s: its folder must exist and be writable", path,
                     strerror(errno));
@@ -204,18 +205,55 @@ static void print(struct br_log *log, const char *prefix, const char *text, size
     br_blob_release(&out);
 }
 
+static void print_as_json(struct br_log *log, int level, struct bruit_bytes module,
+                          struct bruit_bytes message)
+{
+    static const char *const levels[] = {[BRUIT_TRACE_ERROR] = "error",
+                                         [BRUIT_TRACE_WARN] = "warn",
+                                         [BRUIT_TRACE_INFO] = "info",
+                                         [BRUIT_TRACE_DEBUG] = "debug"};
+    struct br_json json = {.layout = BR_JSON_COMPACT};
+    struct timespec now = {0};
+    struct tm parts = {0};
+    char second[24] = "";
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    (void)gmtime_r(&now.tv_sec, &parts);
+    (void)strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", &parts);
+    br_json_object(&json, NULL);
+    br_json_string(&json, "@level", level > BRUIT_TRACE_DEBUG ? "trace" : levels[level]);
+    br_json_text(&json, "@message", message);
+    br_json_text(&json, "@module", module);
+    br_json_printf(&json, "@timestamp", "\"%s.%06ldZ\"", second, (long)now.tv_nsec / 1000);
+    br_json_close(&json);
+    if (!json.out.failed)
+        print(log, "", (const char *)json.out.data, json.out.size);
+    br_blob_release(&json.out);
+}
+
 static void print_line(struct br_log *log, const struct br_log_line *line)
 {
     BR_ASSERT(line->size <= BR_LOG_LINE_MAX);
-    if (line->level <= log->level)
+    if (line->level > log->level)
+        return;
+    if (!log->is_json) {
         print(log, "    ", line->text, line->size);
+        return;
+    }
+    const char *end = line->text + line->size,
+               *module = (const char *)memchr(line->text, ']', line->size) + 2;
+    const char *message = (const char *)memchr(module, ':', (size_t)(end - module)) + 2;
+    print_as_json(log, line->level, br_bytes(module, (size_t)(message - 2 - module)),
+                  br_bytes(message, (size_t)(end - message)));
 }
 
 static void print_formatted(struct br_log *log, const char *prefix, const char *format, va_list arguments)
 {
     char text[BR_LOG_LINE_MAX];
     int size = vsnprintf(text, sizeof text, format, arguments);
-    if (size >= 0)
+    if (size >= 0 && log->is_json)
+        print_as_json(log, BRUIT_TRACE_INFO, br_bytes_text("agent"),
+                      br_bytes_string(text + strspn(text, " ")));
+    else if (size >= 0)
         print(log, prefix, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
 }
 
@@ -237,5 +275,6 @@ void br_log_detail(struct br_log *log, const char *format, ...)
 
 void br_log_blank(struct br_log *log)
 {
-    print(log, "", "", 0);
+    if (!log->is_json)
+        print(log, "", "", 0);
 }

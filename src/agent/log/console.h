@@ -38,6 +38,7 @@ struct br_log {
     int level;        /* enum bruit_trace_level: what the console shows */
     bool is_held;     /* until the program has told about itself, lines wait for br_log_release */
     uint64_t dropped; /* lines the console did not take, since it was told last */
+    bool is_json;     /* each line is an object with Consul's fields */
     bool is_cut;      /* the last line on the console is incomplete */
     size_t held;      /* how many of the kept lines wait */
     size_t first;     /* of the kept lines, the place of the oldest */
@@ -64,7 +65,7 @@ void br_log_fini(struct br_log *log);
  * Call this before the loop runs. From now on a thread writes the console if that is a file. Unless `path` is NULL, all
  * output is also appended there. Returns false after it has printed why `path` cannot be opened.
  */
-bool br_log_open_files(struct br_log *log, const char *path);
+bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation);
 
 void br_log(struct br_log *log, int level, const char *component, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

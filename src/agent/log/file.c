@@ -35,18 +35,36 @@ struct br_log_file {
 
     /* Only the thread uses the rest. */
     int fd;
+    struct br_log_rotation rotation;
+    uint64_t opened_at, size; /* by uv_hrtime(); bytes since then */
     uint64_t lost; /* lines that are not reported yet */
     bool is_cut;   /* the file ends within a line */
     char path[];   /* empty: `fd` is the caller's */
 };
 
 /* Fails at once for a pipe without a reader. Writes to the descriptor block. */
-static int open_log(const char *path)
+static int open_log(struct br_log_file *file)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640);
+    struct br_blob name = BR_BLOB_EMPTY;
+    bool rotates = file->rotation.age != 0;
+    if (rotates)
+        br_log_rotation_name(file->path, &name);
+    int fd = open(rotates ? br_blob_string(&name) : file->path,
+                  O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640);
+    br_blob_release(&name);
+    file->opened_at = uv_hrtime();
+    file->size = 0;
     if (fd >= 0)
         (void)fcntl(fd, F_SETFL, O_APPEND);
+    if (fd >= 0 && rotates)
+        br_log_rotation_prune(&file->rotation, file->path);
     return fd;
+}
+
+static bool is_rotation_due(const struct br_log_file *file)
+{
+    return file->rotation.age != 0 && (uv_hrtime() - file->opened_at >= file->rotation.age ||
+                                       (file->rotation.bytes != 0 && file->size >= file->rotation.bytes));
 }
 
 /* Returns the number of lines that were not written completely. */
@@ -61,6 +79,7 @@ static uint64_t write_lines(struct br_log_file *file, struct bruit_bytes lines)
         if (size <= 0)
             break;
         done += (size_t)size;
+        file->size += (size_t)size;
         file->is_cut = lines.data[done - 1] != '\n';
     }
     for (; done < lines.size; done++)
@@ -81,7 +100,8 @@ static void report_lost_lines(struct br_log_file *file)
 
 static void write_batch(struct br_log_file *file, struct batch *batch)
 {
-    int fd = batch->must_reopen ? open_log(file->path) : -1;
+    batch->must_reopen |= batch->lines.size > 0 && is_rotation_due(file);
+    int fd = batch->must_reopen ? open_log(file) : -1;
     if (fd >= 0) {
         (void)close(file->fd);
         file->fd = fd;
@@ -127,15 +147,16 @@ static int start_writer(struct br_log_file *file)
     return error;
 }
 
-struct br_log_file *br_log_file_new(const char *path, int fd)
+static struct br_log_file *create_log_file(const char *path, int fd, struct br_log_rotation rotation)
 {
     BR_ASSERT((path == NULL) == (fd >= 0));
     size_t size = path == NULL ? 1 : strlen(path) + 1;
     struct br_log_file *file = malloc(sizeof *file + size);
     if (file == NULL)
         return NULL;
-    *file = (struct br_log_file){.lock = PTHREAD_MUTEX_INITIALIZER, .fd = path == NULL ? fd : open_log(path)};
+    *file = (struct br_log_file){.lock = PTHREAD_MUTEX_INITIALIZER, .rotation = rotation};
     memcpy(file->path, path == NULL ? "" : path, size);
+    file->fd = path == NULL ? fd : open_log(file);
     int error = file->fd < 0 ? errno : -start_writer(file);
     if (error == 0)
         return file;
@@ -144,6 +165,16 @@ struct br_log_file *br_log_file_new(const char *path, int fd)
     free(file);
     errno = error;
     return NULL;
+}
+
+struct br_log_file *br_log_file_new(const char *path, int fd)
+{
+    return create_log_file(path, fd, (struct br_log_rotation){.age = 0});
+}
+
+struct br_log_file *br_log_file_new_rotating(const char *path, const struct br_log_rotation *rotation)
+{
+    return create_log_file(path, -1, *rotation);
 }
 
 void br_log_file_add(struct br_log_file *file, const char *prefix, struct bruit_bytes text)
@@ -165,7 +196,7 @@ void br_log_file_add(struct br_log_file *file, const char *prefix, struct bruit_
 
 void br_log_file_reopen(struct br_log_file *file)
 {
-    if (file == NULL)
+    if (file == NULL || file->rotation.age != 0)
         return;
     BR_ASSERT(file->path[0] != 0);
     uv_mutex_lock(&file->lock);

@@ -6,7 +6,7 @@
 #ifndef BR_AGENT_LOG_FILE_H
 #define BR_AGENT_LOG_FILE_H
 
-#include "base/bytes.h"
+#include "agent/log/rotation.h"
 
 /* Bytes that may wait for the disk: the lines of 10,000 members that join at once. */
 #define BR_LOG_FILE_QUEUE_MAX ((size_t)1 << 20)
@@ -15,6 +15,9 @@ struct br_log_file;
 
 /* Appends to `path`, or to the open `fd` if `path` is NULL. Returns NULL with errno set. */
 struct br_log_file *br_log_file_new(const char *path, int fd);
+
+/* The same for a path, with the files of a rotation. */
+struct br_log_file *br_log_file_new_rotating(const char *path, const struct br_log_rotation *rotation);
 
 /* Queues one line. */
 void br_log_file_add(struct br_log_file *file, const char *prefix, struct bruit_bytes text);

@@ -20,7 +20,7 @@ async function request(path) {
   const token = sessionStorage.getItem("token");
   const current = connection;
   const timer = setTimeout(() => current.abort(), PATIENCE_MS);
-  const response = await fetch(`v1/${path}`, {
+  const response = await fetch(new URL(`../v1/${path}`, import.meta.url), {
     headers: token ? { Authorization: `Bearer ${token}` } : {},
     cache: "no-store",
     signal: current.signal,

@@ -56,13 +56,22 @@ static const char *bind_error_text(int error)
     }
 }
 
+/* Without an address, the commands serve only HTTP. */
+static int start_listening(struct br_rpc *rpc, uv_loop_t *loop, const struct bruit_addr *bind)
+{
+    rpc->listener.fd = -1;
+    if (bind->size == 0)
+        return 0;
+    int fd = br_uv_listen(bind);
+    return fd < 0 ? fd : br_uv_listener_start(&rpc->listener, loop, fd, on_connection, rpc);
+}
+
 int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options *options,
                char why[BR_WHY_MAX])
 {
     BR_ASSERT(options->table.count < BR_RPC_GROUPS_MAX);
     struct br_rpc *rpc = calloc(1, sizeof *rpc);
-    int fd = rpc == NULL ? UV_ENOMEM : br_uv_listen(&options->bind);
-    int error = fd < 0 ? fd : br_uv_listener_start(&rpc->listener, loop, fd, on_connection, rpc);
+    int error = rpc == NULL ? UV_ENOMEM : start_listening(rpc, loop, &options->bind);
     if (error != 0) {
         char text[BRUIT_ADDR_TEXT_MAX];
         br_addr_format(&options->bind, text);
@@ -73,7 +82,7 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
     rpc->options = *options;
     rpc->options.table.groups[rpc->options.table.count++].commands = br_rpc_session_commands;
     rpc->clients_max = client_limit();
-    rpc->handle_count = 3;
+    rpc->handle_count = options->bind.size == 0 ? 2 : 3;
     br_list_init(&rpc->clients);
     br_list_init(&rpc->turn_queue);
     (void)uv_timer_init(loop, &rpc->turn_timer);
@@ -124,7 +133,8 @@ void br_rpc_close(struct br_rpc *rpc)
     BR_ASSERT(rpc->stats.clients == 0);
     uv_close((uv_handle_t *)&rpc->turn_timer, on_server_handle_closed);
     uv_close((uv_handle_t *)&rpc->flusher, on_server_handle_closed);
-    br_uv_listener_close(&rpc->listener, on_server_handle_closed);
+    if (rpc->options.bind.size != 0)
+        br_uv_listener_close(&rpc->listener, on_server_handle_closed);
 }
 
 struct bruit_addr br_rpc_bound(const struct br_rpc *rpc)

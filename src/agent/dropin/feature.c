@@ -1,0 +1,129 @@
+/* The timings of gossip, the PID file, and the refusal to run beside Consul's servers; see feature.h. */
+#include "agent/dropin/feature.h"
+
+#include "agent/dropin/settings.h"
+#include "base/time.h"
+
+#include <unistd.h>
+
+/* An agent that has run this long among others of its kind is not ended by a stray server of Consul. */
+#define SETTLED_AFTER (60 * BRUIT_SECOND)
+
+struct dropin {
+    bruit_time started_at;
+    const char *pid_file; /* once it is written */
+};
+
+static void set_duration(const json_t *settings, const char *name, bruit_time *out)
+{
+    if (br_setting_duration(settings, name) != 0)
+        *out = br_setting_duration(settings, name);
+}
+
+static void set_count(const json_t *settings, const char *name, uint32_t *out)
+{
+    int64_t count = br_setting_number(settings, name);
+    if (count > 0)
+        *out = count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
+}
+
+static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
+{
+    const json_t *settings = agent->options.consul;
+    struct bruit_config *config = &setup->config;
+    if (settings == NULL)
+        return 0;
+    set_duration(settings, "gossip_lan.gossip_interval", &config->gossip_interval);
+    set_duration(settings, "gossip_lan.probe_interval", &config->probe_interval);
+    set_duration(settings, "gossip_lan.probe_timeout", &config->probe_timeout);
+    set_count(settings, "gossip_lan.gossip_nodes", &config->gossip_nodes);
+    set_count(settings, "gossip_lan.retransmit_mult", &config->retransmit_mult);
+    set_count(settings, "gossip_lan.suspicion_mult", &config->suspicion_mult);
+    /* Consul takes a timeout that fills the whole interval. The engine needs time for indirect probes. */
+    if (config->probe_timeout >= config->probe_interval)
+        config->probe_timeout = config->probe_interval / 2;
+    config->verify_incoming = br_setting_is_on(settings, "encrypt_verify_incoming");
+    config->verify_outgoing = br_setting_is_on(settings, "encrypt_verify_outgoing");
+    return 0;
+}
+
+/* Written once the ports are ours, so that a second start by mistake leaves the file of the first alone. */
+static int write_pid_file(struct br_agent *agent)
+{
+    struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    const char *path = br_setting_text(agent->options.consul, "pid_file");
+    dropin->started_at = br_agent_now(agent);
+    if (path[0] == 0)
+        return 0;
+    FILE *file = fopen(path, "we");
+    bool is_written = file != NULL && fprintf(file, "%ld", (long)getpid()) > 0;
+    if (file == NULL || fclose(file) != 0 || !is_written)
+        return br_why_errno(agent->why, "Error storing the PID: write", path);
+    dropin->pid_file = path;
+    return 0;
+}
+
+static void remove_pid_file(struct br_agent *agent)
+{
+    const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    if (dropin->pid_file != NULL)
+        (void)unlink(dropin->pid_file);
+}
+
+/* ------------------------------------------------------------------ Consul's own agents */
+
+enum member_kind { OTHER_MEMBER, OUR_AGENT, CONSUL_CLIENT, CONSUL_SERVER };
+
+static enum member_kind kind_of_member(const struct bruit_status_member *member)
+{
+    struct br_tag_set tags;
+    if (member->is_self || member->status != BRUIT_STATUS_ALIVE)
+        return OTHER_MEMBER;
+    br_tag_set_read(&tags, member->meta);
+    if (br_bytes_equal(br_tag_set_get(&tags, br_bytes_text("build")), br_bytes_text(BR_DROPIN_BUILD)))
+        return OUR_AGENT;
+    if (br_tag_set_get(&tags, br_bytes_text("vsn_min")).size == 0)
+        return OTHER_MEMBER;
+    return br_bytes_equal(br_tag_set_get(&tags, br_bytes_text("role")), br_bytes_text("consul"))
+               ? CONSUL_SERVER
+               : CONSUL_CLIENT;
+}
+
+static bool is_settled(const struct br_agent *agent)
+{
+    const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    struct bruit_status_member member;
+    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
+        if (kind_of_member(&member) == OUR_AGENT)
+            return br_time_since(dropin->started_at, br_agent_now(agent)) > SETTLED_AFTER;
+    return false;
+}
+
+static void meet_consul(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    if (agent->options.consul == NULL || bruit_status_event(event, &member) != 0)
+        return;
+    enum member_kind kind = kind_of_member(&member);
+    if (kind == CONSUL_SERVER && !is_settled(agent)) {
+        br_log_note(
+            &agent->log,
+            "Error: '%s' is a server of Consul. bruit does not read Consul's servers, so beside them it "
+            "would serve an empty catalogue. Move the cluster as a whole, or side by side: see " BR_CONSUL_PAGE,
+            BR_ESCAPED(member.name));
+        br_agent_stop(agent, 1);
+    } else if (kind == CONSUL_SERVER || kind == CONSUL_CLIENT) {
+        BR_LOG(agent, WARN,
+               "'%s' still runs Consul, and shares no services or keys with bruit: see " BR_CONSUL_PAGE,
+               BR_ESCAPED(member.name));
+    }
+}
+
+const struct br_feature br_feature_dropin = {
+    .state_size = sizeof(struct dropin),
+    .prepare = prepare_gossip,
+    .open = write_pid_file,
+    .error_prefix = "",
+    .engine_event = meet_consul,
+    .fini = remove_pid_file,
+};

@@ -1,0 +1,21 @@
+/*
+ * What `bruit consul agent` does beyond reading its settings: its files, its watches, and its refusal to run beside
+ * Consul's servers. In `bruit agent` these features do nothing and hold no memory.
+ */
+#ifndef BR_AGENT_DROPIN_FEATURE_H
+#define BR_AGENT_DROPIN_FEATURE_H
+
+#include "agent/core/agent.h"
+
+extern const struct br_feature br_feature_dropin, br_feature_watches;
+
+/*
+ * folder.c: creates our folder in data_dir and the first keyring, and says what was not taken over from Consul. Call
+ * it before the start. Returns 0, or an error with a sentence in agent->why.
+ */
+int br_dropin_prepare_folder(struct br_agent *agent);
+
+/* watch.c: checks that the handlers of the watches can run on this host. Returns 0, or an error with `why`. */
+int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
+
+#endif

@@ -1,0 +1,83 @@
+/* Our folder in Consul's data_dir. Consul's own files there are only read, so that Consul can return to them. */
+#include "agent/dropin/feature.h"
+
+#include "agent/disk/file.h"
+#include "agent/dropin/settings.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static const char *path_in_data_dir(const struct br_agent *agent, const char *name, char out[PATH_MAX])
+{
+    (void)snprintf(out, PATH_MAX, "%s/%s", br_setting_text(agent->options.consul, "data_dir"), name);
+    return out;
+}
+
+static int create_folders(struct br_agent *agent)
+{
+    char path[PATH_MAX];
+    (void)path_in_data_dir(agent, BR_DROPIN_FOLDER "/", path);
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = 0;
+        if (access(path, F_OK) != 0 && mkdir(path, slash[1] == 0 ? 0700 : 0755) != 0 && errno != EEXIST)
+            return br_setting_fail(agent->options.consul, "data_dir", agent->why,
+                                   ": cannot create %.300s: %s: give this user a directory that it may write",
+                                   path, strerror(errno));
+        *slash = '/';
+    }
+    return 0;
+}
+
+static void note_consul_files(struct br_agent *agent)
+{
+    char path[PATH_MAX], name[BR_CONSUL_NAME_MAX];
+    for (const char *names = "raft serf services checks node-id"; br_consul_next_name(&names, name);) {
+        if (access(path_in_data_dir(agent, name, path), F_OK) != 0)
+            continue;
+        br_log_note(
+            &agent->log,
+            "Warning: %s has data of Consul, which stays untouched. Its keys and registrations were not "
+            "taken over: move keys with \"consul kv export\" and \"consul kv import\"; see " BR_CONSUL_PAGE,
+            br_setting_text(agent->options.consul, "data_dir"));
+        return;
+    }
+}
+
+/* The first keyring is a copy of Consul's, whose keys may have changed since `encrypt` was written. */
+static int create_keyring(struct br_agent *agent)
+{
+    char path[PATH_MAX];
+    struct br_json_file file = {.root = NULL};
+    const char *ours = agent->options.keyring_file, *key = br_setting_text(agent->options.consul, "encrypt");
+    bool exists = access(ours, F_OK) == 0;
+    const char *source = exists ? ours : path_in_data_dir(agent, BR_DROPIN_THEIR_KEYRING, path);
+    int error = 0;
+    if (access(source, F_OK) == 0)
+        error = br_json_file_read(&file, source, agent->why);
+    else
+        br_blob_printf(&file.text, "[\"%.*s\"]\n", (int)strcspn(key, "\r\n"), key);
+    if (error == 0 && memmem(br_blob_string(&file.text), file.text.size, key, strcspn(key, "\r\n")) == NULL)
+        br_log_note(&agent->log, "Warning: 'encrypt' is ignored, because the keyring %s has other keys",
+                    source);
+    if (error == 0 && !exists && !br_file_commit(ours, br_blob_bytes(&file.text), 0600))
+        error = br_why_errno(agent->why, "write", ours);
+    br_json_file_release(&file);
+    return error;
+}
+
+int br_dropin_prepare_folder(struct br_agent *agent)
+{
+    BR_ASSERT(agent->options.consul != NULL);
+    if (agent->options.data_dir == NULL) {
+        if (!br_setting_is_on(agent->options.consul, "-dev"))
+            br_log_note(&agent->log,
+                        "Warning: without data_dir, this agent keeps keys and registrations in memory");
+        return 0;
+    }
+    int error = create_folders(agent);
+    if (error == 0)
+        note_consul_files(agent);
+    return error != 0 || agent->options.keyring_file == NULL ? error : create_keyring(agent);
+}

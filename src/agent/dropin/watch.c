@@ -1,0 +1,368 @@
+/*
+ * Consul's watches. After a change, each watch reads its route of the HTTP API within the process, and gives a new
+ * result to its handler. A watch runs one handler at a time; the changes of that time become one more run.
+ *
+ * As in Consul, every watch runs once at the start and after each reload. It waits until the agent is synced.
+ */
+#include "agent/dropin/feature.h"
+
+#include "agent/catalog/feature.h"
+#include "agent/check/runner.h"
+#include "agent/config/definition.h"
+#include "agent/consul/consul.h"
+#include "agent/core/gate.h"
+#include "agent/dropin/settings.h"
+#include "agent/events/process.h"
+#include "agent/http/local.h"
+#include "base/siphash.h"
+#include "base/time.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Joins the changes of a burst. */
+#define WATCH_DELAY (20 * BRUIT_MILLISECOND)
+#define WATCH_RETRY_DELAY BRUIT_SECOND
+
+struct consul_watch {
+    const json_t *definition;
+    struct br_source_mark mark;
+    struct handler_run *run; /* or NULL */
+    uint64_t hash;           /* of the last result; 0 before the first */
+    char last_event[40];     /* the ID of the newest event that the handler got */
+    bool is_failing;
+};
+
+struct handler_run {
+    struct br_list link;
+    struct br_agent *agent;
+    struct consul_watch *watch; /* NULL after a reload */
+    struct br_runner *request;  /* NULL for a script */
+    struct br_process process;
+    struct br_script_input input;
+    json_t *definition;
+};
+
+struct watching {
+    json_t *definitions;
+    struct consul_watch *watches; /* one for each definition */
+    struct br_list runs;
+    struct br_runners *runners;
+    struct br_catalog_watch catalog;
+    uv_timer_t timer, retry_timer;
+};
+
+/* The state of the feature is a pointer, which stays NULL without watches. */
+static struct watching **watching_of(const struct br_agent *agent)
+{
+    return br_feature_state(agent, &br_feature_watches);
+}
+
+static void check_watches(uv_timer_t *timer);
+
+static void schedule_watches(struct br_agent *agent)
+{
+    struct watching *watching = *watching_of(agent);
+    if (watching != NULL && agent->state < BR_AGENT_LEAVING)
+        br_agent_ensure_timer(agent, &watching->timer, check_watches, WATCH_DELAY);
+}
+
+/* ------------------------------------------------------------------ handlers */
+
+static void end_run(struct handler_run *run)
+{
+    if (run->watch != NULL) {
+        run->watch->run = NULL;
+        schedule_watches(run->agent);
+    }
+    br_list_remove(&run->link);
+    br_runner_stop(run->request);
+    br_blob_release(&run->process.output);
+    br_blob_release(&run->input.variables);
+    br_blob_release(&run->input.text);
+    json_decref(run->definition);
+    free(run);
+}
+
+static void log_handler_failure(const struct handler_run *run, const char *cause, struct bruit_bytes output)
+{
+    BR_LOG(run->agent, ERROR, "The handler of the watch in %s failed: %s%s",
+           br_schema_text(run->definition, "place"), cause, BR_ESCAPED(output));
+}
+
+static void on_watch_script_done(struct br_process *process)
+{
+    char cause[80];
+    if (process->error != 0)
+        (void)snprintf(cause, sizeof cause, "%s: ", uv_strerror(process->error));
+    else
+        (void)snprintf(cause, sizeof cause, process->signal != 0 ? "signal %d: " : "exit status %d: ",
+                       process->signal != 0 ? process->signal : process->exit_status);
+    if (process->error != 0 || process->signal != 0 || process->exit_status != 0)
+        log_handler_failure(process->context, cause, br_blob_bytes(&process->output));
+    end_run(process->context);
+}
+
+static void on_watch_request_done(void *run, enum br_runner_status status, struct bruit_bytes output)
+{
+    if (status != BR_RUNNER_PASSING)
+        log_handler_failure(run, "", output);
+    end_run(run);
+}
+
+/* A request is the first run of an HTTP check. Returns its list of headers, which the caller frees, or NULL. */
+static const char **describe_request(const json_t *definition, const char *index_header,
+                                     struct br_runner_config *out)
+{
+    const json_t *lines = json_object_get(definition, "headers");
+    const char **headers = calloc(json_array_size(lines) + 3, sizeof *headers);
+    *out = (struct br_runner_config){.kind = BR_RUNNER_HTTP,
+                                     .interval = 3600 * BRUIT_SECOND,
+                                     .timeout = br_schema_duration(definition, "timeout"),
+                                     .target = br_schema_text(definition, "url"),
+                                     .method = br_schema_text(definition, "method"),
+                                     .headers = headers,
+                                     .tls_skip_verify = br_schema_has(definition, "tls_skip_verify")};
+    if (headers == NULL)
+        return NULL;
+    headers[0] = "Content-Type: " BR_HTTP_JSON;
+    headers[1] = index_header;
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        headers[i + 2] = json_string_value(json_array_get(lines, i));
+    return headers;
+}
+
+static void start_watch_request(struct watching *watching, struct handler_run *run)
+{
+    char index_header[48], why[BR_WHY_MAX] = "out of memory";
+    struct br_runner_config config;
+    (void)snprintf(index_header, sizeof index_header, "X-Consul-Index: %" PRIu64, run->watch->mark.index);
+    const char **headers = describe_request(run->definition, index_header, &config);
+    config.body = br_blob_string(&run->input.text);
+    if (watching->runners == NULL)
+        watching->runners = br_runners_new(&run->agent->loop, "", uv_hrtime());
+    if (headers != NULL && watching->runners != NULL &&
+        br_runner_start(&run->request, watching->runners, &config, on_watch_request_done, run, why) == 0)
+        br_runner_report_within(run->request, 0);
+    else
+        on_watch_request_done(run, BR_RUNNER_CRITICAL, br_bytes_string(why));
+    free(headers);
+}
+
+/* Takes over `input`. Returns false without memory. */
+static bool start_handler(struct br_agent *agent, struct consul_watch *watch, struct br_blob input)
+{
+    struct handler_run *run = input.failed ? NULL : malloc(sizeof *run);
+    if (run == NULL) {
+        br_blob_release(&input);
+        return false;
+    }
+    *run = (struct handler_run){.agent = agent,
+                                .watch = watch,
+                                .input.text = input,
+                                .definition = json_incref((json_t *)watch->definition)};
+    watch->run = run;
+    br_list_push_back(&(*watching_of(agent))->runs, &run->link);
+    if (br_schema_has(run->definition, "url")) {
+        start_watch_request(*watching_of(agent), run);
+        return true;
+    }
+    br_blob_printf(&run->input.variables, "CONSUL_INDEX=%" PRIu64 "%c", watch->mark.index, 0);
+    run->process = (struct br_process){.prelude = agent->shell_prelude,
+                                       .command = br_schema_text(run->definition, "command"),
+                                       .timeout = agent->options.handler_timeout,
+                                       .on_done = on_watch_script_done,
+                                       .context = run};
+    br_process_start(&run->process, &agent->loop, &run->input);
+    return true;
+}
+
+/* ------------------------------------------------------------------ results */
+
+/* Writes the events behind the last one that the handler got. Returns whether there is any. */
+static bool write_new_events(struct consul_watch *watch, struct bruit_bytes body, struct br_blob *out)
+{
+    json_t *events = json_loadb((const char *)body.data, body.size, JSON_ALLOW_NUL, NULL);
+    size_t count = json_array_size(events), first = count;
+    while (first > 0 &&
+           strcmp(br_schema_text(json_array_get(events, first - 1), "ID"), watch->last_event) != 0)
+        first--;
+    br_blob_text(out, "[");
+    for (size_t i = first; i < count; i++) {
+        br_blob_text(out, i > first ? "," : "");
+        br_definitions_print(out, json_array_get(events, i));
+        (void)snprintf(watch->last_event, sizeof watch->last_event, "%s",
+                       br_schema_text(json_array_get(events, i), "ID"));
+    }
+    br_blob_text(out, "]");
+    json_decref(events);
+    return first < count;
+}
+
+/* Makes the handler's input of an answer, if that is news. Returns false without memory. */
+static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsigned status,
+                        struct bruit_bytes body)
+{
+    struct br_blob input = BR_BLOB_EMPTY;
+    const char *type = br_schema_text(watch->definition, "type");
+    uint64_t hash = br_siphash24((uint8_t[16]){0}, body) | 1;
+    bool is_news = hash != watch->hash;
+    if (status == 404)
+        br_blob_text(&input, "null");
+    else if (strcmp(type, "event") == 0)
+        is_news = write_new_events(watch, body, &input) || watch->hash == 0;
+    else /* a key comes as a list of one */
+        br_blob_add(&input, strcmp(type, "key") == 0 ? br_bytes(body.data + 1, body.size - 2) : body);
+    br_blob_text(&input, "\n");
+    if (!is_news)
+        br_blob_release(&input);
+    else if (!start_handler(agent, watch, input))
+        return false;
+    watch->hash = hash;
+    return true;
+}
+
+/* Returns false if the watch must be read again without a change. */
+static bool check_watch(struct br_agent *agent, struct consul_watch *watch)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    unsigned status =
+        br_http_get_local(agent, br_schema_text(watch->definition, "target"), &watch->mark, &body);
+    bool is_done = status == 304 || ((status == 200 || status == 404) &&
+                                     take_result(agent, watch, status, br_blob_bytes(&body)));
+    if (!is_done && !watch->is_failing)
+        BR_LOG(agent, WARN, "The watch in %s waits: %s", br_schema_text(watch->definition, "place"),
+               BR_ESCAPED(br_blob_bytes(&body)));
+    if (!is_done)
+        watch->mark = (struct br_source_mark){.index = 0};
+    watch->is_failing = !is_done;
+    br_blob_release(&body);
+    return is_done && watch->mark.expires_at == 0;
+}
+
+static void check_watches(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    struct watching *watching = *watching_of(agent);
+    bool is_ready = agent->state == BR_AGENT_RUNNING && br_agent_is_synced(agent), is_done = is_ready;
+    for (size_t i = 0; is_ready && i < json_array_size(watching->definitions); i++)
+        if (watching->watches[i].run == NULL)
+            is_done &= check_watch(agent, &watching->watches[i]);
+    if (!is_done && agent->state < BR_AGENT_LEAVING)
+        br_agent_ensure_timer(agent, &watching->retry_timer, check_watches, WATCH_RETRY_DELAY);
+}
+
+static void on_watched_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    if (event->type == BRUIT_EVENT_KV_CHANGED)
+        schedule_watches(agent);
+}
+
+static void on_watched_delivery(struct br_agent *agent, const struct br_event *event)
+{
+    (void)event;
+    schedule_watches(agent);
+}
+
+/* ------------------------------------------------------------------ the feature */
+
+int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX])
+{
+    const json_t *definitions = br_setting(options->consul, "watches");
+    int error = 0;
+    for (size_t i = 0; error == 0 && i < json_array_size(definitions); i++) {
+        const json_t *definition = json_array_get(definitions, i);
+        struct br_runner_config config;
+        if (!br_schema_has(definition, "url"))
+            continue;
+        const char **headers = describe_request(definition, "X-Consul-Index: 1", &config);
+        error =
+            headers == NULL ? br_why(why, BRUIT_ENOMEM, "out of memory") : br_runner_validate(&config, why);
+        if (error != 0)
+            (void)br_why(why, error, "Invalid watch in %s: %s", br_schema_text(definition, "place"), why);
+        free(headers);
+    }
+    return error;
+}
+
+static void drop_watches(struct watching *watching)
+{
+    for (size_t i = 0; i < json_array_size(watching->definitions); i++)
+        if (watching->watches[i].run != NULL)
+            watching->watches[i].run->watch = NULL;
+    json_decref(watching->definitions);
+    free(watching->watches);
+    watching->definitions = NULL;
+    watching->watches = NULL;
+}
+
+static int load_watches(struct br_agent *agent, const struct br_options *options, char *why)
+{
+    struct watching **place = watching_of(agent);
+    json_t *definitions = br_setting(options->consul, "watches");
+    int error = br_watches_validate(options, why);
+    if (error != 0 || (*place == NULL && json_array_size(definitions) == 0))
+        return error;
+    if (*place == NULL && (*place = calloc(1, sizeof **place)) != NULL) {
+        br_list_init(&(*place)->runs);
+        (*place)->catalog.changed = schedule_watches;
+        br_agent_watch_catalog(agent, &(*place)->catalog);
+    }
+    struct consul_watch *watches =
+        *place == NULL ? NULL : calloc(json_array_size(definitions) + 1, sizeof *watches);
+    if (watches == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    drop_watches(*place);
+    for (size_t i = 0; i < json_array_size(definitions); i++)
+        watches[i].definition = json_array_get(definitions, i);
+    (*place)->watches = watches;
+    (*place)->definitions = json_incref(definitions);
+    br_runners_reload((*place)->runners);
+    schedule_watches(agent);
+    return 0;
+}
+
+static int open_watches(struct br_agent *agent)
+{
+    return agent->options.consul == NULL ? 0 : load_watches(agent, &agent->options, agent->why);
+}
+
+static void reload_watches(struct br_agent *agent, struct br_options *fresh)
+{
+    char why[BR_WHY_MAX];
+    if (fresh->consul != NULL && load_watches(agent, fresh, why) != 0)
+        br_reload_fail(agent, "The watches stay as they were: %s", why);
+}
+
+static void stop_watches(struct br_agent *agent)
+{
+    struct watching *watching = *watching_of(agent);
+    if (watching == NULL)
+        return;
+    drop_watches(watching);
+    BR_LIST_EACH_SAFE(link, &watching->runs)
+    {
+        struct handler_run *run = BR_LIST_OF(link, struct handler_run, link);
+        if (run->request != NULL)
+            end_run(run);
+        else
+            br_process_abandon(&run->process);
+    }
+    br_runners_close(watching->runners);
+}
+
+static void free_watches(struct br_agent *agent)
+{
+    free(*watching_of(agent));
+}
+
+const struct br_feature br_feature_watches = {
+    .state_size = sizeof(struct watching *),
+    .open = open_watches,
+    .error_prefix = "",
+    .engine_event = on_watched_event,
+    .deliver = on_watched_delivery,
+    .reload = reload_watches,
+    .stop = stop_watches,
+    .fini = free_watches,
+};

@@ -1,0 +1,323 @@
+/*
+ * Consul's flags and files as options, address templates, and the reference in docs/reference/consul.md. With the
+ * argument --write it updates that page.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/config/definition.h"
+#include "agent/dropin/settings.h"
+#include "agent/dropin/template.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define PAGE BRUIT_TEST_SOURCE "/docs/reference/consul.md"
+#define KEY "AAAAAAAAAAAAAAAAAAAAAA=="
+
+static struct br_options options;
+static struct br_blob notes;
+static char why[BR_WHY_MAX];
+static bool must_write;
+
+static void keep_note(void *context, const char *sentence)
+{
+    br_blob_printf(context, "%s\n", sentence);
+}
+
+static int release_all(void **state)
+{
+    (void)state;
+    br_options_release(&options);
+    br_blob_release(&notes);
+    return 0;
+}
+
+/* Reads the words, which end with NULL. Returns "" or the error. */
+static const char *read_words(char **words)
+{
+    int count = 0;
+    while (words[count] != NULL)
+        count++;
+    (void)release_all(NULL);
+    if (br_dropin_parse(&options, count, words, why) != BR_FLAGS_OK)
+        return why;
+    return br_options_check(&options, keep_note, &notes, NULL, why) == 0 ? "" : why;
+}
+
+#define READ(...) read_words((char *[]){__VA_ARGS__, NULL})
+
+static void assert_has(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("\"%s\" lacks \"%s\"", text, part);
+}
+
+static void test_defaults_are_consuls(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-node=a"), "");
+    assert_string_equal(options.bind, "0.0.0.0:8301");
+    assert_string_equal(options.http_addr, "127.0.0.1:8500");
+    assert_string_equal(options.dns_addr, "127.0.0.1:8600");
+    assert_true(options.has_datacenter && options.leave_on_terminate && !options.skip_leave_on_interrupt);
+    assert_int_equal(options.reconnect_timeout, BRUIT_SECOND * 72 * 3600);
+    assert_null(options.files.definitions);
+
+    assert_string_equal(READ("-dev", "-data-dir", "/unused"), "");
+    assert_string_equal(options.bind, "127.0.0.1:8301");
+    assert_true(options.is_server && !options.leave_on_terminate && options.skip_leave_on_interrupt);
+    assert_null(options.data_dir);
+    assert_non_null(json_object_get(json_object_get(options.files.definitions, "services"), "consul"));
+}
+
+static void test_later_sources_override_and_lists_are_joined(void **state)
+{
+    char path[] = "/tmp/bruit-consul-XXXXXX";
+    int fd = mkstemp(path);
+    (void)state;
+    assert_true(dprintf(fd, "\xef\xbb\xbfserver = true\r\nnode_name = \"file\"\r\ndomain = \"file\"\r\n"
+                            "retry_join = [\"b\"]\r\nports { dns = 53 }\r\nports { http = -1 }\r\n"
+                            "node_meta { rack = \"1\" }\r\nLeave_On_Terminate = \"false\"\r\n") > 0);
+    assert_string_equal(READ("-hcl=domain = \"hcl\"", "-domain=flag", "--node", "flag", "-server", "false",
+                             "-config-file", path, "-retry-join=a", "-node-meta=zone:a:b", "-config-dir",
+                             path),
+                        "");
+    assert_int_equal(close(fd) | unlink(path), 0);
+    assert_string_equal(options.node, "flag");
+    assert_string_equal(options.domain, "hcl");
+    assert_false(options.is_server || options.leave_on_terminate);
+    assert_int_equal(options.retry_join.count, 2);
+    assert_string_equal(options.retry_join.items[0], "a");
+    assert_string_equal(options.node_meta.items[1], "zone=a:b");
+    assert_string_equal(options.dns_addr, "127.0.0.1:53");
+    assert_null(options.http_addr);
+    assert_int_equal(options.rpc_use, BR_RPC_OFF);
+}
+
+static void test_addresses_get_their_ports(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-bind=::", "-advertise=10.0.0.1", "-serf-lan-port=1", "-client=127.0.0.1 ::1",
+                             "-hcl={\"addresses\": {\"dns\": \"[::]\"}}"),
+                        "");
+    assert_string_equal(options.bind, "[::]:1");
+    assert_string_equal(options.advertise, "10.0.0.1:1");
+    assert_string_equal(options.http_addr, "127.0.0.1:8500 [::1]:8500");
+    assert_string_equal(options.dns_addr, "[::]:8600");
+    assert_int_equal(options.rpc_use, BR_RPC_ANY_PORT);
+}
+
+static void test_one_line_names_all_that_is_not_needed(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-bootstrap-expect=3",
+                             "-hcl=raft_protocol=3 ports{grpc_tls=1} connect{enabled=false} "
+                             "telemetry{\"disable_compat_1.9\"=true} retry_join_wan=[]"),
+                        "");
+    assert_string_equal(br_blob_string(&notes),
+                        "Not needed without servers: -bootstrap-expect, raft_protocol, "
+                        "ports.grpc_tls, telemetry.disable_compat_1.9\n");
+    assert_string_equal(READ("-hcl=ui_dir=\"x\""), "");
+    assert_has(br_blob_string(&notes), "'ui_dir' in line 1 of '-hcl' has no effect");
+}
+
+static void test_each_refusal_names_its_cause(void **state)
+{
+    static char *const cases[][2] = {
+        {"acl { enabled = true }", "'acl.enabled' in line 1 of '-hcl' is refused: bruit has no ACL"},
+        {"acl_datacenter = \"dc1\"", "turns ACLs on"},
+        {"acl_datacenter = \"dc1\" acl { enabled = false, default_policy = \"deny\" }", ""},
+        {"connect { enabled = true }\nretry_join_wan = [\"a\"]", "no service mesh"},
+        {"connect { enabled = true }\nretry_join_wan = [\"a\"]",
+         "line 2 of '-hcl' is refused: bruit has no federation"},
+        {"primary_datacenter = \"other\"", "differs from datacenter"},
+        {"primary_datacenter = \"DC1\"", ""},
+        {"verify_outgoing = true", "no gossip key"},
+        {"tls { internal_rpc { verify_server_hostname = true } }", "no gossip key"},
+        {"tls { defaults { verify_outgoing = true } internal_rpc { verify_outgoing = false } }", ""},
+        {"verify_outgoing = true auto_encrypt { tls = true } encrypt = \"" KEY "\"", ""},
+        {"retry_join = [\"provider=aws secret_access_key=x\"]",
+         "\"exec://discover -q addrs provider=aws ...\""},
+        {"retry_join = [\"exec://discover addrs provider=aws\"]", ""},
+        {"service { name = \"a\" connect { sidecar_service {} } }", "no service mesh"},
+        {"check { name = \"a\" script = \"true\" interval = \"1s\" }", "write \"args\""},
+        {"encrypt = \"short\"", "'encrypt' in line 1 of '-hcl' is no key"},
+        {"\nbind_adr = \"a\"", "line 2: invalid config key bind_adr: did you mean 'bind_addr'?"},
+        {"port { dns = 1 }", "did you mean 'ports'?"},
+        {"ports { dsn = 1 }", "did you mean 'ports.dns'?"},
+        {"ports = 1", "for 'ports', write an object"},
+        {"ports { dns = 70000 }", "at most 65535"},
+        {"server { enabled = true }", "for 'server', write true or false"},
+        {"client_addr = \"127.0.0.1:8500\"", "without a port"},
+        {"bind_addr = \"127.0.0.1 127.0.0.2\"", "multiple addresses"},
+        {"bind_addr = \"{{ GetInterfaceIP `absent0` }}\"", "no address of this host matches"},
+        {"log_level = \"loud\"", "see 'log_level' in line 1 of '-hcl'"},
+        {"watches = [{ type = \"key\" args = [\"true\"] }]", "needs 'key'"},
+        {"watches = [{ type = \"nodes\" }]", "needs one handler"},
+        {"watches = [{ type = \"nodes\" key = \"a\" handler = \"true\" }]", "has no key \"key\""},
+        {"watches = [{ type = \"nodes\" handler = \"true\" datacenter = \"far\" }]", "no federation"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *result = READ("-hcl", cases[i][0]);
+        if (cases[i][1][0] == 0)
+            assert_string_equal(result, "");
+        assert_has(result, cases[i][1]);
+    }
+    assert_has(READ("-sever"), "did you mean -server?");
+    assert_has(READ("-http-port=x"), "invalid value \"x\" for flag -http-port");
+    assert_has(READ("-join-wan=a"), "-join-wan is refused");
+    assert_has(READ("-retry-join", "a", "b"), "Unknown extra arguments: [b]");
+    assert_has(READ("-node"), "needs an argument");
+}
+
+static void test_a_watch_becomes_a_route_and_a_command(void **state)
+{
+    (void)state;
+    assert_string_equal(
+        READ("-hcl=watches = [{type=\"service\" service=\"a&b\" tag=[\"x y\",\"z\"] passingonly=true "
+             "args=[\"echo\",\"it's $HOME\"]}]"),
+        "");
+    const json_t *watch = json_array_get(br_setting(options.consul, "watches"), 0);
+    assert_string_equal(br_schema_text(watch, "target"), "/v1/health/service/a%26b?passing&tag=x%20y&tag=z");
+    assert_string_equal(br_schema_text(watch, "command"), "exec 'echo' 'it'\\''s $HOME'");
+}
+
+static void test_serfs_agent_points_to_consuls(void **state)
+{
+    char path[] = "/tmp/bruit-consul-XXXXXX";
+    int fd = mkstemp(path);
+    (void)state;
+    assert_int_equal(br_options_parse(&options, 1, (char *[]){"-dev"}, why), BR_FLAGS_BAD_USAGE);
+    assert_has(why, "\"bruit consul agent\"");
+    assert_int_equal(br_options_parse(&options, 1, (char *[]){"-nonsense"}, why), BR_FLAGS_BAD_USAGE);
+    assert_null(strstr(why, "consul"));
+    assert_true(dprintf(fd, "{\"ui_config\": {}}") > 0);
+    assert_true(br_values_add(&options.config_paths, path));
+    assert_int_equal(br_options_read(&options, keep_note, &notes, why), BRUIT_EINVAL);
+    assert_int_equal(close(fd) | unlink(path), 0);
+    assert_has(why, "\"bruit consul agent\"");
+}
+
+static void test_templates_choose_among_interfaces(void **state)
+{
+    static struct br_interface items[] = {
+        {"lo", {.ip = {127, 0, 0, 1}, .size = 4}, 8, IFF_UP | IFF_LOOPBACK, false},
+        {"docker0", {.ip = {172, 17, 0, 1}, .size = 4}, 16, IFF_UP, false},
+        {"eth0", {.ip = {0xfe, 0x80, [15] = 1}, .size = 16}, 64, IFF_UP, true},
+        {"eth0", {.ip = {192, 168, 1, 5}, .size = 4}, 24, IFF_UP, true},
+        {"eth1", {.ip = {198, 20, 0, 7}, .size = 4}, 24, IFF_UP, false},
+        {"eth2", {.ip = {10, 0, 0, 9}, .size = 4}, 8, 0, false},
+    };
+    static const char *const cases[][2] = {
+        {"{{GetPrivateIP}}", "192.168.1.5"},
+        {"127.0.0.1 {{ GetPrivateIPs }}", "127.0.0.1 192.168.1.5 172.17.0.1"},
+        {"{{- GetPublicIP -}}:8301", "198.20.0.7:8301"},
+        {"{{ GetInterfaceIP \"eth0\" }}", "192.168.1.5"},
+        {"{{ GetInterfaceIP `lo` }}", ""},
+        {"{{ GetInterfaceIPs `eth0` }}", "192.168.1.5 fe80::1"},
+        {"{{ GetPrivateInterfaces | include \"network\" \"172.16.0.0/12\" | attr \"address\" }}",
+         "172.17.0.1"},
+        {"{{ GetAllInterfaces | include `name` `^eth` | include `flags` `forwardable|up` | join `name` `,` }}",
+         "eth0,eth1"},
+        {"{{ GetDefaultInterfaces | exclude `type` `IPv6` | attr `address` }}", "192.168.1.5"},
+        {"{{ GetAllInterfaces | include `rfc` `1918` | sort `-size` | offset 1 | limit 1 | join `address` `` }}",
+         "172.17.0.1"},
+        {"{{ GetAllInterfaces | unique `name` | offset -3 | join `name` ` ` }}", "eth0 eth1 eth2"},
+        {"{{ GetAllInterfaces }}", "end the pipeline with | attr \"address\""},
+        {"{{ attr `name` }}", "attr must follow a list of interfaces"},
+        {"{{ GetInterfaceIP }}", "GetInterfaceIP takes 1 argument(s)"},
+        {"{{ GetInterfaceIP \"eth0 }}", "close each quote, and each {{ with }}"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct br_blob out = BR_BLOB_EMPTY;
+        int error = br_template_expand(cases[i][0], &(struct br_interfaces){items, 6}, &out, why);
+        assert_string_equal(error == 0 ? br_blob_string(&out) : why, cases[i][1]);
+        br_blob_release(&out);
+    }
+}
+
+/* ------------------------------------------------------------------ the table and its page */
+
+static void test_no_row_hides_another(void **state)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    const struct br_consul_key *row;
+    (void)state;
+    for (size_t i = 0; (row = br_consul_key_at(i)) != NULL; i++) {
+        for (const char *names = row->keys; br_consul_next_name(&names, name);)
+            if (br_consul_key_find(name) != row || br_consul_key_is_group(name))
+                fail_msg("the key %s is in two rows", name);
+        for (const char *names = row->flags; br_consul_next_name(&names, name);)
+            assert_ptr_equal(br_consul_flag_find(name), row);
+    }
+}
+
+static void write_names(struct br_blob *out, const char *names, const char *prefix)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    br_blob_text(out, "|");
+    while (br_consul_next_name(&names, name))
+        br_blob_printf(out, " `%s%s`", prefix, name);
+    br_blob_text(out, " ");
+}
+
+static void write_section(struct br_blob *out, const char *title, unsigned answers)
+{
+    const struct br_consul_key *row;
+    br_blob_printf(out, "\n## %s\n\n| keys | flags | |\n|---|---|---|\n", title);
+    for (size_t i = 0; (row = br_consul_key_at(i)) != NULL; i++) {
+        if ((answers & 1u << row->answer) == 0)
+            continue;
+        write_names(out, row->keys, "");
+        write_names(out, row->flags, "-");
+        br_blob_text(out, row->answer == BR_CONSUL_MISSED ? "| With a warning. " : "| ");
+        for (const char *at = row->text; *at != 0; at++)
+            br_blob_printf(out, "%s%c", strchr("*|<", *at) != NULL ? "\\" : "", *at);
+        br_blob_printf(out, row->initial != NULL ? " Default: `%s`. |\n" : " |\n", row->initial);
+    }
+}
+
+static void test_page_ends_with_the_table(void **state)
+{
+    struct br_json_file page;
+    (void)state;
+    assert_int_equal(br_json_file_read(&page, PAGE, why), 0);
+    const char *text = br_blob_string(&page.text), *start = strstr(text, "\n## ");
+    assert_non_null(start);
+    br_blob_add(&notes, br_bytes(text, (size_t)(start - text)));
+    write_section(&notes, "Does the same", 1u << BR_CONSUL_SAME);
+    write_section(&notes, "Not needed without servers", 1u << BR_CONSUL_NEEDLESS | 1u << BR_CONSUL_MISSED);
+    write_section(&notes, "Refused", 1u << BR_CONSUL_REFUSED | 1u << BR_CONSUL_REFUSED_IF);
+    write_section(&notes, "Keys that only bruit has", 1u << BR_CONSUL_OWN);
+    if (must_write) {
+        FILE *file = fopen(PAGE, "w");
+        assert_non_null(file);
+        br_blob_flush(&notes, file);
+        assert_int_equal(fclose(file), 0);
+    } else if (strcmp(text, br_blob_string(&notes)) != 0) {
+        fail_msg("%s is out of date: run test-agent-dropin-settings --write", PAGE);
+    }
+    br_json_file_release(&page);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, release_all)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_defaults_are_consuls),          TEST(test_later_sources_override_and_lists_are_joined),
+        TEST(test_addresses_get_their_ports),     TEST(test_one_line_names_all_that_is_not_needed),
+        TEST(test_each_refusal_names_its_cause),  TEST(test_a_watch_becomes_a_route_and_a_command),
+        TEST(test_serfs_agent_points_to_consuls), TEST(test_templates_choose_among_interfaces),
+        TEST(test_no_row_hides_another),          TEST(test_page_ends_with_the_table),
+    };
+    must_write = argc > 1 && strcmp(argv[1], "--write") == 0;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
