@@ -159,6 +159,7 @@ extern const struct br_command br_command_check_list;
 extern const struct br_command br_command_check_pass;
 extern const struct br_command br_command_check_warn;
 extern const struct br_command br_command_completion;
+extern const struct br_command br_command_consul;
 extern const struct br_command br_command_doctor;
 extern const struct br_command br_command_event;
 extern const struct br_command br_command_force_leave;

@@ -4,28 +4,51 @@
 #define EXIT_NO_SUCH_COMMAND 127
 
 const struct br_command *const br_commands[] = {
-    &br_command_agent,        &br_command_agg,
-    &br_command_check,        &br_command_check_fail,
-    &br_command_check_list,   &br_command_check_pass,
-    &br_command_check_warn,   &br_command_completion,
-    &br_command_doctor,       &br_command_event,
-    &br_command_force_leave,  &br_command_heartbeat,
-    &br_command_info,         &br_command_join,
-    &br_command_keygen,       &br_command_keys,
-    &br_command_kv,           &br_command_kv_cas,
-    &br_command_kv_delete,    &br_command_kv_get,
-    &br_command_kv_list,      &br_command_kv_put,
-    &br_command_kv_stat,      &br_command_kv_watch,
-    &br_command_leave,        &br_command_maintenance,
-    &br_command_man,          &br_command_members,
-    &br_command_monitor,      &br_command_owner,
-    &br_command_query,        &br_command_reachability,
-    &br_command_reload,       &br_command_rtt,
-    &br_command_service,      &br_command_service_deregister,
-    &br_command_service_list, &br_command_service_register,
-    &br_command_service_show, &br_command_sim,
-    &br_command_tags,         &br_command_validate,
-    &br_command_version,      &br_command_wait,
+    &br_command_agent,
+    &br_command_agg,
+    &br_command_check,
+    &br_command_check_fail,
+    &br_command_check_list,
+    &br_command_check_pass,
+    &br_command_check_warn,
+    &br_command_completion,
+    &br_command_consul,
+    &br_command_doctor,
+    &br_command_event,
+    &br_command_force_leave,
+    &br_command_heartbeat,
+    &br_command_info,
+    &br_command_join,
+    &br_command_keygen,
+    &br_command_keys,
+    &br_command_kv,
+    &br_command_kv_cas,
+    &br_command_kv_delete,
+    &br_command_kv_get,
+    &br_command_kv_list,
+    &br_command_kv_put,
+    &br_command_kv_stat,
+    &br_command_kv_watch,
+    &br_command_leave,
+    &br_command_maintenance,
+    &br_command_man,
+    &br_command_members,
+    &br_command_monitor,
+    &br_command_owner,
+    &br_command_query,
+    &br_command_reachability,
+    &br_command_reload,
+    &br_command_rtt,
+    &br_command_service,
+    &br_command_service_deregister,
+    &br_command_service_list,
+    &br_command_service_register,
+    &br_command_service_show,
+    &br_command_sim,
+    &br_command_tags,
+    &br_command_validate,
+    &br_command_version,
+    &br_command_wait,
     &br_command_why,
 };
 const size_t br_command_count = sizeof br_commands / sizeof br_commands[0];
@@ -174,7 +197,10 @@ static int dispatch_command(int argc, char **argv)
 
 int br_cli_main(int argc, char **argv)
 {
-    int code = dispatch_command(argc, argv);
+    const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
+    bool is_consul = argc > 0 && strcmp(slash == NULL ? argv[0] : slash + 1, "consul") == 0;
+    int code =
+        is_consul ? br_command_run(&br_command_consul, argc - 1, argv + 1) : dispatch_command(argc, argv);
     BR_ASSERT(code >= 0);
     /* Unlike Serf, we do not report success when a full disk has cut the output. */
     if (fflush(stdout) == 0 && ferror(stdout) == 0)

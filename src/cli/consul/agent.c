@@ -1,0 +1,204 @@
+/* Consul's short commands about an agent and its cluster. */
+#include "cli/consul/invocation.h"
+
+#include "agent/dropin/feature.h"
+#include "agent/dropin/settings.h"
+#include "cli/validation.h"
+#include "text/json.h"
+
+#include <bruit/cipher.h>
+#include <bruit/version.h>
+
+#include <stdlib.h>
+
+static int put_and_say(struct br_invocation *call, const char *path, const char *failure, const char *success)
+{
+    br_invocation_begin(call, path, "");
+    if (!br_invocation_send(call, "PUT", "%s", failure))
+        return 1;
+    (void)puts(success);
+    return 0;
+}
+
+int br_invoke_reload(struct br_invocation *call)
+{
+    return put_and_say(call, "agent/reload", "Error reloading", "Configuration reload triggered");
+}
+
+int br_invoke_leave(struct br_invocation *call)
+{
+    return put_and_say(call, "agent/leave", "Error leaving", "Graceful leave complete");
+}
+
+int br_invoke_join(struct br_invocation *call)
+{
+    int count = 0;
+    if (call->word_count == 0)
+        return br_invocation_fail("At least one address to join must be specified.");
+    for (int i = 0; i < call->word_count; i++) {
+        br_invocation_begin(call, "agent/join/", call->words[i]);
+        br_invocation_param(call, "wan", call->wan ? "1" : "");
+        count += br_invocation_send(call, "PUT", "Error joining address '%s'", call->words[i]);
+    }
+    if (count == 0)
+        return br_invocation_fail("Failed to join any nodes.");
+    (void)printf("Successfully joined cluster by contacting %d nodes.\n", count);
+    return 0;
+}
+
+int br_invoke_force_leave(struct br_invocation *call)
+{
+    if (call->word_count == 0)
+        return br_invocation_fail("A single node name must be specified to force leave.");
+    br_invocation_begin(call, "agent/force-leave/", call->words[0]);
+    br_invocation_param(call, "prune", call->prune ? "1" : "");
+    return br_invocation_send(call, "PUT", "Error force leaving") ? 0 : 1;
+}
+
+int br_invoke_event(struct br_invocation *call)
+{
+    if (call->name[0] == 0)
+        return br_invocation_fail("Event name must be specified");
+    if (call->tag.count > 0 && call->service[0] == 0)
+        return br_invocation_fail("Cannot provide tag filter without service filter.");
+    br_invocation_begin(call, "event/fire/", call->name);
+    br_invocation_param(call, "node", call->node);
+    br_invocation_param(call, "service", call->service);
+    br_invocation_param(call, "tag", call->tag.count > 0 ? call->tag.items[call->tag.count - 1] : "");
+    br_blob_text(&call->body, call->word_count > 0 ? call->words[0] : "");
+    if (!br_invocation_send(call, "PUT", "Error firing event"))
+        return 1;
+    (void)printf("Event ID: %s\n", br_schema_text(call->reply, "ID"));
+    return 0;
+}
+
+int br_invoke_info(struct br_invocation *call)
+{
+    br_invocation_begin(call, "agent/self", "");
+    if (!br_invocation_send(call, "GET", "Error querying agent"))
+        return 1;
+    json_t *stats = json_object_get(call->reply, "Stats");
+    struct br_values groups = br_invocation_sorted(stats);
+    for (size_t i = 0; i < groups.count; i++) {
+        json_t *group = json_object_get(stats, groups.items[i]);
+        struct br_values keys = br_invocation_sorted(group);
+        (void)printf("%s:\n", groups.items[i]);
+        for (size_t j = 0; j < keys.count; j++)
+            (void)printf("\t%s = %s\n", keys.items[j], br_schema_text(group, keys.items[j]));
+        free(keys.items);
+    }
+    free(groups.items);
+    return 0;
+}
+
+int br_invoke_monitor(struct br_invocation *call)
+{
+    br_invocation_begin(call, "agent/monitor", "");
+    br_invocation_param(call, "loglevel", call->log_level);
+    call->prints_reply = true;
+    return br_invocation_send(call, "GET", "Error starting monitor") ? 0 : 1;
+}
+
+/* ------------------------------------------------------------------ keys */
+
+int br_invoke_keygen(struct br_invocation *call)
+{
+    uint8_t key[32];
+    char text[48];
+    (void)call;
+    if (bruit_entropy_os(NULL, key, sizeof key) != 0)
+        return br_invocation_fail("Error reading random data");
+    br_base64_encode(br_bytes(key, sizeof key), text);
+    (void)puts(text);
+    return 0;
+}
+
+static void print_keyrings(const json_t *pools)
+{
+    for (size_t i = 0; i < json_array_size(pools); i++) {
+        const json_t *pool = json_array_get(pools, i);
+        const char *key;
+        json_t *count;
+        if (json_is_true(json_object_get(pool, "WAN")))
+            (void)printf("\nWAN:\n");
+        else
+            (void)printf("\n%s (LAN):\n", br_schema_text(pool, "Datacenter"));
+        json_object_foreach(json_object_get(pool, "Keys"), key, count)
+        {
+            (void)printf("  %s [%lld/%u]\n", key, (long long)json_integer_value(count),
+                         br_schema_number(pool, "NumNodes"));
+        }
+    }
+}
+
+int br_invoke_keyring(struct br_invocation *call)
+{
+    const char *const actions[][3] = {
+        {call->list ? "all" : "", "GET", "Gathering installed encryption keys"},
+        {call->install, "POST", "Installing new gossip encryption key"},
+        {call->use, "PUT", "Changing primary gossip encryption key"},
+        {call->remove, "DELETE", "Removing gossip encryption key"},
+    };
+    struct br_json body = {.layout = BR_JSON_COMPACT};
+    const char *const *action = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < 4; i++) {
+        action = actions[i][0][0] != 0 ? actions[i] : action;
+        count += actions[i][0][0] != 0;
+    }
+    if (action == NULL || count > 1)
+        return br_invocation_fail(
+            "Only a single action is allowed: give one of -list, -install, -use and -remove");
+    (void)printf("==> %s...\n", action[2]);
+    br_invocation_begin(call, "operator/keyring", "");
+    br_json_object(&body, NULL);
+    br_json_string(&body, "Key", action[0]);
+    br_json_close(&body);
+    call->body = body.out;
+    if (!br_invocation_send(call, action[1], "error"))
+        return 1;
+    print_keyrings(call->list ? call->reply : NULL);
+    return 0;
+}
+
+/* ------------------------------------------------------------------ without an agent */
+
+static void print_validation_note(void *call, const char *sentence)
+{
+    if (!((const struct br_invocation *)call)->quiet)
+        (void)br_invocation_fail("%s", sentence);
+}
+
+int br_invoke_validate(struct br_invocation *call)
+{
+    struct br_options options;
+    struct br_values words = {.items = NULL};
+    if (call->word_count == 0)
+        return br_invocation_fail("Must specify at least one config file or directory");
+    bool is_valid = br_values_add(&words, "-config-format") && br_values_add(&words, call->config_format);
+    for (int i = 0; i < call->word_count; i++)
+        is_valid = is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, call->words[i]);
+    (void)br_why(call->why, BRUIT_ENOMEM, "out of memory");
+    if (is_valid) {
+        is_valid =
+            br_dropin_parse(&options, (int)words.count, (char **)words.items, call->why) == BR_FLAGS_OK &&
+            br_validate_options(&options, print_validation_note, call, call->why) == 0 &&
+            br_watches_validate(&options, call->why) == 0;
+        br_options_release(&options);
+    }
+    free(words.items);
+    if (!is_valid)
+        return br_invocation_fail("Config validation failed: %s", call->why);
+    if (!call->quiet)
+        (void)puts("Configuration is valid!");
+    return 0;
+}
+
+/* Scripts choose features by the first line, so it has the version of the API. */
+int br_invoke_version(struct br_invocation *call)
+{
+    (void)call;
+    (void)printf("Consul v%.*s+bruit\nThis is bruit v" BRUIT_VERSION_STRING ", in the place of Consul\n",
+                 (int)strcspn(BR_DROPIN_BUILD, ":"), BR_DROPIN_BUILD);
+    return 0;
+}

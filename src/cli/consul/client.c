@@ -1,0 +1,250 @@
+/* Requests to an agent's HTTP API, with the address, token and certificates of Consul's flags and variables. */
+#include "cli/consul/invocation.h"
+
+#include "agent/check/curl.h"
+#include "agent/dropin/watch_config.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* Above the largest listing of keys. */
+#define REPLY_SIZE_MAX ((size_t)1 << 30)
+
+void br_invocation_begin(struct br_invocation *call, const char *path, const char *name)
+{
+    call->target.size = 0;
+    br_blob_printf(&call->target, "/v1/%s", path);
+    br_url_add_escaped(&call->target, name);
+    br_invocation_param(call, "dc", call->datacenter);
+    br_invocation_param(call, "stale", call->stale ? "true" : "");
+}
+
+void br_invocation_param(struct br_invocation *call, const char *key, const char *value)
+{
+    if (value[0] == 0)
+        return;
+    br_blob_printf(&call->target, "%c%s=", strchr(br_blob_string(&call->target), '?') == NULL ? '?' : '&',
+                   key);
+    br_url_add_escaped(&call->target, value);
+}
+
+/* jansson has no integers from 2^63 on, and the flags of Consul's semaphores are such. So they get quotes. */
+json_t *br_invocation_parse(struct bruit_bytes text, char why[BR_WHY_MAX])
+{
+    struct br_blob quoted = BR_BLOB_EMPTY;
+    json_error_t problem;
+    bool is_in_text = false;
+    for (size_t at = 0, size; at < text.size; at += size) {
+        is_in_text ^= text.data[at] == '"';
+        size = is_in_text && text.data[at] == '\\' && at + 1 < text.size ? 2 : 1;
+        while (!is_in_text && isdigit(text.data[at]) && at + size < text.size &&
+               isdigit(text.data[at + size]))
+            size++;
+        bool is_huge = size >= 19 && at > 0 && (text.data[at - 1] == ':' || isspace(text.data[at - 1]));
+        br_blob_text(&quoted, is_huge ? "\"" : "");
+        br_blob_add(&quoted, br_bytes(text.data + at, size));
+        br_blob_text(&quoted, is_huge ? "\"" : "");
+    }
+    const char *start = br_blob_string(&quoted);
+    json_t *value = json_loads(start + (strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0),
+                               JSON_DECODE_ANY | JSON_ALLOW_NUL, &problem);
+    br_blob_release(&quoted);
+    if (value == NULL)
+        (void)br_why(why, BRUIT_EINVAL, "line %d: %s", problem.line, problem.text);
+    return value;
+}
+
+const char *br_invocation_number(const json_t *object, const char *key, char out[24])
+{
+    const json_t *value = json_object_get(object, key);
+    if (json_is_string(value))
+        return json_string_value(value);
+    (void)snprintf(out, 24, "%lld", (long long)json_integer_value(value));
+    return out;
+}
+
+#ifdef BR_HAS_CURL
+
+#define SET_OPTION(option, value) (void)br_curl.easy_setopt(call->curl, CURLOPT_##option, value)
+
+/* The flag, or else the variable, or else NULL. */
+static const char *flag_or_variable(const char *flag, const char *variable)
+{
+    const char *value = flag[0] != 0 ? flag : getenv(variable);
+    return value != NULL && value[0] != 0 ? value : NULL;
+}
+
+static bool is_variable_one_of(const char *variable, const char *words)
+{
+    return getenv(variable) != NULL && br_word_is_one_of(getenv(variable), words);
+}
+
+static size_t take_reply_bytes(char *data, size_t size, size_t count, void *reply)
+{
+    br_blob_add(reply, br_bytes(data, size * count));
+    return ((struct br_blob *)reply)->failed || ((struct br_blob *)reply)->size > REPLY_SIZE_MAX
+               ? 0
+               : size * count;
+}
+
+static size_t print_reply_bytes(char *data, size_t size, size_t count, void *reply)
+{
+    (void)reply;
+    return fwrite(data, 1, size * count, stdout) == size * count && fflush(stdout) == 0 ? size * count : 0;
+}
+
+static void set_certificates(const struct br_invocation *call)
+{
+    const char *ca_file = flag_or_variable(call->ca_file, "CONSUL_CACERT");
+    const char *ca_path = flag_or_variable(call->ca_path, "CONSUL_CAPATH");
+    long verifies = !is_variable_one_of("CONSUL_HTTP_SSL_VERIFY", "0|f|F|false|FALSE|False");
+    if (ca_file != NULL || ca_path != NULL) {
+        SET_OPTION(CAINFO, ca_file);
+        SET_OPTION(CAPATH, ca_path);
+    }
+    SET_OPTION(SSLCERT, flag_or_variable(call->client_cert, "CONSUL_CLIENT_CERT"));
+    SET_OPTION(SSLKEY, flag_or_variable(call->client_key, "CONSUL_CLIENT_KEY"));
+    SET_OPTION(SSL_VERIFYPEER, verifies);
+    SET_OPTION(SSL_VERIFYHOST, 2 * verifies);
+}
+
+/* Writes the URL. With a name for TLS, the URL has that name, and `route` leads it to the agent's address. */
+static void write_url(const struct br_invocation *call, struct br_blob *url, struct br_blob *route)
+{
+    const char *address = flag_or_variable(call->http_addr, "CONSUL_HTTP_ADDR");
+    const char *name = flag_or_variable(call->tls_server_name, "CONSUL_TLS_SERVER_NAME");
+    address = address == NULL ? "127.0.0.1:8500" : address;
+    bool is_unix = strncmp(address, "unix://", 7) == 0;
+    bool is_tls = strncmp(address, "https://", 8) == 0 ||
+                  (!is_unix && is_variable_one_of("CONSUL_HTTP_SSL", "1|t|T|true|TRUE|True"));
+    const char *host = is_unix                          ? "localhost"
+                       : strstr(address, "://") != NULL ? strstr(address, "://") + 3
+                                                        : address;
+    int size = (int)strlen(host) - (host[0] != 0 && host[strlen(host) - 1] == '/');
+    SET_OPTION(UNIX_SOCKET_PATH, is_unix ? address + 7 : NULL);
+    if (strncmp(host, "127.", 4) == 0 || strncmp(host, "localhost", 9) == 0 || strncmp(host, "[::1]", 5) == 0)
+        SET_OPTION(PROXY, ""); /* as in Go */
+    br_blob_printf(url, "%s://", is_tls ? "https" : "http");
+    if (is_tls && name != NULL) {
+        br_blob_printf(route, "::%.*s", size, host);
+        br_blob_text(url, name);
+    } else {
+        br_blob_printf(url, "%s%.*s", host[0] == ':' ? "127.0.0.1" : "", size, host);
+    }
+    br_blob_add(url, br_blob_bytes(&call->target));
+}
+
+/* A flag overrides a variable, and a file overrides a token of the same rank. */
+static bool write_token_header(struct br_invocation *call, struct br_blob *header)
+{
+    struct br_json_file file = {.root = NULL};
+    const char *token = flag_or_variable(call->token, "CONSUL_HTTP_TOKEN");
+    const char *path = flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE");
+    bool reads_file = path != NULL && (call->token_file[0] != 0 || call->token[0] == 0);
+    int error = reads_file ? br_json_file_read(&file, path, call->why) : 0;
+    token = reads_file ? br_blob_string(&file.text) : token == NULL ? "" : token;
+    token += strspn(token, " \t\r\n");
+    br_blob_printf(header, "X-Consul-Token: %.*s", (int)strcspn(token, "\r\n"), token);
+    br_json_file_release(&file);
+    return error == 0;
+}
+
+/* Returns the status, or 0 with a sentence in call->why. */
+static long perform_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+{
+    char problem[CURL_ERROR_SIZE] = "";
+    struct br_blob url = BR_BLOB_EMPTY, route = BR_BLOB_EMPTY, token = BR_BLOB_EMPTY;
+    long status = 0;
+    write_url(call, &url, &route);
+    bool has_token = write_token_header(call, &token);
+    struct curl_slist expect = {"Expect:", NULL}, type = {"Content-Type: application/octet-stream", &expect};
+    struct curl_slist headers = {(char *)br_blob_string(&token), &type};
+    struct curl_slist routes = {(char *)br_blob_string(&route), NULL};
+    set_certificates(call);
+    SET_OPTION(URL, br_blob_string(&url));
+    SET_OPTION(PATH_AS_IS, 1L);
+    SET_OPTION(CONNECT_TO, route.size > 0 ? &routes : NULL);
+    SET_OPTION(CONNECTTIMEOUT, 30L);
+    SET_OPTION(HTTPHEADER, &headers);
+    SET_OPTION(USERPWD, flag_or_variable("", "CONSUL_HTTP_AUTH"));
+    SET_OPTION(POSTFIELDS, br_blob_string(&call->body));
+    SET_OPTION(POSTFIELDSIZE, (long)call->body.size);
+    if (strcmp(method, "GET") == 0)
+        SET_OPTION(HTTPGET, 1L);
+    SET_OPTION(CUSTOMREQUEST, method);
+    SET_OPTION(WRITEFUNCTION, call->prints_reply ? print_reply_bytes : take_reply_bytes);
+    SET_OPTION(WRITEDATA, reply);
+    SET_OPTION(ERRORBUFFER, problem);
+    bool has_memory =
+        !url.failed && !route.failed && !token.failed && !call->target.failed && !call->body.failed;
+    CURLcode result = has_token && has_memory ? br_curl.easy_perform(call->curl) : CURLE_OUT_OF_MEMORY;
+    SET_OPTION(ERRORBUFFER, NULL);
+    if (result == CURLE_OK)
+        (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
+    else if (has_token)
+        (void)br_why(call->why, BRUIT_EIO, "%s %.300s: %s%s", method, br_blob_string(&url),
+                     problem[0] != 0 ? problem : br_curl.easy_strerror(result),
+                     result == CURLE_COULDNT_CONNECT
+                         ? ": is an agent running there? CONSUL_HTTP_ADDR names another"
+                         : "");
+    br_blob_release(&url);
+    br_blob_release(&route);
+    br_blob_release(&token);
+    return status;
+}
+
+static long send_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+{
+    if (call->curl == NULL && br_curl_load(call->why) == 0)
+        call->curl = br_curl.easy_init();
+    if (call->curl != NULL)
+        return perform_request(call, method, reply);
+    (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl.so.4: install the package libcurl4");
+    return 0;
+}
+
+#else
+
+static long send_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+{
+    (void)method;
+    (void)reply;
+    (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl, and this bruit was built without it");
+    return 0;
+}
+
+#endif
+
+bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
+{
+    struct br_blob reply = BR_BLOB_EMPTY, message = BR_BLOB_EMPTY;
+    long status = call->http_status = send_request(call, method, &reply);
+    bool is_done = status == 200 || (status == 404 && call->allows_404);
+    json_decref(call->reply);
+    call->reply = NULL;
+    call->body.size = 0;
+    if (status == 200 && strcmp(method, "GET") == 0 && !call->prints_reply)
+        is_done = (call->reply = br_invocation_parse(br_blob_bytes(&reply), call->why)) != NULL;
+    else if (status == 200)
+        call->reply = br_invocation_parse(br_blob_bytes(&reply), call->why); /* most writes have no answer */
+    if (!is_done && status != 0)
+        (void)br_why(call->why, BRUIT_EIO, "Unexpected response code: %ld (%.700s)", status,
+                     br_blob_string(&reply));
+    BR_BLOB_FORMAT(&message, format);
+    if (!is_done)
+        (void)br_invocation_fail("%s: %s", br_blob_string(&message), call->why);
+    br_blob_release(&message);
+    br_blob_release(&reply);
+    return is_done;
+}
+
+void br_invocation_close(struct br_invocation *call)
+{
+#ifdef BR_HAS_CURL
+    if (call->curl != NULL)
+        br_curl.easy_cleanup(call->curl);
+#endif
+    json_decref(call->reply);
+    br_blob_release(&call->target);
+    br_blob_release(&call->body);
+}

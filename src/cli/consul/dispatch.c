@@ -1,0 +1,282 @@
+/* The commands and flags of `bruit consul`, and the choice of one by the command line; see invocation.h. */
+#include "cli/consul/invocation.h"
+
+#include "agent/agent.h"
+#include "agent/config/consul_keys.h"
+#include "cli/command.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define EXIT_UNKNOWN_COMMAND 127
+#define ANY_COUNT INT32_MAX
+
+#define FLAG(name, kind, member, argument, initial, help)                                     \
+    {                                                                                         \
+        name, BR_FLAG_##kind, offsetof(struct br_invocation, member), argument, initial, help \
+    }
+#define TEXT(name, member, argument, help) FLAG(name, TEXT, member, argument, "", help)
+#define SWITCH(member, help) FLAG(#member, SWITCH, member, NULL, NULL, help)
+
+/* clang-format off */
+static const struct br_flag consul_flags[] = {
+    SWITCH(acquire, "Refused by the agent: a lock needs consensus."),
+    TEXT("address", address, "address", "The address of the service. Default: that of the node."),
+    SWITCH(base64, "Values are in base64."),
+    SWITCH(cas, "Refused by the agent: check-and-set needs consensus."),
+    TEXT("config-format", config_format, "json|hcl", "Read all files in this format, whatever their names."),
+    SWITCH(detailed, "Show all fields."),
+    SWITCH(disable, "End the maintenance."),
+    SWITCH(enable, "Begin a maintenance."),
+    TEXT("filter", filter, "expression", "Only the nodes for which this holds."),
+    TEXT("flags", flags, "number", "A number that is stored with the value."),
+    TEXT("id", id, "id", "The ID of the service. Default: its name."),
+    TEXT("install", install, "key", "Add this key to the keyrings of all members."),
+    SWITCH(keys, "List the keys with this prefix, up to the next separator."),
+    TEXT("kind", kind, "kind", "Refused by the agent: kinds belong to a service mesh."),
+    SWITCH(list, "List the installed keys."),
+    TEXT("log-level", log_level, "info", "The lowest level to show."),
+    FLAG("meta", LIST, meta, "key=value", NULL, "Metadata of the service; may be repeated."),
+    TEXT("modify-index", modify_index, "index", "With -cas."),
+    TEXT("name", name, "name", "The name."),
+    TEXT("near", near, "node", "Sort by the round-trip time from this node; _agent is the agent's own."),
+    TEXT("node", node, "node", "Only for this node."),
+    FLAG("node-meta", LIST, node_meta, "key=value", NULL, "Only for nodes with this metadata; may be repeated."),
+    FLAG("port", INT, port, "port", NULL, "The port of the service."),
+    TEXT("prefix", prefix, "prefix", "Put the keys below this prefix."),
+    SWITCH(prune, "Also remove the node from the list of members."),
+    SWITCH(quiet, "Print nothing if the configuration is valid."),
+    TEXT("reason", reason, "text", "With -enable: the reason."),
+    SWITCH(recurse, "All keys with this prefix."),
+    SWITCH(release, "Refused by the agent: a lock needs consensus."),
+    TEXT("remove", remove, "key", "Remove this key from the keyrings of all members."),
+    TEXT("segment", segment, "name", "Without effect: there are no segments."),
+    FLAG("separator", TEXT, separator, "/", "/", "With -keys: where a listed key is cut."),
+    TEXT("service", service, "service", "Only for this service."),
+    TEXT("session", session, "id", "With -acquire or -release."),
+    TEXT("status", status, "regexp", "Only the members whose status matches."),
+    FLAG("tag", LIST, tag, "tag", NULL, "A tag of the service."),
+    FLAG("tagged-address", LIST, tagged_address, "name=address[:port]", NULL, "Another address; may be repeated."),
+    SWITCH(tags, "Also show the tags."),
+    TEXT("use", use, "key", "Make all members encrypt with this installed key."),
+    SWITCH(wan, "The WAN pool, which is empty."),
+
+    TEXT("datacenter", datacenter, "name", "Fail unless the agent is in this datacenter."),
+    SWITCH(stale, "Accept the last known state from an agent that is cut off."),
+    TEXT("http-addr", http_addr, "127.0.0.1:8500",
+         "The agent, also as https://host:port or unix:///path. Default: $CONSUL_HTTP_ADDR."),
+    TEXT("token", token, "token", "Default: $CONSUL_HTTP_TOKEN."),
+    TEXT("token-file", token_file, "path", "A file with the token. Default: $CONSUL_HTTP_TOKEN_FILE."),
+    TEXT("ca-file", ca_file, "path", "The authorities of the agent's certificate. Default: $CONSUL_CACERT."),
+    TEXT("ca-path", ca_path, "path", "A directory of them, with hashed names. Default: $CONSUL_CAPATH."),
+    TEXT("client-cert", client_cert, "path", "The certificate to show. Default: $CONSUL_CLIENT_CERT."),
+    TEXT("client-key", client_key, "path", "Its private key. Default: $CONSUL_CLIENT_KEY."),
+    TEXT("tls-server-name", tls_server_name, "name",
+         "The name in the agent's certificate. Default: $CONSUL_TLS_SERVER_NAME."),
+};
+#define CONSUL_FLAG_COUNT (sizeof consul_flags / sizeof consul_flags[0])
+
+#define AGENT "http-addr|token|token-file|ca-file|ca-path|client-cert|client-key|tls-server-name"
+#define QUERY AGENT "|datacenter|stale"
+
+static const struct consul_command {
+    const char *name, *arguments, *flags;
+    int words_max;
+    br_invocation_fn *run; /* NULL for the agent */
+    const char *synopsis;
+} consul_commands[] = {
+    {"agent", "", "", 0, NULL, "Runs an agent with Consul's flags and files"},
+    {"catalog datacenters", "", QUERY, 0, br_invoke_datacenters, "Lists the datacenter"},
+    {"catalog nodes", "", QUERY "|detailed|filter|near|node-meta|service", 0, br_invoke_nodes, "Lists nodes"},
+    {"catalog services", "", QUERY "|node|node-meta|tags", 0, br_invoke_services, "Lists services"},
+    {"event", "[PAYLOAD]", QUERY "|name|node|service|tag", 1, br_invoke_event, "Fires an event"},
+    {"force-leave", "NODE", AGENT "|prune", 1, br_invoke_force_leave, "Marks a failed node as left"},
+    {"info", "", AGENT, 0, br_invoke_info, "Shows the agent's statistics"},
+    {"join", "ADDRESS...", AGENT "|wan", ANY_COUNT, br_invoke_join, "Makes the agent join others"},
+    {"keygen", "", "", 0, br_invoke_keygen, "Prints a new gossip key"},
+    {"keyring", "", AGENT "|install|list|remove|use", 0, br_invoke_keyring, "Changes the gossip keys"},
+    {"kv delete", "KEY", QUERY "|cas|modify-index|recurse", 1, br_invoke_kv_delete, "Deletes keys"},
+    {"kv export", "[PREFIX]", QUERY, 1, br_invoke_kv_export, "Prints keys as JSON"},
+    {"kv get", "KEY", QUERY "|base64|detailed|keys|recurse|separator", 1, br_invoke_kv_get, "Prints or lists keys"},
+    {"kv import", "JSON|@FILE|-", QUERY "|prefix", 1, br_invoke_kv_import, "Writes the keys of an export"},
+    {"kv put", "KEY [DATA|@FILE|-]", QUERY "|acquire|base64|cas|flags|modify-index|release|session", 2,
+     br_invoke_kv_put, "Writes a key"},
+    {"leave", "", AGENT, 0, br_invoke_leave, "Makes the agent leave and stop"},
+    {"maint", "", AGENT "|disable|enable|reason|service", 0, br_invoke_maint, "Begins, ends or shows maintenance"},
+    {"members", "", AGENT "|detailed|segment|status|wan", 0, br_invoke_members, "Lists the members"},
+    {"monitor", "", AGENT "|log-level", 0, br_invoke_monitor, "Follows the agent's log"},
+    {"reload", "", AGENT, 0, br_invoke_reload, "Makes the agent read its files again"},
+    {"services deregister", "[FILE...]", QUERY "|id", ANY_COUNT, br_invoke_deregister, "Removes services"},
+    {"services register", "[FILE...]", QUERY "|address|id|kind|meta|name|port|tag|tagged-address", ANY_COUNT,
+     br_invoke_register, "Registers services"},
+    {"validate", "PATH...", "config-format|quiet", ANY_COUNT, br_invoke_validate, "Checks files of an agent"},
+    {"version", "", "", 0, br_invoke_version, "Prints the version"},
+};
+#define CONSUL_COMMAND_COUNT (sizeof consul_commands / sizeof consul_commands[0])
+
+static const char *const absent_commands[][2] = {
+    {"acl|login|logout", "bruit has no ACLs: http_token_file gives read and write tokens"},
+    {"config|connect|intention|peering|troubleshoot|resource", "bruit has no service mesh"},
+    {"lock", "a lock needs consensus, and bruit has no servers"},
+    {"operator", "bruit has no servers and no Raft: \"consul members\" shows the cluster"},
+    {"snapshot", "bruit has no servers: \"consul kv export\" saves the keys"},
+    {"exec", "bruit runs no remote commands: fire an event, and give the agents a watch"},
+    {"watch", "put the watch into the agent's 'watches'"},
+    {"tls", "make certificates with openssl"},
+    {"rtt", "use \"bruit rtt\""},
+    {"debug", "use \"bruit doctor\""},
+};
+/* clang-format on */
+
+/* ------------------------------------------------------------------ for the commands */
+
+int br_invocation_fail(const char *format, ...)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    BR_BLOB_FORMAT(&line, format);
+    br_blob_text(&line, "\n");
+    (void)fflush(stdout);
+    br_blob_flush(&line, stderr);
+    return 1;
+}
+
+bool br_invocation_read_data(const char *word, struct br_blob *out)
+{
+    uint8_t block[4096];
+    if (word[0] != '@' && strcmp(word, "-") != 0) {
+        br_blob_text(out, word);
+        return true;
+    }
+    FILE *file = word[0] == '@' ? fopen(word + 1, "re") : stdin;
+    while (file != NULL && !feof(file) && !ferror(file) && !out->failed)
+        br_blob_add(out, br_bytes(block, fread(block, 1, sizeof block, file)));
+    bool is_read = file != NULL && !ferror(file) && !out->failed;
+    if (!is_read)
+        (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'),
+                                 strerror(errno));
+    if (file != NULL && file != stdin)
+        (void)fclose(file);
+    return is_read;
+}
+
+static int compare_words(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+struct br_values br_invocation_sorted(json_t *value)
+{
+    struct br_values words = {calloc(json_object_size(value) + json_array_size(value) + 1, sizeof(char *)),
+                              0};
+    const char *key;
+    json_t *item;
+    if (words.items == NULL)
+        exit(br_invocation_fail("out of memory"));
+    json_object_foreach(value, key, item)
+    {
+        words.items[words.count++] = key;
+    }
+    for (size_t i = 0; i < json_array_size(value); i++)
+        if (json_is_string(json_array_get(value, i)))
+            words.items[words.count++] = json_string_value(json_array_get(value, i));
+    qsort(words.items, words.count, sizeof words.items[0], compare_words);
+    return words;
+}
+
+/* ------------------------------------------------------------------ running */
+
+static int run_consul_command(const struct consul_command *command, int argc, char **argv)
+{
+    struct br_flag flags[CONSUL_FLAG_COUNT];
+    struct br_invocation call = {.words = NULL};
+    struct br_blob help = BR_BLOB_EMPTY;
+    char name[40];
+    size_t count = 0;
+    int rest = 0, code = 0;
+    for (size_t i = 0; i < CONSUL_FLAG_COUNT; i++)
+        if (br_word_is_one_of(consul_flags[i].name, command->flags))
+            flags[count++] = consul_flags[i];
+    (void)snprintf(name, sizeof name, "consul %s", command->name);
+    br_flags_defaults(consul_flags, CONSUL_FLAG_COUNT, &call);
+    enum br_flags_result result = br_flags_read(flags, count, &call, name, argc, argv, &rest, call.why);
+    call.words = argv + rest;
+    call.word_count = argc - rest;
+    if (result == BR_FLAGS_HELP) {
+        br_blob_printf(&help, "Usage: %s [options] %s\n\n  %s.\n%s", name, command->arguments,
+                       command->synopsis, count > 0 ? "\nOptions:\n\n" : "");
+        br_flags_help(flags, count, &help);
+        br_blob_flush(&help, stdout);
+    } else if (result != BR_FLAGS_OK) {
+        code = br_invocation_fail("%s", call.why);
+    } else if (call.word_count > command->words_max) {
+        code = br_invocation_fail("Too many arguments (expected %d, got %d): write flags before other words",
+                                  command->words_max, call.word_count);
+    } else {
+        code = command->run(&call);
+    }
+    br_invocation_close(&call);
+    br_flags_release(flags, count, &call);
+    return code;
+}
+
+static bool is_in_group(const struct consul_command *command, const char *group)
+{
+    return strncmp(command->name, group, strlen(group)) == 0 && command->name[strlen(group)] == ' ';
+}
+
+/* Lists the commands of a group, or with "" all. */
+static void print_consul_commands(const char *group, FILE *file)
+{
+    (void)fprintf(file, "Usage: consul %s%s<command> [<args>]\n\nAvailable commands are:\n", group,
+                  group[0] == 0 ? "" : " ");
+    for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++)
+        if (group[0] == 0 || is_in_group(&consul_commands[i], group))
+            (void)fprintf(file, "    %-20s %s\n", consul_commands[i].name, consul_commands[i].synopsis);
+    (void)fprintf(file,
+                  "\n\"consul <command> -help\" explains a command. This is bruit: see " BR_CONSUL_PAGE "\n");
+}
+
+/* Handles a command line that names no command. */
+static int explain_consul_commands(const char *word, const char *next)
+{
+    bool is_group = false;
+    for (size_t i = 0; i < sizeof absent_commands / sizeof absent_commands[0]; i++)
+        if (br_word_is_one_of(word, absent_commands[i][0]))
+            return br_invocation_fail("bruit has no \"consul %s\": %s.", word, absent_commands[i][1]);
+    for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++)
+        is_group |= is_in_group(&consul_commands[i], word);
+    const char *unknown = is_group ? next : word;
+    bool wants_help = br_word_is_one_of(unknown, "help|-h|-help|--help");
+    if (!wants_help && unknown[0] != 0)
+        (void)br_invocation_fail("There is no command '%s'.\n", unknown);
+    print_consul_commands(is_group ? word : "", wants_help ? stdout : stderr);
+    return wants_help ? 0 : is_group ? 1 : EXIT_UNKNOWN_COMMAND;
+}
+
+static int run_consul(int argc, char **argv)
+{
+    const char *word = argc > 0 ? argv[0] : "", *next = argc > 1 ? argv[1] : "";
+    if (br_word_is_one_of(word, "-v|-version|--version"))
+        return br_invoke_version(NULL);
+    for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
+        const struct consul_command *command = &consul_commands[i];
+        if (strcmp(command->name, word) == 0)
+            return command->run == NULL ? br_agent_consul_main(argc - 1, argv + 1)
+                                        : run_consul_command(command, argc - 1, argv + 1);
+        if (is_in_group(command, word) && strcmp(command->name + strlen(word) + 1, next) == 0)
+            return run_consul_command(command, argc - 2, argv + 2);
+    }
+    return explain_consul_commands(word, next);
+}
+
+const struct br_command br_command_consul = {
+    .name = "consul",
+    .synopsis = "Runs Consul's agent and commands, with Consul's flags and files",
+    .usage = "Usage: bruit consul <command> [<args>]\n\n"
+             "  Stands in for the program consul: \"bruit consul agent\" takes Consul's flags\n"
+             "  and files, and members, catalog, kv, services and others print what Consul's\n"
+             "  print. A link to bruit with the name consul does the same.\n"
+             "  \"bruit consul -help\" lists the commands.\n",
+    .traits = BR_COMMAND_DATA,
+    .run_unparsed = run_consul,
+};

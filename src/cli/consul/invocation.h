@@ -1,0 +1,88 @@
+/*
+ * `bruit consul COMMAND`, and the program under the name consul: the commands of Consul that scripts call.
+ *
+ * They use the HTTP API, as Consul's do. Results, the first words of errors and exit codes are those of Consul 1.7.3.
+ * Results go to stdout and errors to stderr.
+ */
+#ifndef BR_CLI_CONSUL_INVOCATION_H
+#define BR_CLI_CONSUL_INVOCATION_H
+
+#include "agent/config/schema.h"
+#include "text/flags.h"
+#include "text/table.h"
+
+/* One run of a command. dispatch.c has the table of flags; a text that was not given is "". */
+struct br_invocation {
+    char **words; /* behind the flags */
+    int word_count;
+
+    const char *http_addr, *token, *token_file, *ca_file, *ca_path, *client_cert, *client_key,
+        *tls_server_name, *datacenter;
+    const char *status, *segment, *near, *filter, *service, *node, *separator, *flags, *prefix, *session,
+        *modify_index, *name, *id, *address, *kind, *reason, *config_format, *install, *use, *remove,
+        *log_level;
+    struct br_values node_meta, tag, meta, tagged_address;
+    int64_t port;
+    bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune,
+        quiet, list;
+
+    /* The next request. */
+    struct br_blob target, body;
+    bool allows_404;   /* it then has no reply */
+    bool prints_reply; /* as it arrives */
+
+    void *curl;       /* NULL before the first request */
+    long http_status; /* of the last request; 0 if there was no answer */
+    json_t *reply;    /* of the last request, if that was JSON; numbers above 2^63 are texts */
+    char why[BR_WHY_MAX];
+};
+
+/* ------------------------------------------------------------------ client.c */
+
+/* Begins a request for /v1/`path``name`, where `name` is a user's text. */
+void br_invocation_begin(struct br_invocation *call, const char *path, const char *name);
+
+/* Adds a parameter, unless the value is empty. */
+void br_invocation_param(struct br_invocation *call, const char *key, const char *value);
+
+/* Sends the request. On failure it prints the formatted text and the cause, and returns false. */
+bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+void br_invocation_close(struct br_invocation *call);
+
+/* Parses JSON that may have numbers of 64 bits without a sign. Returns NULL with a sentence in `why`. */
+json_t *br_invocation_parse(struct bruit_bytes text, char why[BR_WHY_MAX]);
+
+/* Such a number as text; "0" if it is absent. */
+const char *br_invocation_number(const json_t *object, const char *key, char out[24]);
+
+/* ------------------------------------------------------------------ dispatch.c */
+
+/* Prints a line on stderr, and returns 1. */
+int br_invocation_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Reads a word that stands for data: the text itself, @FILE, or - for stdin. Returns false after an error. */
+bool br_invocation_read_data(const char *word, struct br_blob *out);
+
+/* The keys of an object or the texts of a list, sorted. The caller frees `items`. */
+struct br_values br_invocation_sorted(json_t *value);
+
+typedef int br_invocation_fn(struct br_invocation *call);
+
+/* agent.c */
+br_invocation_fn br_invoke_event, br_invoke_force_leave, br_invoke_info, br_invoke_join, br_invoke_keygen,
+    br_invoke_keyring, br_invoke_leave, br_invoke_monitor, br_invoke_reload, br_invoke_validate,
+    br_invoke_version;
+
+/* catalog.c */
+br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services;
+
+/* kv.c */
+br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_invoke_kv_export,
+    br_invoke_kv_import;
+
+/* services.c */
+br_invocation_fn br_invoke_register, br_invoke_deregister, br_invoke_maint;
+
+#endif

@@ -1,0 +1,234 @@
+/* consul kv: get, put, delete, export and import. */
+#include "cli/consul/invocation.h"
+
+#include "text/json.h"
+
+#define MISSING_KEY "Error! Missing KEY argument"
+#define QUERY_FAILED "Error querying Consul agent"
+
+/* The first word without its leading slash, or "". */
+static const char *key_argument(const struct br_invocation *call)
+{
+    return call->word_count == 0 ? "" : call->words[0] + (call->words[0][0] == '/');
+}
+
+/* Appends the decoded bytes. Returns false with a sentence in `why`. */
+static bool decode_value(const char *text, struct br_blob *out, char *why)
+{
+    size_t size = strlen(text) + 1;
+    uint8_t *place = br_blob_reserve(out, size);
+    int error = place == NULL ? br_why(why, BRUIT_ENOMEM, "out of memory")
+                              : br_base64_decode(text, place, &size, why);
+    out->size += error == 0 ? size : 0;
+    return error == 0;
+}
+
+/* ------------------------------------------------------------------ reading */
+
+static bool print_entry(struct br_invocation *call, const json_t *entry)
+{
+    char number[24];
+    struct br_blob out = BR_BLOB_EMPTY;
+    const char *key = br_schema_text(entry, "Key"), *session = br_schema_text(entry, "Session");
+    if (call->detailed) {
+        br_blob_printf(&out, "CreateIndex      %s\n", br_invocation_number(entry, "CreateIndex", number));
+        br_blob_printf(&out, "Flags            %s\n", br_invocation_number(entry, "Flags", number));
+        br_blob_printf(&out, "Key              %s\n", key);
+        br_blob_printf(&out, "LockIndex        %s\n", br_invocation_number(entry, "LockIndex", number));
+        br_blob_printf(&out, "ModifyIndex      %s\n", br_invocation_number(entry, "ModifyIndex", number));
+        br_blob_printf(&out, "Session          %s\nValue            ", session[0] == 0 ? "-" : session);
+    } else if (call->recurse) {
+        br_blob_printf(&out, "%s:", key);
+    }
+    br_blob_text(&out, call->base64 ? br_schema_text(entry, "Value") : "");
+    bool is_valid = call->base64 || decode_value(br_schema_text(entry, "Value"), &out, call->why);
+    br_blob_text(&out, "\n");
+    br_blob_flush(&out, stdout);
+    return is_valid;
+}
+
+int br_invoke_kv_get(struct br_invocation *call)
+{
+    const char *key = key_argument(call);
+    if (key[0] == 0 && !call->recurse && !call->keys)
+        return br_invocation_fail(MISSING_KEY);
+    br_invocation_begin(call, "kv/", key);
+    br_invocation_param(call, call->keys ? "keys" : "recurse", call->keys || call->recurse ? "true" : "");
+    br_invocation_param(call, "separator", call->keys ? call->separator : "");
+    call->allows_404 = true;
+    if (!br_invocation_send(call, "GET", QUERY_FAILED))
+        return 1;
+    if (call->reply == NULL && !call->recurse && !call->keys)
+        return br_invocation_fail("Error! No key exists at: %s", key);
+    for (size_t i = 0; i < json_array_size(call->reply); i++) {
+        const json_t *entry = json_array_get(call->reply, i);
+        if (i > 0 && call->detailed && !call->keys)
+            (void)puts("");
+        if (json_is_string(entry))
+            (void)puts(json_string_value(entry));
+        else if (!print_entry(call, entry))
+            return br_invocation_fail(QUERY_FAILED ": %s", call->why);
+    }
+    return 0;
+}
+
+int br_invoke_kv_export(struct br_invocation *call)
+{
+    char number[24];
+    br_invocation_begin(call, "kv/", key_argument(call));
+    br_invocation_param(call, "recurse", "true");
+    call->allows_404 = true;
+    if (!br_invocation_send(call, "GET", QUERY_FAILED))
+        return 1;
+    size_t count = json_array_size(call->reply);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *entry = json_array_get(call->reply, i);
+        struct br_json key = {.layout = BR_JSON_COMPACT};
+        br_json_string(&key, NULL, br_schema_text(entry, "Key"));
+        (void)printf("%s\n\t{\n\t\t\"key\": %s,\n\t\t\"flags\": %s,\n\t\t\"value\": \"%s\"\n\t}",
+                     i == 0 ? "[" : ",", br_blob_string(&key.out),
+                     br_invocation_number(entry, "Flags", number), br_schema_text(entry, "Value"));
+        br_blob_release(&key.out);
+    }
+    (void)puts(count == 0 ? "[]" : "\n]");
+    return 0;
+}
+
+/* ------------------------------------------------------------------ writing */
+
+/* Passes -cas, -acquire and -release on, so that the agent says why it refuses them. Returns false after an error. */
+static bool add_conditions(struct br_invocation *call)
+{
+    if (call->cas && call->modify_index[0] == 0)
+        return br_invocation_fail("Must specify -modify-index with -cas!") == 0;
+    if ((call->acquire || call->release) && call->session[0] == 0)
+        return br_invocation_fail("Error! Missing -session (required with -acquire and -release)") == 0;
+    br_invocation_param(call, "cas", call->cas ? call->modify_index : "");
+    br_invocation_param(call, "acquire", call->acquire ? call->session : "");
+    br_invocation_param(call, "release", call->release ? call->session : "");
+    return true;
+}
+
+static bool read_value_argument(struct br_invocation *call)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    bool is_read =
+        call->word_count < 2 || br_invocation_read_data(call->words[1], call->base64 ? &text : &call->body);
+    if (is_read && call->base64 && !decode_value(br_blob_string(&text), &call->body, call->why))
+        is_read = br_invocation_fail("Error! Cannot base 64 decode data: %s", call->why) == 0;
+    br_blob_release(&text);
+    return is_read;
+}
+
+int br_invoke_kv_put(struct br_invocation *call)
+{
+    if (call->word_count == 0)
+        return br_invocation_fail(MISSING_KEY);
+    const char *key = call->words[0];
+    if (key[0] == '/')
+        return br_invocation_fail(
+            "Error! Failed writing data: Invalid key. Key must not begin with a '/': %s", key);
+    br_invocation_begin(call, "kv/", key);
+    br_invocation_param(call, "flags", call->flags);
+    if (!add_conditions(call) || !read_value_argument(call) ||
+        !br_invocation_send(call, "PUT", "Error! Failed writing data"))
+        return 1;
+    if (!json_is_true(call->reply))
+        return br_invocation_fail("Error! Did not write to %s", key);
+    (void)printf("Success! Data written to: %s\n", key);
+    return 0;
+}
+
+int br_invoke_kv_delete(struct br_invocation *call)
+{
+    const char *key = key_argument(call);
+    if (key[0] == 0 && !call->recurse)
+        return br_invocation_fail(MISSING_KEY);
+    br_invocation_begin(call, "kv/", key);
+    br_invocation_param(call, "recurse", call->recurse ? "true" : "");
+    if (!add_conditions(call) ||
+        !br_invocation_send(call, "DELETE",
+                            call->recurse ? "Error! Did not delete prefix %s" : "Error deleting key %s", key))
+        return 1;
+    if (!json_is_true(call->reply))
+        return br_invocation_fail("Error! Did not delete key %s", key);
+    (void)printf(call->recurse ? "Success! Deleted keys with prefix: %s\n" : "Success! Deleted key: %s\n",
+                 key);
+    return 0;
+}
+
+/* Go reads the fields in any case. */
+static const char *import_field(const json_t *entry, const char *lower, const char *upper)
+{
+    return br_schema_has(entry, lower) ? lower : upper;
+}
+
+/* Puts the entry's value into the body. Returns false with a sentence in call->why. */
+static bool read_import_entry(struct br_invocation *call, const json_t *entry)
+{
+    char number[24];
+    const json_t *value = json_object_get(entry, import_field(entry, "value", "Value"));
+    const char *flags = br_invocation_number(entry, import_field(entry, "flags", "Flags"), number);
+    call->body.size = 0;
+    if (br_schema_text(entry, import_field(entry, "key", "Key"))[0] == 0)
+        return br_why(call->why, BRUIT_EINVAL, "it has no \"key\"") == 0;
+    if (flags[strspn(flags, "0123456789")] != 0)
+        return br_why(call->why, BRUIT_EINVAL, "its \"flags\" are no whole number") == 0;
+    if (value != NULL && !json_is_null(value) && !json_is_string(value))
+        return br_why(call->why, BRUIT_EINVAL, "its \"value\" is no text in base64") == 0;
+    return !json_is_string(value) || decode_value(json_string_value(value), &call->body, call->why);
+}
+
+static bool import_entry(struct br_invocation *call, const json_t *entry)
+{
+    char number[24];
+    struct br_blob key = BR_BLOB_EMPTY;
+    size_t size = strlen(call->prefix);
+    br_blob_printf(&key, "%s%s%s", call->prefix, size == 0 || call->prefix[size - 1] == '/' ? "" : "/",
+                   br_schema_text(entry, import_field(entry, "key", "Key")));
+    br_invocation_begin(call, "kv/", br_blob_string(&key));
+    br_invocation_param(call, "flags",
+                        br_invocation_number(entry, import_field(entry, "flags", "Flags"), number));
+    bool is_written =
+        read_import_entry(call, entry) &&
+        br_invocation_send(call, "PUT", "Error! Failed writing data for key %s", br_blob_string(&key));
+    if (is_written)
+        (void)printf("Imported: %s\n", br_blob_string(&key));
+    br_blob_release(&key);
+    return is_written;
+}
+
+/* Nothing is written unless all entries are valid. A value that is too large does not hold up the others. */
+static int import_entries(struct br_invocation *call, const json_t *entries)
+{
+    size_t count = json_array_size(entries), failures = 0;
+    if (!json_is_array(entries))
+        return br_invocation_fail("Cannot unmarshal data: write a list, as \"consul kv export\" prints it");
+    for (size_t i = 0; i < count; i++)
+        if (!read_import_entry(call, json_array_get(entries, i)))
+            return br_invocation_fail("Cannot unmarshal data: entry %zu: %s", i + 1, call->why);
+    for (size_t i = 0; i < count; i++) {
+        if (import_entry(call, json_array_get(entries, i)))
+            continue;
+        if (call->http_status != 400 && call->http_status != 413)
+            return br_invocation_fail("%zu of %zu keys were not imported", failures + count - i, count);
+        failures++;
+    }
+    return failures == 0 ? 0 : br_invocation_fail("%zu of %zu keys were not imported", failures, count);
+}
+
+int br_invoke_kv_import(struct br_invocation *call)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    if (call->word_count == 0)
+        return br_invocation_fail("Error! Missing DATA argument");
+    bool is_read = br_invocation_read_data(call->words[0], &text);
+    json_t *entries = is_read ? br_invocation_parse(br_blob_bytes(&text), call->why) : NULL;
+    br_blob_release(&text);
+    if (entries == NULL)
+        return !is_read ? 1
+                        : br_invocation_fail("Cannot unmarshal data: %s: write @FILE for a file", call->why);
+    int code = import_entries(call, entries);
+    json_decref(entries);
+    return code;
+}

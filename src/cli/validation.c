@@ -1,0 +1,82 @@
+/* The checks of an agent's start; see validation.h. */
+#include "cli/validation.h"
+
+#include "agent/config/listen.h"
+#include "agent/disk/saved.h"
+#include "agent/dns/zone.h"
+#include "agent/service/state.h"
+
+#include <sys/stat.h>
+
+static int check_dns_options(const struct br_options *options, char *why)
+{
+    struct br_dns_zone zone;
+    struct br_listen_addrs addrs;
+    int error = br_dns_zone_init(&zone, options, why);
+    if (error != 0)
+        return error;
+    br_dns_zone_fini(&zone);
+    return br_options_listen_addrs(options, options->dns_addr, 8600, &addrs, why);
+}
+
+/* A path that does not exist yet may exist where the agent runs, or be created by it. */
+static int check_paths(const struct br_options *options, char *why)
+{
+    const char *paths[] = {options->data_dir,       options->log_file,     options->snapshot,
+                           options->tags_file,      options->keyring_file, options->generation_file,
+                           options->http_token_file};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        struct stat status;
+        if (paths[i] == NULL || stat(paths[i], &status) != 0 || S_ISDIR(status.st_mode) == (i == 0))
+            continue;
+        int error = br_why(why, BRUIT_EINVAL, "'%.300s' is %s", paths[i],
+                           i == 0 ? "not a directory" : "a directory: name a file");
+        return br_options_cite(options, paths[i], error, why);
+    }
+    return 0;
+}
+
+/* What the agent finds only when it opens its log, its files and its sinks. */
+static int check_late_mistakes(const struct br_options *options, char *why)
+{
+    const char *sinks[] = {options->statsd_addr, options->statsite_addr};
+    char host[256];
+    uint16_t port = 0;
+    for (size_t i = 0; i < 2; i++)
+        if (sinks[i] != NULL && br_endpoint_parse(sinks[i], host, &port, why) != 0)
+            return br_options_cite(options, sinks[i], BRUIT_EINVAL, why);
+    if (options->syslog && br_syslog_facility(options->syslog_facility, why) < 0)
+        return br_options_cite(options, options->syslog_facility, BRUIT_EINVAL, why);
+    int error = br_options_check_rivals(options, why);
+    return error != 0 ? error : check_paths(options, why);
+}
+
+int br_validate_options(struct br_options *options, br_options_note_fn note, void *context,
+                        char why[BR_WHY_MAX])
+{
+    struct br_listen_addrs addrs;
+    const struct br_local nothing = {.agent = NULL};
+    int error = br_options_check(options, note, context, NULL, why);
+    if (error == 0)
+        error = br_options_check_start(options, why);
+    if (error == 0)
+        error = br_options_check_rpc(options, why);
+    if (error == 0 && options->http_addr != NULL)
+        error = br_options_listen_addrs(options, options->http_addr, 8500, &addrs, why);
+    if (error == 0 && options->dns_addr != NULL)
+        error = check_dns_options(options, why);
+    if (error == 0)
+        error = check_late_mistakes(options, why);
+    if (error != 0)
+        return error;
+    if (br_local_validate_options(&nothing, options, why) == 0)
+        return 0;
+    /* The agent may get the switch for scripts as a flag, so its lack alone is only a warning. */
+    char warning[BR_WHY_MAX];
+    (void)br_why(warning, BRUIT_EINVAL, "Warning: %s", why);
+    options->enable_local_script_checks = true;
+    error = br_local_validate_options(&nothing, options, why);
+    if (error == 0)
+        note(context, warning);
+    return error;
+}
