@@ -8,14 +8,12 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/check/runner.h"
-#include "agent/config/definition.h"
 #include "agent/consul/consul.h"
 #include "agent/core/gate.h"
 #include "agent/dropin/settings.h"
+#include "agent/dropin/watch_input.h"
 #include "agent/events/process.h"
 #include "agent/http/local.h"
-#include "base/siphash.h"
-#include "base/time.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -28,8 +26,7 @@ struct consul_watch {
     const json_t *definition;
     struct br_source_mark mark;
     struct handler_run *run; /* or NULL */
-    uint64_t hash;           /* of the last result; 0 before the first */
-    char last_event[40];     /* the ID of the newest event that the handler got */
+    struct br_watch_memory memory;
     bool is_failing;
 };
 
@@ -179,46 +176,16 @@ static bool start_handler(struct br_agent *agent, struct consul_watch *watch, st
 
 /* ------------------------------------------------------------------ results */
 
-/* Writes the events behind the last one that the handler got. Returns whether there is any. */
-static bool write_new_events(struct consul_watch *watch, struct bruit_bytes body, struct br_blob *out)
-{
-    json_t *events = json_loadb((const char *)body.data, body.size, JSON_ALLOW_NUL, NULL);
-    size_t count = json_array_size(events), first = count;
-    while (first > 0 &&
-           strcmp(br_schema_text(json_array_get(events, first - 1), "ID"), watch->last_event) != 0)
-        first--;
-    br_blob_text(out, "[");
-    for (size_t i = first; i < count; i++) {
-        br_blob_text(out, i > first ? "," : "");
-        br_definitions_print(out, json_array_get(events, i));
-        (void)snprintf(watch->last_event, sizeof watch->last_event, "%s",
-                       br_schema_text(json_array_get(events, i), "ID"));
-    }
-    br_blob_text(out, "]");
-    json_decref(events);
-    return first < count;
-}
-
-/* Makes the handler's input of an answer, if that is news. Returns false without memory. */
+/* Runs the handler if the answer is news. Returns false without memory. */
 static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsigned status,
                         struct bruit_bytes body)
 {
     struct br_blob input = BR_BLOB_EMPTY;
-    const char *type = br_schema_text(watch->definition, "type");
-    uint64_t hash = br_siphash24((uint8_t[16]){0}, body) | 1;
-    bool is_news = hash != watch->hash;
-    if (status == 404)
-        br_blob_text(&input, "null");
-    else if (strcmp(type, "event") == 0)
-        is_news = write_new_events(watch, body, &input) || watch->hash == 0;
-    else /* a key comes as a list of one */
-        br_blob_add(&input, strcmp(type, "key") == 0 ? br_bytes(body.data + 1, body.size - 2) : body);
-    br_blob_text(&input, "\n");
-    if (!is_news)
-        br_blob_release(&input);
-    else if (!start_handler(agent, watch, input))
+    struct br_watch_memory memory = watch->memory;
+    if (br_watch_take_answer(watch->definition, &memory, status == 404 ? br_bytes(NULL, 0) : body, &input) &&
+        !start_handler(agent, watch, input))
         return false;
-    watch->hash = hash;
+    watch->memory = memory;
     return true;
 }
 

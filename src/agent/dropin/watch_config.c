@@ -206,7 +206,7 @@ void br_watches_add(json_t *watches, struct br_schema_reader *reader, json_t *va
         if (json_array_size(watches) == BR_WATCHES_MAX)
             br_schema_fail(reader, "an agent has at most %d watches", BR_WATCHES_MAX);
         read_watch(reader, source, watch);
-        br_blob_printf(&place, "line %d of '%.300s'", reader->line, reader->path);
+        br_blob_printf(&place, "line %d of '%.300s'", reader->line, reader->path == NULL ? "" : reader->path);
         set_watch_blob(reader, watch, "place", &place);
         if (json_array_append_new(watches, watch) != 0)
             br_schema_fail(reader, "out of memory");

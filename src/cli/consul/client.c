@@ -6,6 +6,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* Above the largest listing of keys. */
 #define REPLY_SIZE_MAX ((size_t)1 << 30)
@@ -93,6 +94,15 @@ static size_t print_reply_bytes(char *data, size_t size, size_t count, void *rep
     return fwrite(data, 1, size * count, stdout) == size * count && fflush(stdout) == 0 ? size * count : 0;
 }
 
+static size_t take_reply_header(char *line, size_t size, size_t count, void *index)
+{
+    char text[40];
+    (void)snprintf(text, sizeof text, "%.*s", (int)(size * count), line);
+    if (strncasecmp(text, "X-Consul-Index: ", 16) == 0)
+        (void)snprintf(index, 24, "%.*s", (int)strspn(text + 16, "0123456789"), text + 16);
+    return size * count;
+}
+
 static void set_certificates(const struct br_invocation *call)
 {
     const char *ca_file = flag_or_variable(call->ca_file, "CONSUL_CACERT");
@@ -150,7 +160,7 @@ static bool write_token_header(struct br_invocation *call, struct br_blob *heade
 }
 
 /* Returns the status, or 0 with a sentence in call->why. */
-static long perform_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+static long perform_request(struct br_invocation *call, const char *method)
 {
     char problem[CURL_ERROR_SIZE] = "";
     struct br_blob url = BR_BLOB_EMPTY, route = BR_BLOB_EMPTY, token = BR_BLOB_EMPTY;
@@ -173,7 +183,9 @@ static long perform_request(struct br_invocation *call, const char *method, stru
         SET_OPTION(HTTPGET, 1L);
     SET_OPTION(CUSTOMREQUEST, method);
     SET_OPTION(WRITEFUNCTION, call->prints_reply ? print_reply_bytes : take_reply_bytes);
-    SET_OPTION(WRITEDATA, reply);
+    SET_OPTION(WRITEDATA, &call->text);
+    SET_OPTION(HEADERFUNCTION, take_reply_header);
+    SET_OPTION(HEADERDATA, call->index);
     SET_OPTION(ERRORBUFFER, problem);
     bool has_memory =
         !url.failed && !route.failed && !token.failed && !call->target.failed && !call->body.failed;
@@ -193,22 +205,21 @@ static long perform_request(struct br_invocation *call, const char *method, stru
     return status;
 }
 
-static long send_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+static long send_request(struct br_invocation *call, const char *method)
 {
     if (call->curl == NULL && br_curl_load(call->why) == 0)
         call->curl = br_curl.easy_init();
     if (call->curl != NULL)
-        return perform_request(call, method, reply);
+        return perform_request(call, method);
     (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl.so.4: install the package libcurl4");
     return 0;
 }
 
 #else
 
-static long send_request(struct br_invocation *call, const char *method, struct br_blob *reply)
+static long send_request(struct br_invocation *call, const char *method)
 {
     (void)method;
-    (void)reply;
     (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl, and this bruit was built without it");
     return 0;
 }
@@ -217,24 +228,26 @@ static long send_request(struct br_invocation *call, const char *method, struct 
 
 bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
 {
-    struct br_blob reply = BR_BLOB_EMPTY, message = BR_BLOB_EMPTY;
-    long status = call->http_status = send_request(call, method, &reply);
+    struct br_blob message = BR_BLOB_EMPTY;
+    call->text.size = 0;
+    call->index[0] = 0;
+    long status = call->http_status = send_request(call, method);
     bool is_done = status == 200 || (status == 404 && call->allows_404);
     json_decref(call->reply);
     call->reply = NULL;
     call->body.size = 0;
     if (status == 200 && strcmp(method, "GET") == 0 && !call->prints_reply)
-        is_done = (call->reply = br_invocation_parse(br_blob_bytes(&reply), call->why)) != NULL;
+        is_done = (call->reply = br_invocation_parse(br_blob_bytes(&call->text), call->why)) != NULL;
     else if (status == 200)
-        call->reply = br_invocation_parse(br_blob_bytes(&reply), call->why); /* most writes have no answer */
+        call->reply =
+            br_invocation_parse(br_blob_bytes(&call->text), call->why); /* most writes have no answer */
     if (!is_done && status != 0)
         (void)br_why(call->why, BRUIT_EIO, "Unexpected response code: %ld (%.700s)", status,
-                     br_blob_string(&reply));
+                     br_blob_string(&call->text));
     BR_BLOB_FORMAT(&message, format);
     if (!is_done)
         (void)br_invocation_fail("%s: %s", br_blob_string(&message), call->why);
     br_blob_release(&message);
-    br_blob_release(&reply);
     return is_done;
 }
 
@@ -247,4 +260,5 @@ void br_invocation_close(struct br_invocation *call)
     json_decref(call->reply);
     br_blob_release(&call->target);
     br_blob_release(&call->body);
+    br_blob_release(&call->text);
 }

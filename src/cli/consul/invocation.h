@@ -20,11 +20,11 @@ struct br_invocation {
         *tls_server_name, *datacenter;
     const char *status, *segment, *near, *filter, *service, *node, *separator, *flags, *prefix, *session,
         *modify_index, *name, *id, *address, *kind, *reason, *config_format, *install, *use, *remove,
-        *log_level;
+        *log_level, *type, *key, *state;
     struct br_values node_meta, tag, meta, tagged_address;
     int64_t port;
     bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune,
-        quiet, list;
+        quiet, list, passingonly, shell;
 
     /* The next request. */
     struct br_blob target, body;
@@ -33,7 +33,9 @@ struct br_invocation {
 
     void *curl;       /* NULL before the first request */
     long http_status; /* of the last request; 0 if there was no answer */
-    json_t *reply;    /* of the last request, if that was JSON; numbers above 2^63 are texts */
+    char index[24];   /* its X-Consul-Index, or "" */
+    struct br_blob text; /* its body */
+    json_t *reply;       /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];
 };
 
@@ -84,5 +86,8 @@ br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_inv
 
 /* services.c */
 br_invocation_fn br_invoke_register, br_invoke_deregister, br_invoke_maint;
+
+/* watch.c */
+br_invocation_fn br_invoke_watch;
 
 #endif

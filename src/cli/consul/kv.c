@@ -172,8 +172,9 @@ static bool read_import_entry(struct br_invocation *call, const json_t *entry)
     call->body.size = 0;
     if (br_schema_text(entry, import_field(entry, "key", "Key"))[0] == 0)
         return br_why(call->why, BRUIT_EINVAL, "it has no \"key\"") == 0;
-    if (flags[strspn(flags, "0123456789")] != 0)
-        return br_why(call->why, BRUIT_EINVAL, "its \"flags\" are no whole number") == 0;
+    if (flags[strspn(flags, "0123456789")] != 0 ||
+        json_is_real(json_object_get(entry, import_field(entry, "flags", "Flags"))))
+        return br_why(call->why, BRUIT_EINVAL, "its \"flags\" are not written as a whole number") == 0;
     if (value != NULL && !json_is_null(value) && !json_is_string(value))
         return br_why(call->why, BRUIT_EINVAL, "its \"value\" is no text in base64") == 0;
     return !json_is_string(value) || decode_value(json_string_value(value), &call->body, call->why);
@@ -227,7 +228,9 @@ int br_invoke_kv_import(struct br_invocation *call)
     br_blob_release(&text);
     if (entries == NULL)
         return !is_read ? 1
-                        : br_invocation_fail("Cannot unmarshal data: %s: write @FILE for a file", call->why);
+                        : br_invocation_fail(
+                              "Cannot unmarshal data: %s%s", call->why,
+                              strchr("@-[", call->words[0][0]) != NULL ? "" : ": write @FILE for a file");
     int code = import_entries(call, entries);
     json_decref(entries);
     return code;
