@@ -125,6 +125,7 @@ def pack(value: object) -> bytes:
 
 def come_and_go(agent: Agent, count: int) -> None:
     """Members that exist only as messages join, and then leave."""
+    agent.http.close()  # the agent has closed its idle end
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
         for is_leaving in (False, True):
             for number in range(count):
@@ -135,7 +136,8 @@ def come_and_go(agent: Agent, count: int) -> None:
                          b"\5" + pack({"Incarnation": 1, "Node": name, "From": name})]
                 for message in leave if is_leaving else [b"\4" + pack(alive)]:
                     udp.sendto(message, (agent.ip, GOSSIP_PORT))
-                time.sleep(0.0005)
+                if number % 20 == 19:   # an answer shows that the agent reads; a full socket would lose leaves
+                    agent.call("GET", "status/leader")
 
 
 def measure_departed(program: str) -> None:

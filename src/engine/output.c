@@ -366,13 +366,15 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
         size = next_user(engine, buffer, capacity, out);
     while (size == 0 && br_gossip_next(&engine->gossip, &send))
         size = encode_gossip(engine, &send, buffer, capacity, out);
-    if (size == 0 && br_broadcast_is_burst(&engine->broadcast))
+    /* Without a receiver, an early round would send nothing and ask for the next. A leaving member is not live. */
+    if (size > 0 || (br_view_live_count(&engine->core.view) <= 1 && !engine->core.leaving))
+        return size;
+    if (br_broadcast_is_burst(&engine->broadcast))
         br_gossip_hurry(&engine->gossip, engine->core.now);
     /* The round is over and some broadcasts were never sent, since there were too many: begin the next one soon. */
-    if (size == 0 &&
-        (br_broadcast_has_untold(&engine->broadcast) || br_broadcast_untold_peers(&engine->broadcast)))
+    if (br_broadcast_has_untold(&engine->broadcast) || br_broadcast_untold_peers(&engine->broadcast))
         br_hosts_wake(engine, true);
-    return size;
+    return 0;
 }
 
 bool bruit_next_datagram(struct bruit_engine *engine, uint8_t *buffer, size_t capacity,

@@ -740,6 +740,61 @@ static void test_a_sync_turns_failed_into_left(void **state)
     world_free(w);
 }
 
+static void come_and_leave(struct peer *p, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "gone-%u", i);
+        say_alive(p, name, 2, 1);
+        say_leave(p, 10 + i, name, false);
+        say_dead(p, name, 1, name);
+    }
+}
+
+/* Their leave intents wait in the queue, and nobody is there to get them. */
+static void test_a_member_rests_when_all_others_have_left(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(53, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    come_and_leave(p, 300);
+    world_run(w, 80 * S);
+    uint64_t before = w->nodes[0].ticks;
+    world_run(w, 60 * S);
+    assert_in_range(w->nodes[0].ticks - before, 0, 2 * 60);
+    peer_free(p);
+    world_free(w);
+}
+
+static size_t size_of_document(struct peer *p, bool join)
+{
+    struct peer_answer answer;
+    struct br_entry own = peer_entry(p, "peer", 1, 1, BR_ENTRY_LEFT);
+    peer_sync(p, join, &own, 1, &answer);
+    return answer.state.size;
+}
+
+static void test_a_sync_carries_a_share_of_many_that_left_long_ago(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(53, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    size_t empty = size_of_document(p, true);
+    come_and_leave(p, 310);
+    world_run(w, 80 * S);
+    size_t whole = size_of_document(p, true) - empty, shares = 0;
+    assert_true(whole > 310 * 2 * sizeof "gone-0");
+    for (unsigned i = 0; i < 31; i++) {
+        size_t size = size_of_document(p, false) - empty;
+        assert_in_range(size, whole / 40, whole / 20);
+        shares += size;
+        world_run(w, 30 * S);
+    }
+    assert_true(shares >= whole);
+    peer_free(p);
+    world_free(w);
+}
+
 /*
  * A member left and came back; the peer has not heard of its return and still lists it as left, with a time that has
  * crept past that of its join intent. It is alive, and stays so.
@@ -1249,6 +1304,8 @@ int main(void)
         cmocka_unit_test(test_halves_find_each_other_after_a_long_cut),
         cmocka_unit_test(test_the_document_says_what_stands_on_the_roll),
         cmocka_unit_test(test_a_sync_turns_failed_into_left),
+        cmocka_unit_test(test_a_member_rests_when_all_others_have_left),
+        cmocka_unit_test(test_a_sync_carries_a_share_of_many_that_left_long_ago),
         cmocka_unit_test(test_a_stale_left_list_moves_nobody_who_has_returned),
         cmocka_unit_test(test_a_newer_time_of_ourselves_is_answered_with_a_join),
         cmocka_unit_test(test_a_sync_leaves_intents_about_strangers),

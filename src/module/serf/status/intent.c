@@ -230,11 +230,37 @@ static int write_header(struct bruit_document *document, bool is_map, uint32_t c
     return bruit_document_write(document, br_writer_bytes(&w));
 }
 
-static int write_left_members(const struct br_status *s, struct bruit_document *document)
+/*
+ * Members that left are kept for a day. If they are many, a sync carries those that left lately and one share of the
+ * others, since all of them would be most of a small cluster's work at rest. A join carries all.
+ */
+#define LEFT_WHOLE_MAX 256
+#define LEFT_RECENT (60 * BRUIT_SECOND)
+#define LEFT_SHARES 31 /* a prime, so that syncs at a fixed interval take each share in turn */
+
+static bool is_withheld(const struct br_status *s, uint32_t entry, bool join)
 {
-    int status = write_header(document, false, s->roll.count[BRUIT_STATUS_LEFT]);
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    bruit_time now = bruit_host_now(s->host);
+    return !join && s->roll.count[BRUIT_STATUS_LEFT] > LEFT_WHOLE_MAX && e->used &&
+           e->status == BRUIT_STATUS_LEFT && br_time_since(e->leave_time, now) > LEFT_RECENT &&
+           entry % LEFT_SHARES != now / BRUIT_MILLISECOND % LEFT_SHARES;
+}
+
+static uint32_t count_withheld(const struct br_status *s, bool join)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_LEFT] > LEFT_WHOLE_MAX; i++)
+        count += is_withheld(s, i, join);
+    return count;
+}
+
+static int write_left_members(const struct br_status *s, struct bruit_document *document, bool join)
+{
+    int status = write_header(document, false, s->roll.count[BRUIT_STATUS_LEFT] - count_withheld(s, join));
     for (uint32_t i = 0; i < s->roll.used && status == 0; i++) {
-        if (!s->roll.entries[i].used || s->roll.entries[i].status != BRUIT_STATUS_LEFT)
+        if (!s->roll.entries[i].used || s->roll.entries[i].status != BRUIT_STATUS_LEFT ||
+            is_withheld(s, i, join))
             continue;
         uint8_t buffer[PIECE_SIZE_MAX];
         struct br_writer w;
@@ -257,11 +283,11 @@ static uint64_t exported_time(const struct br_status *s, const struct br_roll_en
     return age <= br_time_mul(s->options.broadcast_timeout, 2) ? 0 : e->status_time;
 }
 
-static int write_status_times(const struct br_status *s, struct bruit_document *document)
+static int write_status_times(const struct br_status *s, struct bruit_document *document, bool join)
 {
-    int status = write_header(document, true, br_roll_count(&s->roll));
+    int status = write_header(document, true, br_roll_count(&s->roll) - count_withheld(s, join));
     for (uint32_t i = 0; i < s->roll.used && status == 0; i++) {
-        if (!s->roll.entries[i].used)
+        if (!s->roll.entries[i].used || is_withheld(s, i, join))
             continue;
         uint8_t buffer[PIECE_SIZE_MAX];
         struct br_writer w;
@@ -276,12 +302,11 @@ static int write_status_times(const struct br_status *s, struct bruit_document *
 int br_status_export_section(void *self, struct bruit_document *document, const char *key, bool join)
 {
     const struct br_status *s = self;
-    (void)join; /* the same whatever the exchange is part of */
     if (strcmp(key, "LTime") == 0)
         return br_lamport_export(&s->clock, document);
     if (strcmp(key, "LeftMembers") == 0)
-        return write_left_members(s, document);
-    return write_status_times(s, document);
+        return write_left_members(s, document, join);
+    return write_status_times(s, document, join);
 }
 
 static struct br_mp_list list_of(const struct bruit_document *document, const char *key, bool is_map)
