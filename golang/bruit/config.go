@@ -31,9 +31,13 @@ type Config struct {
 	TrustSeeds    bool          // admits "file://PATH" and "exec://COMMAND"; no stranger may then choose a seed
 	RetryInterval time.Duration // between lookups of the seeds; by default 30 s. Negative: none
 
-	Tags       map[string]string // at most 512 bytes in all
-	Meta       []byte            // in place of Tags: metadata as it is, for a memberlist cluster
-	Memberlist bool              // joins plain memberlist programs; such a cluster has no features of Serf or bruit
+	Tags map[string]string // at most 512 bytes in all
+
+	// Memberlist joins plain memberlist programs. Such a member has membership, keys, direct messages,
+	// [Member.Broadcast] and [Member.SetState], and no other feature of Serf or bruit.
+	Memberlist bool
+	Meta       []byte // in place of Tags: metadata as it is
+	State      []byte // the first [Member.SetState]; may be empty. nil: the states of others are ignored until then
 
 	Label      string         // members with different labels ignore each other
 	Datacenter string         // members that were given different ones refuse each other; "": joins any
@@ -118,6 +122,8 @@ func (c *Config) complete() (err error) {
 			C.BRUIT_USER_EVENT_SIZE_MAX)
 	case c.Meta != nil && c.Tags != nil:
 		return fail(ErrInvalid, "Tags and Meta fill the same field: set one of them")
+	case !c.Memberlist && c.State != nil:
+		return fail(ErrInvalid, "State is for a memberlist cluster: set Memberlist, or use Put")
 	case c.Memberlist && c.DataDir != "":
 		return fail(ErrInvalid, "a memberlist cluster has no replicated state: leave DataDir empty")
 	case strings.ContainsRune(c.DataDir, 0):
@@ -157,7 +163,7 @@ func (c *Config) toC(a *arena) (*C.struct_bruit_config, error) {
 	c.setTiming(out)
 	if c.Memberlist {
 		C.bruit_config_memberlist(out)
-		modules := []*C.struct_bruit_module{&C.bruit_direct_module}
+		modules := []*C.struct_bruit_module{&C.bruit_direct_module, &C.bruit_delegate_module}
 		out.modules, out.module_count = array(a, modules), C.size_t(len(modules))
 	} else {
 		C.bruit_config_standard_modules(out)

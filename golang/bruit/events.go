@@ -3,7 +3,7 @@ package bruit
 // #include <bruit/bruit.h>
 import "C"
 
-// Event is one of the types below, or a [UserEvent] or [Query]. Later releases may add types.
+// Event is one of the types below, or a [UserEvent], [Query] or [RemoteState]. Later releases may add types.
 type Event interface{ isEvent() }
 
 // Change says what happened to a member.
@@ -106,6 +106,8 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 		m.takeUserEvent(event)
 	case C.BRUIT_EVENT_QUERY:
 		m.takeQuery(event)
+	case C.BRUIT_EVENT_DELEGATE_STATE:
+		m.events.add(RemoteState{copyBytes(event.data), event.changes != 0})
 	case C.BRUIT_EVENT_CUT_OFF:
 		m.events.add(CutOff{event.changes != 0})
 	case C.BRUIT_EVENT_KV_SYNCED:

@@ -135,6 +135,9 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 	if settings.has_store {
 		err = m.disk.file.Load(unsafe.Pointer(m.engine))
 	}
+	if config.State != nil {
+		err = m.setState(config.State)
+	}
 	if err != nil {
 		return err
 	}

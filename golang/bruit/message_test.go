@@ -70,3 +70,19 @@ func TestASubscriptionGetsMessagesInOrderOrAGap(t *testing.T) {
 	expect(t, len(must(a.Topics())), 4)
 	expectError(t, a.Publish(ctx, "", nil), bruit.ErrInvalid, "name")
 }
+
+func TestAMemberlistClusterCarriesBareBytes(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{Memberlist: true, Inbox: true, Meta: []byte("web"), State: []byte("v1")},
+		"a", "b")
+	a, b := members[0], members[1]
+	expect(t, next[bruit.RemoteState](ctx, t, a), bruit.RemoteState{State: []byte("v1"), Join: true})
+	expect(t, b.SetMeta(ctx, []byte("db")), nil)
+	peer := nextChange(ctx, t, a, "b", bruit.Updated)
+	expect(t, []any{string(peer.Meta), len(peer.Tags)}, []any{"db", 0})
+	expect(t, b.Broadcast(ctx, []byte("news")), nil)
+	expect(t, string(must(a.Receive(ctx)).Payload), "news")
+	expectError(t, b.Put(ctx, "k", nil, nil), bruit.ErrUnsupported, "Config.Memberlist")
+	expect(t, b.Leave(ctx), nil)
+	nextChange(ctx, t, a, "b", bruit.Left)
+}

@@ -87,11 +87,23 @@ static int export_key(struct bruit_document *document, struct bruit_engine *engi
     return owner->module->export_section(owner->state, document, document_keys[key], join);
 }
 
+static int export_bare_state(struct bruit_document *document, const struct bruit_engine *engine)
+{
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (host->hooks.export_state == NULL)
+            continue;
+        struct bruit_bytes state = host->hooks.export_state(host->state);
+        return state.size == 0 ? 0 : bruit_document_write(document, state);
+    }
+    return 0;
+}
+
 int br_document_export(struct bruit_document *document, struct bruit_engine *engine, bool join)
 {
     *document = (struct bruit_document){.alloc = &engine->core.alloc};
     if (!engine->has_document)
-        return 0;
+        return export_bare_state(document, engine);
     for (unsigned key = 0; key < BR_SERF_STATE_KEYS; key++) {
         int status = export_key(document, engine, (enum br_serf_state_key)key, join);
         if (status != 0)
@@ -115,13 +127,24 @@ struct bruit_bytes bruit_document_find(const struct bruit_document *document, co
     return document->state->raw[place];
 }
 
+static void merge_bare_state(const struct bruit_engine *engine, struct bruit_bytes state, bool join)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].hooks.merge_state != NULL)
+            engine->hosts[i].hooks.merge_state(engine->hosts[i].state, state, join);
+}
+
 void br_document_merge(struct bruit_engine *engine, struct bruit_bytes bytes, bool join, bool active)
 {
     struct br_serf_state state;
     struct br_reader r;
     br_reader_init(&r, bytes);
-    if (!engine->has_document || bytes.size == 0)
+    if (bytes.size == 0)
         return;
+    if (!engine->has_document) {
+        merge_bare_state(engine, bytes, join);
+        return;
+    }
     if (br_read_u8(&r) != BR_SERF_PUSHPULL || br_serf_state_decode(&state, br_reader_rest(&r)) != 0) {
         br_core_drop(&engine->core, BRUIT_DROP_BAD_DOCUMENT);
         return;

@@ -17,7 +17,7 @@ struct bruit_document {
     const struct br_serf_state *state; /* being read */
 };
 
-/* Writes ours, type byte included: 0, or BRUIT_ENOMEM. Without any module's section it stays empty. */
+/* Writes ours, type byte included: 0, or BRUIT_ENOMEM. Without sections it is the result of export_state. */
 int br_document_export(struct bruit_document *document, struct bruit_engine *engine, bool join);
 void br_document_free(struct bruit_document *document);
 

@@ -6,7 +6,7 @@ set -eu
 top=$(cd "$(dirname "$0")/../.." && pwd)
 agent=$(cd "${1:?usage: tests/go/run.sh BUILD [CASE...]}" && pwd)/bruit
 shift
-[ $# -gt 0 ] || set -- clone git released
+[ $# -gt 0 ] || set -- clone git released memberlist
 work=$(mktemp -d)
 pids=
 # shellcheck disable=SC2086 # a list of numbers

@@ -85,6 +85,7 @@ package core
 // #include "module/aggregate/store.c"
 // #include "module/aggregate/survey.c"
 // #include "module/aggregate/tell.c"
+// #include "module/delegate/module.c"
 // #include "module/direct/calls.c"
 // #include "module/direct/inbox.c"
 // #include "module/direct/module.c"
