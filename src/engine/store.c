@@ -7,6 +7,7 @@
 #include "engine/engine.h"
 
 #include "base/check.h"
+#include "module/host.h"
 
 /* A ring that a burst has made larger is freed when it is empty. */
 #define STORE_WRITES_KEPT 256
@@ -32,6 +33,22 @@ int br_store_write(struct bruit_engine *engine, uint32_t host, struct bruit_byte
     *(struct br_store_write *)br_ring_push(&engine->store) = (struct br_store_write){
         .key = name, .value = br_buf_hold(value), .size = (uint32_t)size, .token = *token, .host = host};
     return 0;
+}
+
+/* The writes keep their places, because tokens have no gaps. */
+void br_host_void_stores(struct bruit_host *host, uint8_t first_byte)
+{
+    struct bruit_engine *engine = host->engine;
+    for (uint32_t i = engine->store_fetched; i < br_ring_count(&engine->store); i++) {
+        struct br_store_write *write = br_ring_at(&engine->store, i);
+        if (&engine->hosts[write->host] != host)
+            continue;
+        br_buf_drop(&engine->core.alloc, write->value);
+        engine->store_size -= write->size;
+        write->key->data[0] = first_byte;
+        write->value = NULL;
+        write->size = 0;
+    }
 }
 
 static void drop_first(struct bruit_engine *engine)

@@ -63,6 +63,12 @@ struct br_buf;
 int br_host_store_buf(struct bruit_host *host, struct bruit_bytes key, struct br_buf *value, size_t size,
                       uint64_t *token);
 
+/*
+ * Voids the module's writes that the host has not pulled yet. Each becomes a delete of its key with `first_byte` in
+ * front instead of its own; the module must have no such keys.
+ */
+void br_host_void_stores(struct bruit_host *host, uint8_t first_byte);
+
 /* For a module with a capability: ends its waiting broadcasts up to the one with the handle `last`. */
 void br_host_cancel_broadcasts(struct bruit_host *host, bruit_handle last);
 /* The same for a module that has the queue `order` to itself. */

@@ -1059,6 +1059,27 @@ static void test_a_disk_that_is_back_has_nothing_old(void **state)
     world_free(w);
 }
 
+/* A host that takes one write at a time fails once, and would succeed with the next. */
+static void test_nothing_follows_a_failed_write_to_the_disk(void **state)
+{
+    (void)state;
+    struct world *w = disk_cluster(33, 1);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    struct bruit_store_op op;
+    for (const char *key = "abc"; *key != 0; key++)
+        assert_int_equal(bruit_kv_put(engine, world_bytes(key), world_bytes("v"), NULL, NULL, w->now), 0);
+    assert_true(bruit_next_store_op(engine, &op));
+    assert_int_equal(bruit_stored(engine, op.token, BRUIT_EIO, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_int_equal(w->nodes[0].record_count, 0);
+    world_run(w, 15 * S);
+    world_kill(w, 0);
+    kv_restart(w, 0, 0);
+    assert_int_equal(kv_stat(w, 0).keys, 3);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1094,6 +1115,7 @@ int main(void)
         cmocka_unit_test(test_owners_are_waited_for_after_a_restart),
         cmocka_unit_test(test_a_disk_that_fails_twice_loses_no_write),
         cmocka_unit_test(test_a_disk_that_is_back_has_nothing_old),
+        cmocka_unit_test(test_nothing_follows_a_failed_write_to_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,6 +19,9 @@
 /* Bytes that recovery writes at a time. The rest of the queue is for new changes. */
 #define PORTION_SIZE (BRUIT_STORE_QUEUE_MAX / 4)
 
+/* The key of no record begins so. */
+#define NO_RECORD "?"
+
 /* Room that an idle disk keeps after a burst of deletes. */
 #define REMOVALS_KEPT 64
 
@@ -50,9 +53,11 @@ static void settle_ops(struct br_kv_disk *disk, uint64_t token)
 
 /* ------------------------------------------------------------------ failure */
 
+/* A context that reached the disk without the keys before it would say that they were deleted. */
 static void enter_failed(struct br_kv_disk *disk)
 {
     BR_ASSERT(disk->state != BR_KV_DISK_NONE);
+    br_host_void_stores(disk->host, (uint8_t)NO_RECORD[0]);
     disk->state = BR_KV_DISK_FAILED;
     disk->has_dropped_op = false;
     disk->awaited = 0;
@@ -81,7 +86,7 @@ static void test_disk(struct br_kv_disk *disk)
 {
     BR_ASSERT(disk->state == BR_KV_DISK_FAILED);
     if (disk->needs_restart ||
-        bruit_host_store(disk->host, br_bytes_text("?"), br_bytes(NULL, 0), &disk->awaited) != 0)
+        bruit_host_store(disk->host, br_bytes_text(NO_RECORD), br_bytes(NULL, 0), &disk->awaited) != 0)
         enter_failed(disk);
     else
         disk->try_at = BRUIT_NEVER;
