@@ -105,7 +105,7 @@ enum br_state_keys {
 
 struct br_state_world {
     enum br_state_keys keys;
-    bool has_large_values; /* many are as large as may be */
+    bool has_large_values; /* many have 64 KiB, and a few 512 */
     bool has_uptimes;      /* machines run since a second ago or for years, and are started anew */
     bool has_wrong_clocks; /* from the beginning, and others after a restart */
     bool has_bad_disks;    /* they fail again and again */
@@ -114,6 +114,7 @@ struct br_state_world {
     bool
         has_churn; /* years pass between the epochs, idle writers are archived at once, thousands come and go */
     bool has_rollbacks; /* running machines are rolled back */
+    bool has_watching;
 };
 
 /* ------------------------------------------------------------------ a run (run.c) */

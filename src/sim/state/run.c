@@ -172,6 +172,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     bruit_kv_options_default(&options);
     if (state->world.has_churn)
         options.actors_kept = 0;
+    options.value_max = BRUIT_KV_LARGE_VALUE_MAX;
     options.entropy = br_sim_mix(state->config->seed ^ (uint64_t)node << 32 ^ bruit_sim_starts(sim, node));
     (void)bruit_kv_configure(engine, &options); /* what is sane, right after birth */
     br_state_tell_wall(state, node);
@@ -330,6 +331,7 @@ static void configure(const struct br_state_config *config, struct br_state *sta
     world->engine.modules = modules;
     world->engine.module_count = sizeof modules / sizeof modules[0];
     world->engine.has_store = true;
+    world->engine.watch = state->world.has_watching ? BRUIT_WATCH_ON : BRUIT_WATCH_OFF;
     world->disk_torn = true;
     world->link.loss = config->loss;
     world->link.duplicate = world->link.reorder = 2000;

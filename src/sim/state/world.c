@@ -11,6 +11,9 @@
 
 #include <string.h>
 
+#define KEY_PREFIX "key-"
+#define KEY_PREFIX_SIZE 4
+
 #define DAY (86400 * BRUIT_SECOND)
 #define YEAR INT64_C(31557600)
 
@@ -36,6 +39,7 @@ void br_state_draw_world(struct br_state *state)
     else
         world->has_many_writers = br_rng_below(&rng, 16) == 0;
     world->has_rollbacks = br_rng_below(&rng, 4) == 0;
+    world->has_watching = br_rng_below(&rng, 2) == 0;
 }
 
 void br_state_add_writers(struct br_state *state, uint32_t node, uint32_t count)
@@ -57,12 +61,13 @@ void br_state_log_world(const struct br_state *state)
 {
     static const char *const keys[] = {"short keys", "keys of all lengths", "keys of 512 bytes"};
     const struct br_state_world *world = &state->world;
-    br_state_log(state, "a world of %s%s%s%s%s%s%s%s%s", keys[world->keys],
+    br_state_log(state, "a world of %s%s%s%s%s%s%s%s%s%s", keys[world->keys],
                  world->has_large_values ? ", large values" : "",
                  world->has_uptimes ? ", machines that were started at any time" : "",
                  world->has_wrong_clocks ? ", wrong clocks" : "", world->has_bad_disks ? ", bad disks" : "",
                  world->has_isolation ? ", isolated nodes" : "", world->has_churn ? ", years of churn" : "",
-                 world->has_rollbacks ? ", rollbacks" : "", world->has_many_writers ? ", many writers" : "");
+                 world->has_rollbacks ? ", rollbacks" : "", world->has_many_writers ? ", many writers" : "",
+                 world->has_watching ? ", watching" : "");
 }
 
 /* ------------------------------------------------------------------ keys */
@@ -70,21 +75,31 @@ void br_state_log_world(const struct br_state *state)
 /* Long names differ in their last bytes alone: in front of the number stand as many zeros as it takes. */
 struct bruit_bytes br_state_key(const struct br_state *state, uint32_t key, char room[BR_STATE_KEY_SIZE])
 {
-    static const uint32_t most = BRUIT_KV_KEY_MAX - 4;
-    uint32_t digits = state->world.keys == BR_STATE_KEYS_SHORT ? 1 : most;
+    static const uint32_t most = BRUIT_KV_KEY_MAX - KEY_PREFIX_SIZE;
+    uint32_t digits = 1, least = state->world.keys == BR_STATE_KEYS_SHORT ? 1 : most;
     if (state->world.keys == BR_STATE_KEYS_MIXED)
-        digits = 1 + key * 89 % most;
-    int size = snprintf(room, BR_STATE_KEY_SIZE, "key-%0*u", (int)digits, (unsigned)key);
-    return br_bytes(room, (size_t)size);
+        least = 1 + key * 89 % most;
+    for (uint32_t rest = key / 10; rest > 0; rest /= 10)
+        digits++;
+    size_t size = KEY_PREFIX_SIZE + (digits > least ? digits : least);
+    memcpy(room, KEY_PREFIX, sizeof KEY_PREFIX);
+    memset(room + KEY_PREFIX_SIZE, '0', size - KEY_PREFIX_SIZE);
+    for (size_t at = size; key > 0; key /= 10)
+        room[--at] = (char)('0' + key % 10);
+    return br_bytes(room, size);
 }
 
 uint32_t br_state_key_number(struct bruit_bytes key)
 {
-    char text[BR_STATE_KEY_SIZE] = "";
-    unsigned number;
-    if (key.size < sizeof text)
-        memcpy(text, key.data, key.size);
-    return sscanf(text, "key-%u", &number) == 1 ? number : BR_STATE_NONE;
+    uint32_t number = 0;
+    if (key.size <= KEY_PREFIX_SIZE || memcmp(key.data, KEY_PREFIX, KEY_PREFIX_SIZE) != 0)
+        return BR_STATE_NONE;
+    for (size_t i = KEY_PREFIX_SIZE; i < key.size; i++) {
+        if (key.data[i] < '0' || key.data[i] > '9' || number >= BR_STATE_NONE / 10)
+            return BR_STATE_NONE;
+        number = 10 * number + (uint32_t)(key.data[i] - '0');
+    }
+    return number;
 }
 
 /* ------------------------------------------------------------------ clocks */

@@ -91,7 +91,7 @@ static uint32_t draw_size(struct br_state *state)
 {
     uint32_t luck = br_state_below(state, 1000), large = state->config->keys > 2000 ? 999 : 996;
     if (state->world.has_large_values && luck < 50)
-        return BRUIT_KV_VALUE_MAX - br_state_below(state, 64);
+        return (luck < 3 ? BRUIT_KV_LARGE_VALUE_MAX : BRUIT_KV_VALUE_MAX) - br_state_below(state, 64);
     uint32_t most = luck < 950 ? 100 : luck < large ? 4000 : BRUIT_KV_VALUE_MAX - 8;
     return 8 + br_state_below(state, most);
 }
@@ -230,7 +230,7 @@ static void draw_plan(struct br_state *state, uint32_t node, uint32_t key, struc
 
 static int do_write(struct br_state *state, uint32_t number, const struct plan *plan, uint32_t *request)
 {
-    static uint8_t value[BRUIT_KV_VALUE_MAX];
+    static uint8_t value[BRUIT_KV_LARGE_VALUE_MAX];
     char room[BR_STATE_KEY_SIZE];
     const struct br_write *write = &state->history.writes[number];
     struct bruit_engine *engine = bruit_sim_engine(state->sim, write->node);
@@ -254,6 +254,8 @@ static int do_write(struct br_state *state, uint32_t number, const struct plan *
 static void judge_status(struct br_state *state, uint32_t number, const struct plan *plan, int status)
 {
     const struct br_write *write = &state->history.writes[number];
+    if (status == BRUIT_ETOOBIG && write->size > BRUIT_KV_VALUE_MAX) /* a member's traits are not known yet */
+        return;
     if (plan->is_stale && status == 0)
         br_state_fail(state, "compare", "n%u wrote key-%u though its version had changed (w%u)",
                       (unsigned)write->node, (unsigned)write->key, (unsigned)number);
