@@ -236,6 +236,7 @@ struct br_kv_sync {
     bool is_incomplete; /* a key could not be merged, so the contexts must not be joined */
     bool is_in_archive; /* `paths` belong to the archive; the keys follow */
     bool lacks_archive; /* a part of the peer's archive is left for the next comparison */
+    bool has_brought_keys;
     bruit_time archive_at;
 
     /* Both sides at its beginning. */
@@ -365,6 +366,7 @@ struct br_kv_catchup {
 void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
+void br_kv_catchup_on_progress(struct br_kv *kv);
 /* A peer has answered a ping. */
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */

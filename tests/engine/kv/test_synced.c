@@ -240,6 +240,28 @@ static void test_a_conditional_write_does_not_decide_before_the_sync(void **stat
     world_free(w);
 }
 
+/* n1 needs a minute to fetch the store of n0, which sends slowly. n2 reaches only n1. */
+static void test_a_seed_that_is_still_fetching_is_not_silent(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 20000;
+    struct world *w = kv_cluster_with(10, 1, &options, false);
+    kv_put_many(w, 0, 0, 1200, 1000);
+    assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    world_run(w, S);
+    uint32_t last = start_expecting(w);
+    world_cut(w, 0, last, true);
+    assert_int_equal(world_join(w, last, 1), 0);
+    for (bruit_time end = w->now + 120 * S; !is_synced(w, last) && w->now < end;)
+        world_run(w, 100 * MS);
+    assert_int_equal(kv_stat(w, last).keys, 1200);
+    assert_true(is_synced(w, last));
+    assert_int_equal(world_traced(w, last, "Check the seeds"), 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +275,7 @@ int main(void)
         cmocka_unit_test(test_writes_reach_the_survivors_of_a_mass_failure),
         cmocka_unit_test(test_only_an_announced_restart_keeps_owned_values),
         cmocka_unit_test(test_a_conditional_write_does_not_decide_before_the_sync),
+        cmocka_unit_test(test_a_seed_that_is_still_fetching_is_not_silent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

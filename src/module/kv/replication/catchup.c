@@ -6,7 +6,9 @@
  *     it has compared with a peer that was not catching up itself; members of 0.1 and 0.2 never say that they are
  *     it has compared with every peer that answers, and all of them are catching up, and know of no better peer
  *     it has joined members of which none carries the module
- *     GIVE_UP has passed, not counting the time for which its name was held at another address
+ *     GIVE_UP has passed without progress, not counting the time for which its name was held at another address
+ *
+ * *Progress* is keys that arrive, the first answer of a peer, or a peer that is fetching from a synced one.
  *
  * It pings its seeds first, and a round later all other peers, a part in each round. It compares at once with the first
  * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
@@ -132,12 +134,19 @@ static bool may_interrupt(const struct br_kv *kv, bruit_node node)
     return (sync->peer_flags & BR_KV_UNSYNCED) != 0;
 }
 
+void br_kv_catchup_on_progress(struct br_kv *kv)
+{
+    kv->catchup.give_up_at = br_time_add(br_kv_now(kv), GIVE_UP);
+}
+
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
 {
     BR_ASSERT(kv->catchup.is_active);
     struct br_kv_contact *contact = contact_of(kv, from);
     if (contact == NULL)
         return;
+    if (!contact->has_answered || (flags & BR_KV_HAS_SOURCE))
+        br_kv_catchup_on_progress(kv);
     contact->has_answered = true;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
@@ -157,6 +166,9 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->is_done |= is_complete && is_source;
         return;
     }
+    /* A source that falls silent in the middle has used up GIVE_UP, and the other peers need time too. */
+    if (kv->sync.has_brought_keys)
+        br_kv_catchup_on_progress(kv);
     if (br_host_awaits_members(
             kv->host)) /* records of unknown members are hidden; the next round compares again */
         return;

@@ -124,7 +124,7 @@ static void start_sync(struct br_kv *kv)
     br_kv_start(kv);
     sync->is_incomplete = false;
     sync->is_in_archive = sync->lacks_archive = false;
-    sync->was_ignored = false;
+    sync->was_ignored = sync->has_brought_keys = false;
     sync->peer_flags = 0;
     sync->bulk = 0;
     sync->pushed = 0;
@@ -346,9 +346,14 @@ static void settle_wanted(struct br_kv *kv, bool is_last)
 
 static void on_keys(struct br_kv *kv, struct br_reader *r, bool is_last)
 {
+    uint64_t merged = kv->merged;
     if (!br_kv_sync_read_keys(kv, r, true, false)) {
         finish_sync(kv, false, "an answer that cannot be read");
         return;
+    }
+    if (kv->merged != merged) {
+        kv->sync.has_brought_keys = true;
+        br_kv_catchup_on_progress(kv);
     }
     settle_wanted(kv, is_last);
     continue_sync(kv);
