@@ -46,6 +46,27 @@ static int measure_reach(struct br_py_context *c)
     return 0;
 }
 
+static int read_counters(struct br_py_context *c)
+{
+    struct bruit_stats stats;
+    bruit_stats_get(c->engine, &stats);
+    uint64_t dropped = 0;
+    for (size_t i = 0; i < BRUIT_DROP_MAX; i++)
+        dropped += stats.drops[i];
+    br_pack_map(c->out, NULL, 10);
+    br_pack_uint(c->out, "datagrams_in", stats.datagrams_in);
+    br_pack_uint(c->out, "datagrams_out", stats.datagrams_out);
+    br_pack_uint(c->out, "bytes_in", stats.bytes_in);
+    br_pack_uint(c->out, "bytes_out", stats.bytes_out);
+    br_pack_uint(c->out, "stream_bytes_in", stats.stream_bytes_in);
+    br_pack_uint(c->out, "stream_bytes_out", stats.stream_bytes_out);
+    br_pack_uint(c->out, "drops", dropped);
+    br_pack_uint(c->out, "stalls", stats.stalls);
+    br_pack_uint(c->out, "health", stats.health);
+    br_pack_uint(c->out, "memory", stats.memory);
+    return 0;
+}
+
 static int estimate_rtt(struct br_py_context *c)
 {
     struct bruit_coordinate own, other;
@@ -102,6 +123,7 @@ const struct br_py_operation br_py_cluster_operations[] = {
     {"self", find_self, NULL},                          /* -> member */
     {"count live", count_live, NULL},                   /* -> number */
     {"reach", measure_reach, &bruit_status_module},     /* -> the fields of struct bruit_reach */
+    {"stats", read_counters, NULL},                     /* -> a map */
     {"rtt", estimate_rtt, &bruit_coord_module},         /* name -> seconds, or nothing */
     {"owners", find_owners, &bruit_owner_module},       /* name, number: count -> members */
     {"set meta", set_meta, NULL},                       /* value */

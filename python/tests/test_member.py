@@ -201,10 +201,11 @@ async def test_the_key_of_a_running_cluster_is_replaced():
             await c.wait(3)
 
 
-async def test_round_trip_times_are_known_after_a_probe():
+async def test_a_probe_gives_a_round_trip_time_and_is_counted():
     async with cluster("a", "b", config=QUICK_PROBES | {"suspicion_mult": 1000}) as (a, _):
         await until(lambda: a.rtt("b") is not None)
         assert a.rtt("nobody") is None
+        assert a.stats["bytes_in"] > a.stats["datagrams_in"] > 0
 
 
 async def test_the_advertised_address_gets_the_bound_port():

@@ -70,6 +70,11 @@ class LocalMember:
         """How much of the cluster we reach. With less than half we are cut off."""
         return Reach(*self._engine.call("reach"))
 
+    @property
+    def stats(self) -> dict[str, int]:
+        """The main counters of <bruit/stats.h>, with the sum of all `drops`."""
+        return dict(self._engine.call("stats")[0])
+
     def rtt(self, name: str) -> float | None:
         """The estimated round-trip time to a member in seconds, or None until we have probed it."""
         return next(iter(self._engine.call("rtt", name)), None)
