@@ -4,9 +4,11 @@
 #include "agent/config/listen.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
+#include "agent/http/tls.h"
 #include "agent/service/state.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 static int check_dns_options(const struct br_options *options, char *why)
 {
@@ -17,6 +19,23 @@ static int check_dns_options(const struct br_options *options, char *why)
         return error;
     br_dns_zone_fini(&zone);
     return br_options_listen_addrs(options, options->dns_addr, 8600, &addrs, why);
+}
+
+/* Files that do not exist here may exist where the agent runs. */
+static int check_https_options(const struct br_options *options, char *why)
+{
+    const char *paths[] = {options->https_cert_file, options->https_key_file, options->https_client_ca_file};
+    struct br_listen_addrs addrs;
+    struct br_tls *tls = NULL;
+    int error = br_options_listen_addrs(options, options->https_addr, 8501, &addrs, why);
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        if (error != 0 || (paths[i] != NULL && paths[i][0] != 0 && access(paths[i], R_OK) != 0))
+            return error;
+    error = br_tls_load(&tls, options, why);
+    if (error == 0)
+        error = br_tls_check_dates(tls, why);
+    br_tls_release(tls);
+    return error == BRUIT_ENOSYS ? 0 : error; /* and so may the library */
 }
 
 /* A path that does not exist yet may exist where the agent runs, or be created by it. */
@@ -63,6 +82,8 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
         error = br_options_check_rpc(options, why);
     if (error == 0 && options->http_addr != NULL)
         error = br_options_listen_addrs(options, options->http_addr, 8500, &addrs, why);
+    if (error == 0 && options->https_addr != NULL && options->https_addr[0] != 0)
+        error = check_https_options(options, why);
     if (error == 0 && options->dns_addr != NULL)
         error = check_dns_options(options, why);
     if (error == 0)

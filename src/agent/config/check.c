@@ -416,8 +416,10 @@ static int choose_name(struct br_options *options, char *why)
 /* Without tokens, HTTP would give every local user the rights that rpc_auth withholds. */
 static bool is_rpc_auth_bypassed(const struct br_options *options)
 {
-    return options->rpc_auth != NULL && options->rpc_auth[0] != 0 && options->http_addr != NULL &&
-           options->http_addr[0] != 0 && options->http_token_file == NULL;
+    bool has_http = (options->http_addr != NULL && options->http_addr[0] != 0) ||
+                    (options->https_addr != NULL && options->https_addr[0] != 0);
+    return options->rpc_auth != NULL && options->rpc_auth[0] != 0 && has_http &&
+           options->http_token_file == NULL;
 }
 
 int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
@@ -428,7 +430,7 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
                       "user event size limit exceeds limit of %d bytes", BRUIT_USER_EVENT_SIZE_MAX);
     if (is_rpc_auth_bypassed(options))
         return REFUSE(
-            options->http_addr, BRUIT_EINVAL,
+            options->http_addr != NULL ? options->http_addr : options->https_addr, BRUIT_EINVAL,
             "-rpc-auth does not protect HTTP, so any local user could write: set -http-token-file too");
     int error = choose_name(options, why);
     if (error == 0 && (options->protocol < PROTOCOL_MIN || options->protocol > PROTOCOL_MAX))

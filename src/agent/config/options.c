@@ -101,8 +101,21 @@ static const struct br_option table[] = {
     FLAG("http-allow-host", BR_FLAG_LIST, http_allow_hosts, "name", NULL, "http_allow_hosts",
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),
+    FLAG("http-open", BR_FLAG_SWITCH, http_open, NULL, NULL, "http_open",
+         "Without -http-token-file, let every host read and write over HTTP, as Consul does. Scripts and the "
+         "keyring stay with loopback, and browsers need an address or -http-allow-host."),
     FLAG("http-token-file", BR_FLAG_TEXT, http_token_file, "path", NULL, "http_token_file",
-         "With -http-addr: a file with the tokens that allow reading and writing."),
+         "With -http-addr or -https-addr: a file with the tokens that allow reading and writing."),
+    FLAG("https-addr", BR_FLAG_TEXT, https_addr, "[addr]:port", NULL, "https_addr",
+         "Like -http-addr, but with TLS; both may be given. Needs -https-cert-file and -https-key-file. "
+         "May be repeated. Default: off."),
+    FLAG("https-cert-file", BR_FLAG_TEXT, https_cert_file, "path", NULL, "https_cert_file",
+         "The certificate of -https-addr in PEM, followed by its chain. A reload reads it again."),
+    FLAG("https-client-ca-file", BR_FLAG_TEXT, https_client_ca_file, "path", NULL, "https_client_ca_file",
+         "Admit over HTTPS only clients with a certificate of the authorities in this PEM file. Without "
+         "-http-token-file they need no token."),
+    FLAG("https-key-file", BR_FLAG_TEXT, https_key_file, "path", NULL, "https_key_file",
+         "The private key of -https-cert-file in PEM, without a passphrase."),
     FLAG("iface", BR_FLAG_TEXT, iface, "name", NULL, "interface",
          "Bind to the address of this network interface. With -bind, check that the interface has "
          "that address."),
@@ -314,6 +327,7 @@ void br_options_release(struct br_options *options)
         br_flags_release(&table[i].flag, 1, options);
     br_blob_release(&options->joined_addrs[0]);
     br_blob_release(&options->joined_addrs[1]);
+    br_blob_release(&options->joined_addrs[2]);
     br_scripts_release(&options->scripts);
     br_config_release(&options->files);
     json_decref(options->consul);
@@ -498,13 +512,14 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
     struct br_options flags = *options;
     int error = 0;
     BR_ASSERT(options->files.values == NULL); /* a second merge would free the texts of the first */
-    *options = (struct br_options){.stray = flags.stray,
-                                   .flags = flags.flags,
-                                   .flag_count = flags.flag_count,
-                                   .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1]},
-                                   .is_strict = flags.is_strict,
-                                   .files = flags.files};
-    flags.joined_addrs[0] = flags.joined_addrs[1] = BR_BLOB_EMPTY;
+    *options = (struct br_options){
+        .stray = flags.stray,
+        .flags = flags.flags,
+        .flag_count = flags.flag_count,
+        .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1], flags.joined_addrs[2]},
+        .is_strict = flags.is_strict,
+        .files = flags.files};
+    flags.joined_addrs[0] = flags.joined_addrs[1] = flags.joined_addrs[2] = BR_BLOB_EMPTY;
     for (size_t i = 0; i < TABLE_SIZE; i++)
         br_flags_defaults(&table[i].flag, 1, options);
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {

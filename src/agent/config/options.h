@@ -64,6 +64,8 @@ struct br_options {
 
     /* Service discovery. */
     const char *http_addr, *http_token_file, *dns_addr, *datacenter, *domain, *alt_domain;
+    const char *https_addr, *https_cert_file, *https_key_file, *https_client_ca_file;
+    bool http_open;
     struct br_values http_allow_hosts, recursors;
     struct br_values node_meta, dns_service_ttl; /* name=value */
     int64_t dns_a_record_limit, dns_srv_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
@@ -77,7 +79,7 @@ struct br_options {
 
     char **flags; /* the words of the command line before `stray`; borrowed */
     int flag_count;
-    struct br_blob joined_addrs[2]; /* the texts of a repeated -http-addr and -dns-addr */
+    struct br_blob joined_addrs[3]; /* the texts of a repeated -http-addr, -dns-addr and -https-addr */
     bool is_strict;                 /* a file with any of our keys is never taken for another program's */
 
     /* Only `bruit consul agent` sets these. */

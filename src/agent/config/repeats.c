@@ -54,7 +54,8 @@ static bool join_values(struct br_options *options, const char *name, const char
 bool br_options_join_repeats(struct br_options *options)
 {
     return join_values(options, "http-addr", &options->http_addr, &options->joined_addrs[0]) &&
-           join_values(options, "dns-addr", &options->dns_addr, &options->joined_addrs[1]);
+           join_values(options, "dns-addr", &options->dns_addr, &options->joined_addrs[1]) &&
+           join_values(options, "https-addr", &options->https_addr, &options->joined_addrs[2]);
 }
 
 static bool is_on(const struct br_options *options, const struct br_option *option)
@@ -81,7 +82,8 @@ static void note_lost_flag(const struct br_options *options, const struct br_opt
     if (last != NULL && is_on(options, option) && strchr("0fF", last[0]) != NULL)
         (void)snprintf(sentence, sizeof sentence, "Warning: -%s=false does not turn off what a file turns on",
                        name);
-    else if (differs && option->flag.kind != BR_FLAG_LIST && !br_word_is_one_of(name, "http-addr|dns-addr"))
+    else if (differs && option->flag.kind != BR_FLAG_LIST &&
+             !br_word_is_one_of(name, "http-addr|https-addr|dns-addr"))
         (void)snprintf(sentence, sizeof sentence,
                        "Warning: -%s is given more than once: only the last value counts", name);
     else
@@ -120,7 +122,10 @@ void br_options_note_lost_values(const struct br_options *options, br_options_no
     }
     if (options->dns_addr == NULL && (options->recursors.count > 0 || options->alt_domain != NULL))
         note(context, "Warning: -recursor and -alt-domain do nothing without -dns-addr");
-    if (options->http_addr == NULL &&
+    if (options->https_addr == NULL &&
+        (options->https_cert_file != NULL || options->https_client_ca_file != NULL))
+        note(context, "Warning: -https-cert-file and -https-client-ca-file do nothing without -https-addr");
+    if (options->http_addr == NULL && options->https_addr == NULL &&
         (options->http_token_file != NULL || options->http_allow_hosts.count > 0))
         note(context, "Warning: -http-token-file and -http-allow-host do nothing without -http-addr");
 }

@@ -242,6 +242,13 @@ static int apply_change(struct br_http_request *request, bool replaces_checks, c
     }
 }
 
+static bool registers_script(const struct br_http_request *request)
+{
+    unsigned change = request->route->variant;
+    return (change == BR_REGISTER_SERVICE || change == BR_REGISTER_CHECK) &&
+           br_local_defines_script(change == BR_REGISTER_CHECK ? "check" : "service", request->body);
+}
+
 void br_consul_change_local(struct br_http_request *request)
 {
     struct br_consul *consul = request->state;
@@ -251,6 +258,10 @@ void br_consul_change_local(struct br_http_request *request)
     if (!br_consul_check_scope(request) ||
         !br_consul_read_flag(request, "replace-existing-checks", &replaces_checks))
         return;
+    if (!br_http_is_trusted(request) && registers_script(request)) {
+        br_http_fail(request, 403, BR_HTTP_UNTRUSTED, "a check that runs a program");
+        return;
+    }
     struct local_write *write = malloc(sizeof *write);
     if (write == NULL) {
         answer_with_error(request, BRUIT_ENOMEM, br_agent_strerror(BRUIT_ENOMEM));

@@ -90,6 +90,9 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct bruit_bytes size = br_reply_text(br_reply_field(stats, "network"), "packet_size");
     struct bruit_bytes size_max = br_reply_text(br_reply_field(stats, "network"), "packet_size_max");
+    struct bruit_bytes open_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
+    if (open_addr.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(open_addr));
     if (size.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_MTU, "%.*s bytes arrive, %.*s do not", BR_PRINT_BYTES(size),
                          BR_PRINT_BYTES(size_max));

@@ -37,6 +37,7 @@ enum br_fault {
     BR_FAULT_STRANGERS,
     BR_FAULT_LEAVING,
     BR_FAULT_FAILED,
+    BR_FAULT_OPEN_HTTP,
     BR_FAULT_COUNT
 };
 

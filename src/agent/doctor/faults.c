@@ -93,6 +93,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"views", "sees another number of members alive than most",
          "News does not reach all members: parts of the cluster are cut off, or a member often fails and returns.",
          "Ask that agent too: `bruit doctor -rpc-addr=ADDRESS`."},
+    [BR_FAULT_OPEN_HTTP] =
+        {"open-http", "the HTTP API needs no token at this address",
+         "Every host that reaches it may read and change services and keys, send events, and stop this agent.",
+         "Set http_token_file, or listen on loopback only. If a firewall keeps strangers out, nothing is to do."},
     [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",
          "The sender and this agent have different keys or labels. The sender may belong to another cluster.",

@@ -30,6 +30,9 @@ struct br_reload_attempt {
     const char *token_file; /* or NULL */
     struct br_options fresh;
     struct br_blob tokens;
+    bool has_https;
+    struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
+    char tls_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
     char why[BR_WHY_MAX]; /* the first failure, or empty */
 };
@@ -56,6 +59,8 @@ static void read_fresh_options(void *context)
             BR_FLAGS_OK ||
         br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
         return;
+    if (attempt->has_https && attempt->fresh.https_addr != NULL && attempt->fresh.https_addr[0] != 0)
+        (void)br_tls_load(&attempt->tls, &attempt->fresh, attempt->tls_why);
     if (attempt->token_file != NULL && br_read_http_tokens(attempt->token_file, &attempt->tokens, why) != 0)
         (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", why);
     else
@@ -78,6 +83,16 @@ static int validate_fresh_options(struct br_agent *agent, const struct br_option
     return error == 0 ? 0 : br_why(why, error, "Failed to reload services: %s", why);
 }
 
+static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_attempt *attempt)
+{
+    if (attempt->tls != NULL && br_tls_check_dates(attempt->tls, attempt->tls_why) == 0) {
+        br_http_set_tls(br_agent_http(agent), attempt->tls);
+        attempt->tls = NULL;
+    } else if (attempt->tls_why[0] != 0) {
+        br_reload_fail(agent, "Keeping the old HTTPS certificate and authorities: %s", attempt->tls_why);
+    }
+}
+
 /* As in Serf, a wrong log level or too long tags do not keep the other settings from changing. */
 static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
@@ -93,6 +108,7 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
     agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
     if (attempt->token_file != NULL)
         br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
+    apply_fresh_certificate(agent, attempt);
     BR_CALL_FEATURES(agent, reload, agent, fresh);
     memcpy(attempt->why, agent->why, BR_WHY_MAX);
 }
@@ -135,6 +151,7 @@ static void on_options_read(void *context)
     reload->attempt = NULL;
     br_options_release(&attempt->fresh);
     br_blob_release(&attempt->tokens);
+    br_tls_release(attempt->tls);
     br_blob_release(&attempt->warnings);
     free(attempt);
     if (reload->must_repeat && agent->state < BR_AGENT_LEAVING)
@@ -159,6 +176,7 @@ void br_reload_start(struct br_agent *agent)
     }
     attempt->agent = agent;
     attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
+    attempt->has_https = agent->options.https_addr != NULL && agent->options.https_addr[0] != 0;
     attempt->job = (struct br_job){.disk = &agent->disk,
                                    .name = "the configuration",
                                    .work = read_fresh_options,

@@ -4,6 +4,7 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/http/feature.h"
 #include <dirent.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -127,6 +128,16 @@ static void write_network_stats(struct br_blob *out, const struct br_agent *agen
     br_rpc_write_decimal(out, "packet_size_max", (uint64_t)agent->options.packet_size);
 }
 
+/* Writes the map "http", while other hosts need no token. */
+static void write_http_stats(struct br_blob *out, const struct br_agent *agent)
+{
+    char addr[BRUIT_ADDR_TEXT_MAX];
+    if (!br_agent_is_http_open(agent, addr))
+        return;
+    br_pack_map(out, "http", 1);
+    br_pack_string(out, "open_addr", addr);
+}
+
 /* `stats`: answers with all maps. */
 static const char *execute_stats(struct br_request *request)
 {
@@ -139,6 +150,7 @@ static const char *execute_stats(struct br_request *request)
     br_pack_string(out, "name", agent->options.name);
     write_drop_stats(out, &stats);
     write_handler_stats(out, &agent->options.scripts);
+    write_http_stats(out, agent);
     br_join_write_stats(agent, out);
     write_network_stats(out, agent, &stats);
     write_rpc_stats(out, agent->rpc);

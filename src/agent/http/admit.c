@@ -65,16 +65,23 @@ static unsigned find_route(struct br_http_connection *connection, unsigned metho
 static struct br_http_attempt describe_attempt(const struct br_http_connection *connection)
 {
     const struct br_http_request *request = &connection->request;
-    return (struct br_http_attempt){.peer = connection->peer,
-                                    .method = request->route != NULL ? request->method : 0,
-                                    .is_public = request->route != NULL && request->route->is_public,
-                                    .host = br_http_header(request, "Host"),
-                                    .origin = br_http_header(request, "Origin"),
-                                    .fetch_site = br_http_header(request, "Sec-Fetch-Site"),
-                                    .content_type = br_http_header(request, "Content-Type"),
-                                    .token_header = br_http_header(request, "X-Consul-Token"),
-                                    .token_param = br_http_param(request, "token"),
-                                    .authorization = br_http_header(request, "Authorization")};
+    return (struct br_http_attempt){
+        .peer = connection->peer,
+        .is_tls = connection->tls != NULL,
+        .is_certified = connection->tls != NULL && br_tls_verifies_clients(connection->tls),
+        .method = request->route != NULL ? request->method : 0,
+        .is_public = request->route != NULL && request->route->is_public,
+        .takes_any_type = request->route != NULL && request->route->takes_any_type,
+        .host = br_http_header(request, "Host"),
+        .origin = br_http_header(request, "Origin"),
+        .fetch_site = br_http_header(request, "Sec-Fetch-Site"),
+        .fetch_mode = br_http_header(request, "Sec-Fetch-Mode"),
+        .user_agent = br_http_header(request, "User-Agent"),
+        .language = br_http_header(request, "Accept-Language"),
+        .content_type = br_http_header(request, "Content-Type"),
+        .token_header = br_http_header(request, "X-Consul-Token"),
+        .token_param = br_http_param(request, "token"),
+        .authorization = br_http_header(request, "Authorization")};
 }
 
 /* Answers OPTIONS, or a method that the path does not have. */
@@ -90,22 +97,30 @@ static void answer_with_methods(struct br_http_request *request, const char *met
         br_http_fail(request, 405, "method %.20s not allowed", method);
 }
 
-void br_http_refuse_directly(int fd, unsigned status, const char *text)
+static void send_refusal(int fd, void *session, unsigned status, const char *text)
 {
     char answer[512];
     int size = snprintf(answer, sizeof answer,
                         "HTTP/1.1 %u Refused\r\nConnection: close\r\nContent-Type: " BR_HTTP_TEXT
                         "\r\nContent-Length: %zu\r\n\r\n%.300s",
                         status, strnlen(text, 300), text);
-    (void)send(fd, answer, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT); /* the client may have gone */
+    if (session != NULL)
+        br_tls_send(session, br_bytes(answer, (size_t)size));
+    else
+        (void)send(fd, answer, (size_t)size, MSG_NOSIGNAL | MSG_DONTWAIT); /* the client may have gone */
     (void)shutdown(fd, SHUT_WR);
+}
+
+void br_http_refuse_directly(const struct br_http_connection *connection, unsigned status, const char *text)
+{
+    send_refusal(connection->fd, connection->session, status, text);
 }
 
 void br_http_refuse_surplus(const struct br_http *http, int fd)
 {
     char text[200];
     (void)snprintf(text, sizeof text, SURPLUS_TEXT, http->connections_max);
-    br_http_refuse_directly(fd, 429, text);
+    send_refusal(fd, NULL, 429, text);
 }
 
 /* If parameters fill its memory, libmicrohttpd 0.9.75 neither answers nor closes. So this answers before it. */
@@ -119,7 +134,7 @@ bool br_http_admit_target(const struct br_http_connection *connection, const cha
         return true;
     (void)snprintf(text, sizeof text, "A URL may have %d bytes and %d parameters", BR_HTTP_HEAD_MAX,
                    PARAMS_MAX);
-    br_http_refuse_directly(connection->fd, 414, text);
+    br_http_refuse_directly(connection, 414, text);
     connection->http->stats.refused++;
     return false;
 }
@@ -170,6 +185,9 @@ static bool admit_head(struct br_http_connection *connection, const char *versio
         br_mhd.get_connection_info(connection->handle, BR_MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
     if (connection->http->closing_handles > 0)
         br_http_fail(request, BR_HTTP_SHUTDOWN.status, "%s", BR_HTTP_SHUTDOWN.reason);
+    else if (connection->tls != NULL &&
+             !br_tls_has_same_clients(connection->tls, connection->http->options.tls))
+        br_http_fail(request, 503, "The authorities for client certificates have changed: connect again");
     else if (connection->is_surplus)
         br_http_fail(request, 429, SURPLUS_TEXT, connection->http->connections_max);
     else if (size != NULL && *size > BR_HTTP_HEAD_MAX)
@@ -233,6 +251,13 @@ bool br_http_admit_body(struct br_http_connection *connection, uint64_t size)
     br_http_fail(&connection->request, 413, "Request body too large: the limit is %zu bytes",
                  BR_HTTP_BODY_MAX);
     return false;
+}
+
+bool br_http_is_trusted(const struct br_http_request *request)
+{
+    const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    struct br_http_attempt attempt = describe_attempt(connection);
+    return br_http_guard_trusts(&connection->http->guard, &attempt);
 }
 
 void br_http_limit_answer(struct br_http_request *request)

@@ -29,6 +29,9 @@
 /* How long a request without a timeout, such as a query, stays open for a client that may have gone. */
 #define DEPARTED_PATIENCE_MS 5000
 
+/* The time for a TLS handshake and the first line of a request. Go's clients allow as much for the handshake. */
+#define GREETING_MS 10000
+
 #define STREAMS_MAX 256
 #define KEEP_ALIVE_MS 15000 /* between comments in a stream, so that proxies keep it (HTML, section 9.2.7) */
 #define LINGER_MS 100       /* the time for the library to read the last bytes of a client */
@@ -95,7 +98,7 @@ static void on_arrival_timeout(uv_timer_t *timer)
 {
     struct br_http_connection *connection = timer->data;
     if (connection->state == BR_HTTP_RECEIVING || connection->state == BR_HTTP_REFUSING)
-        br_http_refuse_directly(connection->fd, 408,
+        br_http_refuse_directly(connection, 408,
                                 "The body did not end in time: check its length or its last chunk");
     abort_connection(connection);
 }
@@ -188,11 +191,32 @@ static void enlist_connection(struct br_http *http, struct br_http_connection *c
     } else if (++http->surplus_count > BR_HTTP_SURPLUS_MAX) {
         struct br_http_connection *oldest =
             BR_LIST_OF(br_list_pop_front(&http->surplus), struct br_http_connection, link);
-        if (oldest->state != BR_HTTP_ANSWERING)
+        if (oldest->state != BR_HTTP_ANSWERING && oldest->tls == NULL)
             br_http_refuse_surplus(http, oldest->fd);
         abort_connection(oldest);
         http->surplus_count--;
     }
+}
+
+/* Gives an HTTPS connection the newest credentials. Without them its handshake fails. */
+static void begin_greeting(struct br_http_connection *connection)
+{
+    void *const *session =
+        br_mhd.get_connection_info(connection->handle, BR_MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    if (session == NULL || *session == NULL)
+        return;
+    connection->session = *session;
+    connection->tls = br_tls_attach(connection->http->options.tls, *session);
+    connection->is_greeting = true;
+    connection->http->greeting_count++;
+    (void)uv_timer_start(&connection->timer, on_arrival_timeout, connection->tls != NULL ? GREETING_MS : 0,
+                         0);
+}
+
+static void end_greeting(struct br_http_connection *connection)
+{
+    connection->http->greeting_count -= connection->is_greeting;
+    connection->is_greeting = false;
 }
 
 static struct br_http_connection *open_connection(struct br_http *http, struct MHD_Connection *handle)
@@ -213,6 +237,7 @@ static struct br_http_connection *open_connection(struct br_http *http, struct M
     connection->timer.data = connection->departure_poll.data = connection;
     (void)uv_poll_start(&connection->departure_poll, UV_DISCONNECT, on_departure);
     reset_request(connection);
+    begin_greeting(connection);
     enlist_connection(http, connection);
     return connection;
 }
@@ -221,8 +246,10 @@ static void on_connection_handle_closed(uv_handle_t *handle)
 {
     struct br_http_connection *connection = handle->data;
     handle->data = NULL;
-    if (connection->timer.data == NULL && connection->departure_poll.data == NULL)
-        free(connection);
+    if (connection->timer.data != NULL || connection->departure_poll.data != NULL)
+        return;
+    br_tls_release(connection->tls); /* the library has freed the session by now */
+    free(connection);
 }
 
 /* The library calls this after it has taken a socket, and before it closes it. */
@@ -234,6 +261,7 @@ void br_http_on_connection(void *server, struct MHD_Connection *handle, void **c
     if (event == BR_MHD_CONNECTION_NOTIFY_STARTED) {
         *context = open_connection(http, handle);
     } else if (connection != NULL) {
+        end_greeting(connection);
         reset_request(connection);
         http->stats.connections -= !connection->is_surplus;
         http->surplus_count -= connection->is_surplus && !br_list_is_empty(&connection->link);
@@ -253,6 +281,13 @@ void br_http_cancel(struct br_http_connection *connection, struct br_http_refusa
     call_on_close(&connection->request);
 }
 
+void br_http_expel(struct br_http_connection *connection)
+{
+    bool is_write = connection->request.method != BR_HTTP_GET && connection->request.method != BR_HTTP_HEAD;
+    if (connection->state != BR_HTTP_ANSWERING && !(connection->state == BR_HTTP_WAITING && is_write))
+        abort_connection(connection);
+}
+
 /* ------------------------------------------------------------------ requests */
 
 void *br_http_on_target(void *server, const char *target, struct MHD_Connection *handle)
@@ -260,6 +295,11 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
     struct br_http_connection *connection =
         *(void *const *)br_mhd.get_connection_info(handle, BR_MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     ((struct br_http *)server)->stats.requests++;
+    if (connection != NULL && connection->is_greeting) {
+        end_greeting(connection);
+        (void)uv_timer_start(&connection->timer, on_arrival_timeout, BR_HTTP_IDLE_SECONDS * UINT64_C(1000),
+                             0);
+    }
     if (connection != NULL && target != NULL && !br_http_admit_target(connection, target)) {
         abort_connection(connection);
     } else if (connection != NULL && target != NULL) {
@@ -289,7 +329,7 @@ static int receive_body(struct br_http_connection *connection, struct bruit_byte
     if (connection->state == BR_HTTP_REFUSING && !connection->is_answered &&
         connection->body.size + connection->discarded + piece.size > BR_HTTP_BODY_MAX &&
         br_http_header(&connection->request, "Content-Length") == NULL) {
-        br_http_refuse_directly(connection->fd, connection->request.status,
+        br_http_refuse_directly(connection, connection->request.status,
                                 br_blob_string(&connection->request.json.out));
         connection->is_answered = true;
     }

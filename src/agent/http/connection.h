@@ -22,15 +22,21 @@
 
 #define BR_HTTP_SHUTDOWN ((struct br_http_refusal){503, "The agent is shutting down"})
 
+/* A daemon of the library speaks either plain HTTP or TLS. */
+struct br_http_daemon {
+    struct MHD_Daemon *handle; /* NULL without an address of its kind */
+    uv_poll_t poll;
+};
+
 struct br_http {
     struct br_http_options options;
     struct br_http_guard guard;
     struct br_http_stats stats;
-    struct MHD_Daemon *daemon;
-    struct br_uv_listener listeners[BR_LISTEN_ADDRS_MAX];
+    struct br_http_daemon plain, secure;
     size_t listener_count;
     size_t library_count; /* connections that the library holds, also those that it is about to close */
-    uv_poll_t library_poll;
+    size_t greeting_count; /* HTTPS connections before their first request */
+    unsigned quiet_turns;  /* of the library, since a socket or a feature last woke it */
     uv_timer_t library_timer;
     uv_idle_t library_turn;   /* active while the library has work left */
     bruit_time turn_spent;    /* in handlers, during this turn of the library */
@@ -40,6 +46,7 @@ struct br_http {
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count;
     size_t held;
+    struct br_uv_listener listeners[]; /* those of options.binds, then those of options.tls_binds */
 };
 
 /* connection.c has the table of transitions. */
@@ -60,6 +67,9 @@ struct br_http_connection {
     struct MHD_Connection *handle;
     int fd;
     struct bruit_addr peer;
+    struct br_tls *tls; /* these two are NULL for plain HTTP */
+    void *session;
+    bool is_greeting;  /* counted in `greeting_count` */
     bool is_surplus;   /* open only to be told the limit */
     bool is_parked;    /* suspended in the library */
     bool has_departed; /* the client sends no more */
@@ -98,6 +108,9 @@ void br_http_on_completed(void *server, struct MHD_Connection *handle, void **co
 /* connection.c: takes the request away from its feature. A request that waits gets the refusal. */
 void br_http_cancel(struct br_http_connection *connection, struct br_http_refusal refusal);
 
+/* connection.c: ends a connection whose client may no longer be admitted. A write that has begun gets its answer. */
+void br_http_expel(struct br_http_connection *connection);
+
 /* admit.c: checks the size of a target. If it returns false, the answer is sent, and the connection must end. */
 bool br_http_admit_target(const struct br_http_connection *connection, const char *target);
 
@@ -105,7 +118,9 @@ bool br_http_admit_target(const struct br_http_connection *connection, const cha
 bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version);
 
 /* admit.c: answers past the library, where that would wait or stay silent. Nothing may be sent afterwards. */
-void br_http_refuse_directly(int fd, unsigned status, const char *text);
+void br_http_refuse_directly(const struct br_http_connection *connection, unsigned status, const char *text);
+
+/* admit.c: the same with the limit of connections, for a socket of plain HTTP. */
 void br_http_refuse_surplus(const struct br_http *http, int fd);
 
 /* admit.c: checks the limits for `size` more bytes of body. If it returns false, the answer is written. */

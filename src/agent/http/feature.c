@@ -1,4 +1,4 @@
-/* -http-addr: serves the routes of all features, and reads -http-token-file. */
+/* -http-addr and -https-addr: serves the routes of all features, and reads -http-token-file. */
 #include "agent/http/feature.h"
 
 #include "agent/config/json.h"
@@ -7,6 +7,7 @@
 #include "codec/addr.h"
 
 #define HTTP_PORT 8500
+#define HTTPS_PORT 8501
 
 struct http {
     struct br_http *server; /* or NULL */
@@ -22,6 +23,25 @@ int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WH
     return error == 0 ? 0 : br_why(why, error, "-http-token-file %s: %s", path, why);
 }
 
+static bool is_given(const char *addr)
+{
+    return addr != NULL && addr[0] != 0;
+}
+
+/* An expired certificate must not keep the agent out of its cluster, so at the start it is only a warning. */
+static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
+{
+    const struct br_options *given = &agent->options;
+    char why[BR_WHY_MAX];
+    int error =
+        br_options_listen_addrs(given, given->https_addr, HTTPS_PORT, &options->tls_binds, agent->why);
+    if (error == 0)
+        error = br_tls_load(&options->tls, given, agent->why);
+    if (error == 0 && br_tls_check_dates(options->tls, why) != 0)
+        BR_LOG(agent, WARN, "HTTPS clients will refuse this agent: %s", why);
+    return error;
+}
+
 static int open_http(struct br_agent *agent)
 {
     struct http *http = br_feature_state(agent, &br_feature_http);
@@ -29,9 +49,10 @@ static int open_http(struct br_agent *agent)
     struct br_blob tokens = BR_BLOB_EMPTY;
     struct br_http_options options = {.hosts = given->http_allow_hosts.items,
                                       .host_count = given->http_allow_hosts.count,
+                                      .is_open = given->http_open,
                                       .agent = agent,
                                       .after_write = br_agent_kick};
-    if (given->http_addr == NULL || given->http_addr[0] == 0)
+    if (!is_given(given->http_addr) && !is_given(given->https_addr))
         return 0;
     for (size_t i = 0; i < agent->feature_count; i++) {
         if (agent->features[i]->routes == NULL)
@@ -40,9 +61,13 @@ static int open_http(struct br_agent *agent)
         options.groups[options.group_count++] =
             (struct br_http_group){agent->features[i]->routes, agent->feature_states[i]};
     }
-    int error = br_options_listen_addrs(given, given->http_addr, HTTP_PORT, &options.binds, agent->why);
+    int error = 0;
+    if (is_given(given->http_addr))
+        error = br_options_listen_addrs(given, given->http_addr, HTTP_PORT, &options.binds, agent->why);
     if (error == 0 && given->http_token_file != NULL)
         error = br_read_http_tokens(given->http_token_file, &tokens, agent->why);
+    if (error == 0 && is_given(given->https_addr))
+        error = prepare_tls(agent, &options);
     if (error == 0)
         error = br_http_new(&http->server, &agent->loop, &options, agent->why);
     if (error == 0 && given->http_token_file != NULL)
@@ -67,17 +92,42 @@ bool br_gate_http(struct br_http_request *request)
     return false;
 }
 
+/* Finds an address that other hosts reach, and where they need no certificate. */
+static bool find_exposed_addr(const struct br_http *server, struct bruit_addr *addr)
+{
+    bool is_tls;
+    for (size_t i = 0; server != NULL && br_http_bound(server, i, addr, &is_tls); i++)
+        if (!br_http_is_loopback(addr) && !(is_tls && br_http_verifies_clients(server)))
+            return true;
+    return false;
+}
+
+bool br_agent_is_http_open(const struct br_agent *agent, char addr_text[BRUIT_ADDR_TEXT_MAX])
+{
+    struct bruit_addr addr;
+    if (!agent->options.http_open || agent->options.http_token_file != NULL ||
+        !find_exposed_addr(br_agent_http(agent), &addr))
+        return false;
+    br_addr_format(&addr, addr_text);
+    return true;
+}
+
 static void announce_http(struct br_agent *agent)
 {
     char text[BRUIT_ADDR_TEXT_MAX];
     struct bruit_addr addr;
-    bool is_local = true;
-    for (size_t i = 0; br_agent_http(agent) != NULL && br_http_bound(br_agent_http(agent), i, &addr); i++) {
+    const struct br_http *server = br_agent_http(agent);
+    bool is_tls;
+    for (size_t i = 0; server != NULL && br_http_bound(server, i, &addr, &is_tls); i++) {
         br_addr_format(&addr, text);
-        br_log_detail(&agent->log, "                  HTTP addr: '%s'", text);
-        is_local &= br_http_is_loopback(&addr);
+        br_log_detail(&agent->log, "%22s addr: '%s'", is_tls ? "HTTPS" : "HTTP", text);
     }
-    if (agent->options.http_token_file == NULL && !is_local)
+    if (br_agent_is_http_open(agent, text))
+        BR_LOG(agent, WARN,
+               "Every host that reaches %s may read and change services and keys, without a token: "
+               "set http_token_file, or keep strangers out with a firewall",
+               text);
+    else if (agent->options.http_token_file == NULL && find_exposed_addr(server, &addr))
         BR_LOG(agent, WARN, "HTTP serves only clients on loopback until you set -http-token-file");
 }
 

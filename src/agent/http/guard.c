@@ -116,11 +116,15 @@ static unsigned rights_of_authorization(const struct br_blob *tokens, const char
     return colon == NULL ? 0 : rights_of_token(tokens, colon + 1);
 }
 
+static unsigned rights_of_attempt(const struct br_blob *tokens, const struct br_http_attempt *attempt)
+{
+    return rights_of_token(tokens, attempt->token_header) | rights_of_token(tokens, attempt->token_param) |
+           rights_of_authorization(tokens, attempt->authorization);
+}
+
 static const char *check_token(const struct br_blob *tokens, const struct br_http_attempt *attempt)
 {
-    unsigned rights = rights_of_token(tokens, attempt->token_header) |
-                      rights_of_token(tokens, attempt->token_param) |
-                      rights_of_authorization(tokens, attempt->authorization);
+    unsigned rights = rights_of_attempt(tokens, attempt);
     if (rights == 0)
         return "Permission denied: send a token of -http-token-file, as X-Consul-Token or as a bearer token";
     if ((attempt->method & WRITES) != 0 && (rights & MAY_WRITE) == 0)
@@ -160,6 +164,30 @@ static bool is_from_foreign_page(const struct br_http_attempt *attempt)
     return separator == NULL || attempt->host == NULL || strcasecmp(separator + 3, attempt->host) != 0;
 }
 
+/*
+ * Under a plain name a browser sends no Sec-Fetch-Site, and to its page's own origin no Origin with a GET. But a page
+ * cannot remove Accept-Language, nor add Sec-Fetch-Mode, which Node.js sends beside it.
+ */
+static bool is_from_browser(const struct br_http_attempt *attempt)
+{
+    const char *agent = attempt->user_agent != NULL ? attempt->user_agent : "";
+    return attempt->origin != NULL || attempt->fetch_site != NULL ||
+           (attempt->language != NULL && attempt->fetch_mode == NULL) ||
+           (strncmp(agent, "Mozilla/", 8) == 0 && strstr(agent, "PowerShell/") == NULL);
+}
+
+/* Over TLS a browser takes only a name of our certificate, which no foreign site has. */
+static const char *check_host(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
+{
+    if (attempt->is_tls || is_trusted_host(guard, attempt->host) ||
+        (guard->is_open && !is_from_browser(attempt)))
+        return NULL;
+    return guard->is_open
+               ? "Permission denied: a browser must use an IP address of this agent, localhost, or a name of -http-allow-host"
+               : "Permission denied: unknown name in the Host header: use localhost or an IP address, or start "
+                 "the agent with -http-allow-host or -http-token-file";
+}
+
 /* A page may POST the types of forms anywhere. For other types and methods, the browser asks the server first. */
 static bool could_be_form(const struct br_http_attempt *attempt)
 {
@@ -188,16 +216,20 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
         reason = "Permission denied: the request comes from a page of another origin";
     else if (guard->tokens.size > 0)
         reason = attempt->is_public ? NULL : check_token(&guard->tokens, attempt);
-    else if (!br_http_is_loopback(&attempt->peer))
+    else if (!br_http_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)
         reason = "Permission denied: without -http-token-file, this agent serves only clients on loopback";
-    else if (!is_trusted_host(guard, attempt->host))
-        reason =
-            "Permission denied: unknown name in the Host header: use localhost or an IP address, or start "
-            "the agent with -http-allow-host or -http-token-file";
-    if (reason == NULL && could_be_form(attempt))
+    else
+        reason = check_host(guard, attempt);
+    if (reason == NULL && could_be_form(attempt) && (!attempt->takes_any_type || is_from_browser(attempt)))
         return (struct br_http_refusal){
             415, "POST needs the Content-Type application/json or application/octet-stream"};
     return (struct br_http_refusal){reason == NULL ? 0 : 403, reason};
+}
+
+bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
+{
+    return guard->tokens.size > 0 ? (rights_of_attempt(&guard->tokens, attempt) & MAY_WRITE) != 0
+                                  : br_http_is_loopback(&attempt->peer);
 }
 
 /* Finds the budget of an address. A new address replaces the one that has used least. */

@@ -1,5 +1,4 @@
-/* Decides who may make a request, and how often. It does no I/O. docs/internals/wire/consul-http.md explains the
- * rules. */
+/* Decides who may make a request, and how often. It does no I/O. docs/reference/http.md explains the rules. */
 #ifndef BR_AGENT_HTTP_GUARD_H
 #define BR_AGENT_HTTP_GUARD_H
 
@@ -17,6 +16,7 @@ struct br_http_guard {
     struct br_blob tokens;    /* from br_http_tokens_parse() */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
+    bool is_open; /* -http-open: without tokens it admits other hosts too */
     struct br_http_peer {
         struct bruit_addr addr;
         struct br_token_bucket budget;
@@ -27,8 +27,9 @@ struct br_http_guard {
 struct br_http_attempt {
     struct bruit_addr peer;
     unsigned method; /* enum br_http_method, or 0 for one that no handler will get */
-    bool is_public;
-    const char *host, *origin, *fetch_site, *content_type;
+    bool is_public, takes_any_type; /* of the route */
+    bool is_tls, is_certified;      /* the second: the handshake has verified a certificate of the client */
+    const char *host, *origin, *fetch_site, *fetch_mode, *user_agent, *language, *content_type;
     const char *token_header, *token_param, *authorization;
 };
 
@@ -46,6 +47,9 @@ int br_http_tokens_parse(struct br_blob *tokens, struct bruit_bytes text, char w
 /* Checks the rights of the client. */
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
                                            const struct br_http_attempt *attempt);
+
+/* br_http_is_trusted() for an admitted request. */
+bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt);
 
 /* Counts the request against the rate of its address. Returns false if that is used up. */
 bool br_http_guard_charge(struct br_http_guard *guard, const struct br_http_attempt *attempt, bruit_time now);

@@ -38,10 +38,11 @@ int br_mhd_load(char why[BR_WHY_MAX])
         why, BRUIT_ENOSYS,
         "this static build of bruit has no HTTP server: use the Debian package or build from source");
 #endif
-    if (!br_library_resolve(dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL), functions, &br_mhd))
+    br_mhd.library = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL);
+    if (!br_library_resolve(br_mhd.library, functions, &br_mhd))
         return br_why(
             why, BRUIT_ENOSYS,
-            "-http-addr needs libmicrohttpd (%s): install it (on Debian and Ubuntu: apt-get install "
+            "the HTTP server needs libmicrohttpd (%s): install it (on Debian and Ubuntu: apt-get install "
             "libmicrohttpd12)",
             dlerror());
     return 0;

@@ -13,6 +13,7 @@
 #define BR_MHD_CONSTANTS(X)                    \
     X(NO, 0)                                   \
     X(YES, 1)                                  \
+    X(USE_TLS, 2)                              \
     X(USE_NO_LISTEN_SOCKET, 256)               \
     X(USE_EPOLL, 512)                          \
     X(ALLOW_SUSPEND_RESUME, 8192 | 1024)       \
@@ -22,8 +23,11 @@
     X(OPTION_CONNECTION_TIMEOUT, 3)            \
     X(OPTION_NOTIFY_COMPLETED, 4)              \
     X(OPTION_URI_LOG_CALLBACK, 7)              \
+    X(OPTION_HTTPS_PRIORITIES, 11)             \
+    X(OPTION_HTTPS_CERT_CALLBACK, 22)          \
     X(OPTION_NOTIFY_CONNECTION, 27)            \
     X(CONNECTION_NOTIFY_STARTED, 0)            \
+    X(CONNECTION_INFO_GNUTLS_SESSION, 3)       \
     X(CONNECTION_INFO_CONNECTION_FD, 6)        \
     X(CONNECTION_INFO_SOCKET_CONTEXT, 7)       \
     X(CONNECTION_INFO_REQUEST_HEADER_SIZE, 10) \
@@ -50,6 +54,7 @@ typedef ssize_t br_mhd_reader_fn(void *context, uint64_t position, char *buffer,
 
 /* The functions for information return the address of a value whose type depends on the question. */
 struct br_mhd {
+    void *library; /* from dlopen() */
     struct MHD_Daemon *(*start_daemon)(unsigned, uint16_t, void *, void *, br_mhd_request_fn *, void *, ...);
     void (*stop_daemon)(struct MHD_Daemon *);
     const void *(*get_daemon_info)(struct MHD_Daemon *, int, ...);

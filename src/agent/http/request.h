@@ -42,6 +42,7 @@ struct br_http_route {
     uint8_t methods;
     bool is_public;  /* needs no token, and other sites may link to it: only for files without cluster data */
     uint8_t variant; /* for a handler that serves several routes */
+    bool takes_any_type; /* a program may POST without a Content-Type, as Consul's client does */
 };
 
 struct br_http_request {
@@ -77,6 +78,12 @@ void br_http_describe(const struct br_http_request *request, const char *ignored
 
 /* A header of the request, or NULL. */
 const char *br_http_header(const struct br_http_request *request, const char *name);
+
+/* Whether the client may register scripts and see keys: it has a write token, or is on loopback where none exist. */
+bool br_http_is_trusted(const struct br_http_request *request);
+
+#define BR_HTTP_UNTRUSTED \
+    "Permission denied: %s needs a write token of -http-token-file, or without that file a client on loopback"
 
 /* ------------------------------------------------------------------ answering */
 

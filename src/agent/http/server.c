@@ -5,6 +5,7 @@
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -12,26 +13,50 @@
 /* Room in the library for connections beyond the limit, until they are closed. */
 #define CONNECTIONS_SPARE (8u * BR_HTTP_SURPLUS_MAX)
 
-static void on_library_timer(uv_timer_t *timer)
+/*
+ * While a TLS handshake waits for its peer, the library asks for turn after turn. After this many that nothing has
+ * caused, it gets one a millisecond. New input still wakes it at once.
+ */
+#define QUIET_TURNS_MAX 16
+
+/* A handshake with an RSA key of 4,096 bits takes 10 ms. Further connections wait in the kernel for the next turn. */
+#define TLS_ACCEPTS_MAX 8
+
+static void on_library_turn(uv_idle_t *turn);
+static void on_library_timer(uv_timer_t *timer);
+
+/* Runs a daemon, and returns the milliseconds until it needs to run again. */
+static unsigned long long run_daemon(struct br_http *http, struct br_http_daemon *daemon)
 {
-    br_http_schedule(timer->data);
+    unsigned long long delay_ms;
+    if (daemon->handle == NULL || http->closing_handles > 0)
+        return ULLONG_MAX;
+    (void)br_mhd.run(daemon->handle); /* fails only for a daemon with threads */
+    return br_mhd.get_timeout(daemon->handle, &delay_ms) == BR_MHD_YES ? delay_ms : ULLONG_MAX;
 }
 
 static void run_library(struct br_http *http)
 {
-    unsigned long long delay_ms;
     BR_ASSERT(http->closing_handles == 0);
     http->turn_spent = 0;
     (void)uv_idle_stop(&http->library_turn);
-    (void)br_mhd.run(http->daemon); /* fails only for a daemon with threads */
+    unsigned long long plain_ms = run_daemon(http, &http->plain), secure_ms = run_daemon(http, &http->secure);
     if (http->closing_handles > 0)
         return;
-    if (br_mhd.get_timeout(http->daemon, &delay_ms) != BR_MHD_YES)
+    if (secure_ms == 0 && http->greeting_count > 0 && ++http->quiet_turns > QUIET_TURNS_MAX)
+        secure_ms = 1;
+    unsigned long long delay_ms = plain_ms < secure_ms ? plain_ms : secure_ms;
+    if (delay_ms == ULLONG_MAX)
         (void)uv_timer_stop(&http->library_timer);
     else if (delay_ms == 0)
-        br_http_schedule(http);
+        (void)uv_idle_start(&http->library_turn, on_library_turn);
     else
         (void)uv_timer_start(&http->library_timer, on_library_timer, delay_ms, 0);
+}
+
+static void on_library_timer(uv_timer_t *timer)
+{
+    run_library(timer->data);
 }
 
 static void on_library_turn(uv_idle_t *turn)
@@ -41,29 +66,42 @@ static void on_library_turn(uv_idle_t *turn)
 
 static void on_library_readable(uv_poll_t *poll, int status, int events)
 {
+    struct br_http *http = poll->data;
     (void)status;
     (void)events;
-    run_library(poll->data);
+    http->quiet_turns = 0;
+    run_library(http);
 }
 
 void br_http_schedule(struct br_http *http)
 {
+    http->quiet_turns = 0;
     if (http->closing_handles == 0)
         (void)uv_idle_start(&http->library_turn, on_library_turn);
 }
 
-static void on_accepted(void *server, int fd)
+static void add_connection(struct br_http *http, struct br_http_daemon *daemon, int fd)
 {
-    struct br_http *http = server;
     union br_sockaddr unused = {.any.sa_family = AF_INET}; /* the connection asks the socket for its peer */
     if (fd >= 0 && http->library_count >= http->connections_max + CONNECTIONS_SPARE) {
-        br_http_refuse_surplus(http, fd);
+        if (daemon == &http->plain)
+            br_http_refuse_surplus(http, fd);
         (void)close(fd);
         fd = -1;
     }
-    if (fd < 0 || br_mhd.add_connection(http->daemon, fd, &unused.any, sizeof unused.v4) != BR_MHD_YES)
+    if (fd < 0 || br_mhd.add_connection(daemon->handle, fd, &unused.any, sizeof unused.v4) != BR_MHD_YES)
         http->stats.refused++; /* the library has closed the socket */
     br_http_schedule(http);
+}
+
+static void on_accepted(void *server, int fd)
+{
+    add_connection(server, &((struct br_http *)server)->plain, fd);
+}
+
+static void on_tls_accepted(void *server, int fd)
+{
+    add_connection(server, &((struct br_http *)server)->secure, fd);
 }
 
 /* RPC clients may take half of the descriptors. Gossip, checks and the disk need some of the others. */
@@ -74,42 +112,58 @@ static size_t connection_limit(void)
     return is_few ? (size_t)files.rlim_cur / 3 : BR_HTTP_CONNECTIONS_MAX;
 }
 
-static bool start_library(struct br_http *http)
+/* The library demands a source of certificates. GnuTLS asks it only for a session that br_tls_attach() has missed. */
+static int offer_no_certificate(void)
 {
+    return -1;
+}
+
+static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
+{
+    bool is_tls = daemon == &http->secure;
     /* clang-format off */
-    http->daemon = br_mhd.start_daemon(
-        BR_MHD_USE_EPOLL | BR_MHD_USE_NO_LISTEN_SOCKET | BR_MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
-        br_http_on_request, http,
+    daemon->handle = br_mhd.start_daemon(
+        BR_MHD_USE_EPOLL | BR_MHD_USE_NO_LISTEN_SOCKET | BR_MHD_ALLOW_SUSPEND_RESUME | (is_tls ? BR_MHD_USE_TLS : 0),
+        0, NULL, NULL, br_http_on_request, http,
         BR_MHD_OPTION_NOTIFY_CONNECTION, br_http_on_connection, http,
         BR_MHD_OPTION_URI_LOG_CALLBACK, br_http_on_target, http,
         BR_MHD_OPTION_NOTIFY_COMPLETED, br_http_on_completed, http,
         BR_MHD_OPTION_CONNECTION_LIMIT, (unsigned)http->connections_max + CONNECTIONS_SPARE,
         BR_MHD_OPTION_CONNECTION_MEMORY_LIMIT, BR_HTTP_CONNECTION_MEMORY,
         BR_MHD_OPTION_CONNECTION_TIMEOUT, BR_HTTP_IDLE_SECONDS,
+        is_tls ? BR_MHD_OPTION_HTTPS_PRIORITIES : BR_MHD_OPTION_END, BR_TLS_PRIORITIES,
+        BR_MHD_OPTION_HTTPS_CERT_CALLBACK, offer_no_certificate,
         BR_MHD_OPTION_END);
     /* clang-format on */
     const int *fd =
-        http->daemon == NULL ? NULL : br_mhd.get_daemon_info(http->daemon, BR_MHD_DAEMON_INFO_EPOLL_FD);
-    if (fd == NULL || uv_poll_init(http->library_turn.loop, &http->library_poll, *fd) != 0)
+        daemon->handle == NULL ? NULL : br_mhd.get_daemon_info(daemon->handle, BR_MHD_DAEMON_INFO_EPOLL_FD);
+    if (fd == NULL || uv_poll_init(http->library_turn.loop, &daemon->poll, *fd) != 0)
         return false;
-    http->library_poll.data = http;
-    return uv_poll_start(&http->library_poll, UV_READABLE, on_library_readable) == 0;
+    daemon->poll.data = http;
+    return uv_poll_start(&daemon->poll, UV_READABLE, on_library_readable) == 0;
 }
 
-static int start_listeners(struct br_http *http, uv_loop_t *loop, char why[BR_WHY_MAX])
+static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, char why[BR_WHY_MAX])
 {
     char text[BRUIT_ADDR_TEXT_MAX];
-    for (; http->listener_count < http->options.binds.count; http->listener_count++) {
-        const struct bruit_addr *bind = &http->options.binds.items[http->listener_count];
-        int fd = br_uv_listen(bind);
+    bool is_tls = daemon == &http->secure;
+    const struct br_listen_addrs *binds = is_tls ? &http->options.tls_binds : &http->options.binds;
+    for (size_t i = 0; i < binds->count; i++, http->listener_count++) {
+        struct br_uv_listener *listener = &http->listeners[http->listener_count];
+        int fd = br_uv_listen(&binds->items[i]);
         int error = fd < 0 ? fd
-                           : br_uv_listener_start(&http->listeners[http->listener_count], loop, fd,
-                                                  on_accepted, http);
-        br_addr_format(bind, text);
+                           : br_uv_listener_start(listener, http->library_turn.loop, fd,
+                                                  is_tls ? on_tls_accepted : on_accepted, http);
+        br_addr_format(&binds->items[i], text);
         if (error != 0)
-            return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http-addr", text,
-                          uv_strerror(error));
+            return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", text,
+                          uv_strerror(error), is_tls ? "s" : "");
+        if (is_tls)
+            listener->accepts_max = TLS_ACCEPTS_MAX;
     }
+    if (binds->count > 0 && !start_daemon(http, daemon))
+        return br_why(why, BRUIT_EIO,
+                      "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
     return 0;
 }
 
@@ -117,15 +171,17 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
                 char why[BR_WHY_MAX])
 {
     BR_ASSERT(options->group_count <= BR_HTTP_GROUPS_MAX);
-    struct br_http *http = calloc(1, sizeof *http);
-    if (http == NULL)
-        return BRUIT_ENOMEM;
-    http->options = *options;
-    int error = br_mhd_load(why);
+    BR_ASSERT((options->tls != NULL) == (options->tls_binds.count > 0));
+    size_t listener_count = options->binds.count + options->tls_binds.count;
+    struct br_http *http = calloc(1, sizeof *http + listener_count * sizeof http->listeners[0]);
+    int error = http == NULL ? BRUIT_ENOMEM : br_mhd_load(why);
     if (error != 0) {
+        br_tls_release(options->tls);
         free(http);
         return error;
     }
+    http->options = *options;
+    http->guard.is_open = options->is_open;
     http->guard.hosts = options->hosts;
     http->guard.host_count = options->host_count;
     http->connections_max = connection_limit();
@@ -135,10 +191,9 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     (void)uv_timer_init(loop, &http->library_timer);
     (void)uv_idle_init(loop, &http->library_turn);
     http->library_timer.data = http->library_turn.data = http;
-    error = start_listeners(http, loop, why);
-    if (error == 0 && !start_library(http))
-        error = br_why(why, BRUIT_EIO,
-                       "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
+    error = start_listeners(http, &http->plain, why);
+    if (error == 0)
+        error = start_listeners(http, &http->secure, why);
     if (error != 0) {
         br_http_close(http);
         return error;
@@ -162,6 +217,33 @@ void br_http_set_tokens(struct br_http *http, struct br_blob *tokens)
     }
 }
 
+void br_http_set_tls(struct br_http *http, struct br_tls *tls)
+{
+    BR_ASSERT(http->options.tls != NULL);
+    br_tls_release(http->options.tls);
+    http->options.tls = tls;
+    BR_LIST_EACH(link, &http->connections)
+    {
+        struct br_http_connection *connection = BR_LIST_OF(link, struct br_http_connection, link);
+        if (connection->tls != NULL && !br_tls_has_same_clients(connection->tls, tls))
+            br_http_expel(connection);
+    }
+}
+
+bool br_http_verifies_clients(const struct br_http *http)
+{
+    return http->options.tls != NULL && br_tls_verifies_clients(http->options.tls);
+}
+
+static void stop_daemon(struct br_http_daemon *daemon)
+{
+    if (daemon->handle == NULL)
+        return;
+    for (int turn = 0; turn < 3; turn++) /* resume, send the headers, send the body */
+        (void)br_mhd.run(daemon->handle);
+    br_mhd.stop_daemon(daemon->handle);
+}
+
 /* Stops the library only here, because br_http_close() may be called from one of its callbacks. */
 static void on_server_handle_closed(uv_handle_t *handle)
 {
@@ -170,11 +252,9 @@ static void on_server_handle_closed(uv_handle_t *handle)
         http->closing_handles--;
         return;
     }
-    if (http->daemon != NULL) {
-        for (int turn = 0; turn < 3; turn++) /* resume, send the headers, send the body */
-            (void)br_mhd.run(http->daemon);
-        br_mhd.stop_daemon(http->daemon);
-    }
+    stop_daemon(&http->plain);
+    stop_daemon(&http->secure);
+    br_tls_release(http->options.tls);
     BR_ASSERT(http->stats.connections == 0);
     BR_ASSERT(http->held == 0);
     br_blob_release(&http->guard.tokens);
@@ -183,8 +263,8 @@ static void on_server_handle_closed(uv_handle_t *handle)
 
 void br_http_close(struct br_http *http)
 {
-    uv_handle_t *handles[] = {(uv_handle_t *)&http->library_poll, (uv_handle_t *)&http->library_timer,
-                              (uv_handle_t *)&http->library_turn};
+    uv_handle_t *handles[] = {(uv_handle_t *)&http->plain.poll, (uv_handle_t *)&http->secure.poll,
+                              (uv_handle_t *)&http->library_timer, (uv_handle_t *)&http->library_turn};
     BR_ASSERT(http->closing_handles == 0);
     for (; http->closing_handles < http->listener_count; http->closing_handles++)
         br_uv_listener_close(&http->listeners[http->closing_handles], on_server_handle_closed);
@@ -200,13 +280,16 @@ void br_http_close(struct br_http *http)
     }
 }
 
-bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out)
+bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out, bool *is_tls)
 {
     union br_sockaddr name = {.any.sa_family = AF_UNSPEC};
     struct bruit_addr bound;
     if (index >= http->listener_count)
         return false;
-    *out = br_addr_unmapped(&http->options.binds.items[index]); /* the socket calls 0.0.0.0 "::" */
+    size_t plain_count = http->options.binds.count;
+    *is_tls = index >= plain_count;
+    *out = br_addr_unmapped(*is_tls ? &http->options.tls_binds.items[index - plain_count]
+                                    : &http->options.binds.items[index]); /* the socket calls 0.0.0.0 "::" */
     if (getsockname(http->listeners[index].fd, &name.any, &(socklen_t){sizeof name}) == 0 &&
         br_sockaddr_read(&bound, &name))
         out->port = bound.port;

@@ -4,6 +4,7 @@
 
 #include "agent/config/listen.h"
 #include "agent/http/guard.h"
+#include "agent/http/tls.h"
 
 #include <uv.h>
 
@@ -19,7 +20,9 @@ struct br_http_group {
 };
 
 struct br_http_options {
-    struct br_listen_addrs binds;
+    struct br_listen_addrs binds, tls_binds;
+    struct br_tls *tls;       /* for `tls_binds`; the server takes this reference, also if it fails */
+    bool is_open;             /* -http-open */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
     struct br_agent *agent;
@@ -43,14 +46,20 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
 /* Takes over the result of br_http_tokens_parse(), and ends the open requests whose token is no longer valid. */
 void br_http_set_tokens(struct br_http *http, struct br_blob *tokens);
 
+/* Takes over credentials for new connections. If they have other authorities, the old HTTPS connections end. */
+void br_http_set_tls(struct br_http *http, struct br_tls *tls);
+
 /* Ends the waits of br_http_postpone(). */
 void br_http_resume_postponed(struct br_http *http);
 
 /* Ends all requests. No function of a feature is called afterwards. The loop frees the server. */
 void br_http_close(struct br_http *http);
 
-/* Gives one address of the server, with its actual port. Returns false beyond the last. */
-bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out);
+/* Gives one address of the server, with its actual port. Those of HTTPS come last. Returns false beyond the last. */
+bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *out, bool *is_tls);
+
+/* Whether an HTTPS client needs a certificate. */
+bool br_http_verifies_clients(const struct br_http *http);
 
 struct br_http_stats br_http_stats_get(const struct br_http *http);
 

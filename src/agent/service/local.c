@@ -452,6 +452,25 @@ int br_local_register_check(struct br_local *local, struct bruit_bytes body, cha
     return br_local_register(local, "check", body, false, why);
 }
 
+bool br_local_defines_script(const char *key, struct bruit_bytes body)
+{
+    struct br_json_file file;
+    char why[BR_WHY_MAX];
+    struct br_schema_reader reader = {
+        .file = &file, .error = br_definitions_parse_body(&file, body, why), .why = why};
+    json_t *set = NULL, *check;
+    const char *id;
+    br_definitions_add(&set, &reader, key, file.root);
+    bool has_script = reader.error == BRUIT_ENOMEM; /* the registration could read more */
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        has_script |= br_schema_has(check, "args");
+    }
+    json_decref(set);
+    br_json_file_release(&file);
+    return has_script;
+}
+
 int br_local_deregister_service(struct br_local *local, const char *id, char why[BR_WHY_MAX])
 {
     struct br_local_service *service = br_local_service(local, id);

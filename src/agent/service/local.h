@@ -26,6 +26,9 @@ int br_local_deregister_service(struct br_local *local, const char *id, char why
 int br_local_register_check(struct br_local *local, struct bruit_bytes body, char why[BR_WHY_MAX]);
 int br_local_deregister_check(struct br_local *local, const char *id, char why[BR_WHY_MAX]);
 
+/* Whether such a body has a check that runs a program. `key` is "service" or "check". */
+bool br_local_defines_script(const char *key, struct bruit_bytes body);
+
 /* Reports the state of a TTL check: directly (`output` may be NULL), or as the JSON of agent/check/update. */
 int br_local_report(struct br_local *local, const char *id, enum bruit_health health, const char *output,
                     char why[BR_WHY_MAX]);

@@ -64,7 +64,7 @@ static void on_waiting(uv_poll_t *poll, int status, int events)
     (void)status; /* A listening socket has no errors of its own. */
     (void)events;
     keep_spare(listener);
-    for (int i = 0; i < ACCEPTS_MAX && listener->fd >= 0; i++) {
+    for (int i = 0; i < listener->accepts_max && listener->fd >= 0; i++) {
         int fd = br_socket_accept(listener->fd);
         int error = fd >= 0 ? 0 : errno;
         if (error == EMFILE || error == ENFILE)
@@ -85,7 +85,8 @@ int br_uv_listener_start(struct br_uv_listener *listener, uv_loop_t *loop, int f
 {
     BR_ASSERT(fd >= 0);
     BR_ASSERT(accepted != NULL);
-    *listener = (struct br_uv_listener){.fd = fd, .spare = -1, .accepted = accepted};
+    *listener =
+        (struct br_uv_listener){.fd = fd, .spare = -1, .accepts_max = ACCEPTS_MAX, .accepted = accepted};
     int status = uv_poll_init(loop, &listener->poll, fd);
     if (status != 0) {
         (void)close(fd);

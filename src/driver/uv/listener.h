@@ -20,6 +20,7 @@ struct br_uv_listener {
     uv_poll_t poll; /* `data` is the owner; NULL when it was never started */
     int fd;         /* -1: closed */
     int spare;      /* a descriptor to close when there are no others; -1: there is none */
+    int accepts_max; /* in one turn of the loop; the owner may lower it after the start */
     br_uv_accepted_fn accepted;
 };
 

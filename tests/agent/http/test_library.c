@@ -1,6 +1,9 @@
 /* The agent declares libmicrohttpd's ABI itself. This compares it with the installed header and library. */
 #include "agent/http/library.h"
 
+#include "agent/http/tls.h"
+
+#include <gnutls/gnutls.h>
 #include <microhttpd.h>
 #include <setjmp.h>
 
@@ -11,6 +14,8 @@ static void test_constants_are_those_of_the_header(void **state)
     (void)state;
 #define COMPARE(name, value) assert_int_equal((long)BR_MHD_##name, (long)MHD_##name);
     BR_MHD_CONSTANTS(COMPARE)
+#define COMPARE_TLS(name, value) assert_int_equal(value, GNUTLS_##name);
+    BR_GNUTLS_CONSTANTS(COMPARE_TLS)
 }
 
 static void test_the_library_has_all_functions(void **state)

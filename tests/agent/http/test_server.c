@@ -71,7 +71,7 @@ static int send_request(const char *line)
 {
     union br_sockaddr name;
     struct bruit_addr addr;
-    assert_true(br_http_bound(http, 0, &addr));
+    assert_true(br_http_bound(http, 0, &addr, &(bool){false}));
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, &name.any, br_sockaddr_write(&name, &addr, AF_INET)), 0);
     assert_true(dprintf(fd, "%s HTTP/1.1\r\nHost: localhost\r\n\r\n", line) > 0);
@@ -152,7 +152,7 @@ static void test_a_small_read_passes_the_limits_of_rate_and_memory(void **state)
 {
     (void)state;
     http->guard.peers[0] = (struct br_http_peer){.budget = {.rate = 0}};
-    assert_true(br_http_bound(http, 0, &http->guard.peers[0].addr));
+    assert_true(br_http_bound(http, 0, &http->guard.peers[0].addr, &(bool){false}));
     http->held += BR_HTTP_HELD_MAX + 1;
     int writer = send_request("PUT /slow"), reader = send_request("GET /slow");
     RUN_UNTIL(has_received(writer, "429 Too") && has_received(writer, "2000 writes a second"));

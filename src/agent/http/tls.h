@@ -1,0 +1,44 @@
+/*
+ * The certificate of the HTTPS server, and the authorities of its clients.
+ *
+ * libmicrohttpd runs TLS with GnuTLS, but cannot change a certificate. So each new connection gets the newest
+ * credentials from here, and holds them until it closes.
+ */
+#ifndef BR_AGENT_HTTP_TLS_H
+#define BR_AGENT_HTTP_TLS_H
+
+#include "agent/config/options.h"
+
+/* Part of GnuTLS's ABI; tests/agent/http/test_library.c compares it with the header. */
+#define BR_GNUTLS_CONSTANTS(X) \
+    X(CRD_CERTIFICATE, 1) X(X509_FMT_PEM, 1) X(CERT_REQUIRE, 2) X(DT_KEY_PURPOSE_OID, 2)
+
+#define BR_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA:%SERVER_PRECEDENCE"
+
+struct br_tls;
+
+/*
+ * Reads the files of -https-cert-file, -https-key-file and -https-client-ca-file. After its first success it may run on
+ * any thread. Returns 0, or an error with a sentence in `why`.
+ */
+int br_tls_load(struct br_tls **out, const struct br_options *options, char why[BR_WHY_MAX]);
+
+/* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
+int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
+
+/* Gives the credentials to a session before its handshake. Returns a new reference, or NULL without memory. */
+struct br_tls *br_tls_attach(struct br_tls *tls, void *session);
+
+/* Drops a reference, which may be NULL. */
+void br_tls_release(struct br_tls *tls);
+
+/* Whether a handshake succeeds only with a client certificate of the authorities. */
+bool br_tls_verifies_clients(const struct br_tls *tls);
+
+/* Whether both have the same authorities for clients, or none. */
+bool br_tls_has_same_clients(const struct br_tls *a, const struct br_tls *b);
+
+/* Sends a short text past libmicrohttpd, after the handshake. A full socket loses it. */
+void br_tls_send(void *session, struct bruit_bytes text);
+
+#endif

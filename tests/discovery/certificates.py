@@ -1,0 +1,72 @@
+"""An authority for the tests of HTTPS, and agents that use it."""
+from __future__ import annotations
+
+import http.client
+import os
+import shutil
+import socket
+import ssl
+import subprocess
+from typing import Any
+
+from harness import SECONDS, Answer, Node, folder
+from programs import program
+from support import PATIENCE, inside
+
+HTTPS_PORT = 8501
+NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+
+
+def openssl(*words: str, text: bytes = b"") -> bytes:
+    return subprocess.run([program("openssl"), *words], input=text, check=True, capture_output=True).stdout
+
+
+class Authority:
+    def __init__(self, lab: Any, name: str = "authority") -> None:
+        self.folder = folder(lab)
+        self.certificate, self.key = self.paths(name)
+        openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + name, "-addext", "keyUsage=keyCertSign",
+                "-out", self.certificate, "-keyout", self.key)
+
+    def paths(self, name: str) -> tuple[str, str]:
+        return os.path.join(self.folder, name + ".pem"), os.path.join(self.folder, name + ".key")
+
+    def issue(self, name: str, address: str = "127.0.0.1", purpose: str = "serverAuth,clientAuth",
+              days: int = 2) -> tuple[str, str]:
+        """The paths of a certificate for agent.test and the address, and of its key."""
+        certificate, key = self.paths(name)
+        request = openssl("req", "-new", *NEW_KEY, "-subj", "/CN=" + name, "-keyout", key, "-addext",
+                          f"subjectAltName=DNS:agent.test,IP:{address}", "-addext", "extendedKeyUsage=" + purpose)
+        openssl("x509", "-req", "-CA", self.certificate, "-CAkey", self.key, "-days", str(days), "-copy_extensions",
+                "copy", "-out", certificate, text=request)
+        return certificate, key
+
+
+class Secure:
+    """An agent with HTTP and HTTPS. A test may replace its `certificate`, `key` and `authorities`."""
+
+    def __init__(self, lab: Any, verifies: bool = False, flags: tuple[str, ...] = (), **options: Any) -> None:
+        self.host = options.get("address") or lab.block.address(len(lab.agents))
+        self.authority = Authority(lab)
+        self.certificate, self.key = self.authority.issue("first", self.host)
+        self.authorities = shutil.copy(self.authority.certificate, os.path.join(self.authority.folder, "clients.pem"))
+        self.address = f"{self.host}:{HTTPS_PORT}"
+        flags += ("-https-addr=" + self.host, "-https-cert-file=" + self.certificate, "-https-key-file=" + self.key)
+        flags += ("-https-client-ca-file=" + self.authorities,) if verifies else ()
+        self.node = Node(lab, flags=flags, **options)
+
+    def connect(self, identity: tuple[str, str] | None = None) -> http.client.HTTPConnection:
+        context = ssl.create_default_context(cafile=self.authority.certificate)
+        if identity:
+            context.load_cert_chain(*identity)
+        connection = http.client.HTTPConnection("agent.test", HTTPS_PORT)
+        with inside(self.node.namespace):
+            plain = socket.create_connection((self.host, HTTPS_PORT), SECONDS * PATIENCE)
+        connection.sock = context.wrap_socket(plain, server_hostname="agent.test")
+        return connection
+
+
+def ask(connection: http.client.HTTPConnection, method: str, path: str, body: Any = None,
+        headers: dict[str, str] | None = None) -> Answer:
+    connection.request(method, path, body, headers or {})
+    return Answer(connection.getresponse())
