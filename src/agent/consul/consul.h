@@ -21,6 +21,8 @@ struct br_consul {
     struct br_list hash_queries;                               /* local.c: blocking agent/service/ID */
     struct br_list local_writes;                               /* local.c: waiting for the disk */
     struct br_list kv_writes;                                  /* kv.c: likewise */
+    struct br_consul_events *events;           /* events.c: the latest ones; NULL before the first */
+    struct br_list event_queries, event_fires; /* events.c */
     uint64_t kv_cursor, kv_index; /* kv.c: the newest change that a query has seen, and its index */
 };
 
@@ -111,6 +113,17 @@ br_http_fn br_consul_get_kv, br_consul_write_kv;
 bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *done);
 void br_consul_resume_deletes(struct br_consul *consul);
 
+/* events.c */
+br_http_fn br_consul_fire_event, br_consul_list_events;
+void br_consul_on_user_event(struct br_consul *consul, struct br_agent *agent,
+                             const struct bruit_user_event *user);
+void br_consul_free_events(struct br_consul *consul);
+
+/* operator.c and metrics.c */
+enum br_consul_key_operation { BR_LIST_KEYS, BR_INSTALL_KEY, BR_USE_KEY, BR_REMOVE_KEY };
+br_http_fn br_consul_join, br_consul_force_leave, br_consul_monitor, br_consul_operate_keyring,
+    br_consul_get_metrics;
+
 /* refusal.c: status 501. br_consul_refuse_route() takes the reason from its route. */
 enum br_consul_lack {
     BR_LACKS_LOCKS,
@@ -121,7 +134,7 @@ enum br_consul_lack {
     BR_LACKS_MESH,
     BR_LACKS_ACLS,
     BR_LACKS_SERVERS,
-    BR_LACKS_ENDPOINT,
+    BR_LACKS_FEDERATION,
 };
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack);
 br_http_fn br_consul_refuse_route;

@@ -66,10 +66,13 @@ static void on_consul_event(struct br_agent *agent, const struct bruit_event *ev
 {
     struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
     struct bruit_kv_done done;
+    struct bruit_user_event user;
     if (feature->watch.changed == NULL)
         return; /* not open yet */
     if (event->type == BRUIT_EVENT_KV_CHANGED)
         schedule_sweep(agent, feature);
+    else if (bruit_event_read(event, &user) == 0)
+        br_consul_on_user_event(&feature->consul, agent, &user);
     else if (bruit_kv_done_read(event, &done) == 0 && br_consul_on_kv_done(&feature->consul, &done))
         br_agent_ensure_timer(agent, &feature->delete_timer, on_delete_timer, BRUIT_MILLISECOND);
 }
@@ -85,6 +88,8 @@ static int open_consul(struct br_agent *agent)
     br_list_init(&feature->consul.hash_queries);
     br_list_init(&feature->consul.local_writes);
     br_list_init(&feature->consul.kv_writes);
+    br_list_init(&feature->consul.event_queries);
+    br_list_init(&feature->consul.event_fires);
     feature->watch.changed = on_catalog_changed;
     br_agent_watch_catalog(agent, &feature->watch);
     return 0;
@@ -95,14 +100,21 @@ static void stop_consul(struct br_agent *agent)
     br_consul_free_results(br_feature_state(agent, &br_feature_consul));
 }
 
+static void fini_consul(struct br_agent *agent)
+{
+    br_consul_free_events(br_feature_state(agent, &br_feature_consul));
+}
+
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
 
 /* clang-format off */
-#define ROUTE(methods, path, handler, variant) {"/v1/" path, handler, methods, false, variant}
+#define ROUTE(allowed, name, handler, which) {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which)}
 #define GET(path, handler) ROUTE(BR_HTTP_GET, path, handler, 0)
 #define PUT(path, handler) ROUTE(BR_HTTP_PUT, path, handler, 0)
 #define VIEW(path, view) ROUTE(BR_HTTP_GET, path, br_consul_get_view, view)
 #define CHANGE(path, change) ROUTE(BR_HTTP_PUT, path, br_consul_change_local, change)
+#define KEYRING(method, operation) \
+    {"/v1/operator/keyring", br_consul_operate_keyring, method, .variant = (operation), .takes_any_type = true}
 #define REFUSE(path, lack) ROUTE(BR_HTTP_GET | WRITES, path, br_consul_refuse_route, lack)
 
 static const struct br_http_route routes[] = {
@@ -137,6 +149,18 @@ static const struct br_http_route routes[] = {
     ROUTE(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
     PUT("agent/check/update/*", br_consul_update_check),
 
+    PUT("agent/join/*", br_consul_join),
+    PUT("agent/force-leave/*", br_consul_force_leave),
+    GET("agent/metrics", br_consul_get_metrics),
+    GET("agent/monitor", br_consul_monitor),
+    KEYRING(BR_HTTP_GET, BR_LIST_KEYS),
+    KEYRING(BR_HTTP_POST, BR_INSTALL_KEY),
+    KEYRING(BR_HTTP_PUT, BR_USE_KEY),
+    KEYRING(BR_HTTP_DELETE, BR_REMOVE_KEY),
+
+    PUT("event/fire/*", br_consul_fire_event),
+    GET("event/list", br_consul_list_events),
+
     GET("kv/*", br_consul_get_kv),
     ROUTE(BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0),
 
@@ -147,7 +171,6 @@ static const struct br_http_route routes[] = {
     GET("coordinate/datacenters", br_consul_get_datacenter_coordinates),
     VIEW("catalog/connect/*", BR_VIEW_EMPTY),
     VIEW("health/connect/*", BR_VIEW_EMPTY),
-    VIEW("event/list", BR_VIEW_EMPTY),
     VIEW("session/list", BR_VIEW_EMPTY),
     VIEW("query", BR_VIEW_EMPTY),
 
@@ -163,11 +186,6 @@ static const struct br_http_route routes[] = {
     REFUSE("acl/*", BR_LACKS_ACLS),
     REFUSE("operator/*", BR_LACKS_SERVERS),
     REFUSE("snapshot", BR_LACKS_SERVERS),
-    REFUSE("event/fire/*", BR_LACKS_ENDPOINT),
-    REFUSE("agent/join/*", BR_LACKS_ENDPOINT),
-    REFUSE("agent/force-leave/*", BR_LACKS_ENDPOINT),
-    REFUSE("agent/metrics", BR_LACKS_ENDPOINT),
-    REFUSE("agent/monitor", BR_LACKS_ENDPOINT),
     {0},
 };
 /* clang-format on */
@@ -176,4 +194,5 @@ const struct br_feature br_feature_consul = {.state_size = sizeof(struct consul_
                                              .routes = routes,
                                              .open = open_consul,
                                              .engine_event = on_consul_event,
-                                             .stop = stop_consul};
+                                             .stop = stop_consul,
+                                             .fini = fini_consul};

@@ -17,13 +17,12 @@ static const char *const reasons[] = {
     [BR_LACKS_MESH] = "service mesh. Use /v1/health/service/NAME, and connect to the instances directly",
     [BR_LACKS_ACLS] = "ACLs. Use -http-token-file for read and write tokens",
     [BR_LACKS_SERVERS] = "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir",
-    [BR_LACKS_ENDPOINT] =
-        "such endpoint. Use /metrics, or the commands `bruit event`, `join`, `force-leave` and `monitor`",
+    [BR_LACKS_FEDERATION] = "WAN pool. Use one cluster with -profile=wan, or one for each datacenter",
 };
 
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack)
 {
-    BR_ASSERT(lack <= BR_LACKS_ENDPOINT);
+    BR_ASSERT(lack <= BR_LACKS_FEDERATION);
     br_http_fail(request, 501, "bruit has no %s", reasons[lack]);
 }
 

@@ -29,10 +29,14 @@ struct delivered_queries {
 struct stream_args {
     struct bruit_bytes filter, level, payload;
     uint64_t id;
+    bool wants_only_new;
 };
 
 static const struct br_mp_field stream_fields[] = {BR_RPC_FIELD(stream_args, filter, "Type", TEXT, 0)};
-static const struct br_mp_field monitor_fields[] = {BR_RPC_FIELD(stream_args, level, "LogLevel", TEXT, 0)};
+static const struct br_mp_field monitor_fields[] = {
+    BR_RPC_FIELD(stream_args, level, "LogLevel", TEXT, 0),
+    BR_RPC_FIELD(stream_args, wants_only_new, "OnlyNew", FLAG, BR_MP_NO_PLACE), /* bruit's own */
+};
 static const struct br_mp_field stop_fields[] = {BR_RPC_FIELD(stream_args, id, "Stop", U64, 0)};
 static const struct br_mp_field respond_fields[] = {
     BR_RPC_FIELD(stream_args, id, "ID", U64, 0),
@@ -206,7 +210,7 @@ static const char *execute_monitor(struct br_request *request)
     monitor->value = (uint64_t)level;
     log->listener = on_log_line;
     log->listener_context = state;
-    for (size_t i = 0; br_log_kept(log, i) != NULL; i++)
+    for (size_t i = 0; !args->wants_only_new && br_log_kept(log, i) != NULL; i++)
         send_log_line(monitor, br_log_kept(log, i));
     return NULL;
 }

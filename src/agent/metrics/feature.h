@@ -18,4 +18,8 @@ void br_measure(struct br_agent *agent, enum br_counted row, struct bruit_bytes 
 struct br_totals *br_agent_totals(const struct br_agent *agent);
 const struct br_metrics *br_agent_metrics(struct br_agent *agent);
 
+/* The handler of /metrics. */
+struct br_http_request;
+void br_serve_prometheus(struct br_http_request *request);
+
 #endif

@@ -149,8 +149,7 @@ static void tell_time(struct br_blob *out, int64_t second)
     br_blob_add(out, br_bytes(text, size));
 }
 
-/* The unbiased one, as Serf's library has it. */
-static double deviation_of(const struct br_metric *metric)
+double br_metric_deviation(const struct br_metric *metric)
 {
     double n = (double)metric->count, above = n * metric->sum_of_squares - metric->sum * metric->sum;
     return metric->count < 2 || above <= 0 ? 0 : br_num_sqrt(above / (n * (n - 1)));
@@ -158,7 +157,7 @@ static double deviation_of(const struct br_metric *metric)
 
 static void tell_aggregate(struct br_blob *out, const struct br_metric *metric)
 {
-    double deviation = deviation_of(metric);
+    double deviation = br_metric_deviation(metric);
     br_blob_printf(out, "Count: %llu ", (unsigned long long)metric->count);
     if (deviation > 0)
         br_blob_printf(out, "Min: %.3f Mean: %.3f Max: %.3f Stddev: %.3f ", metric->min,

@@ -59,6 +59,9 @@ void br_metrics_fini(struct br_metrics *metrics);
 void br_metrics_add(struct br_metrics *metrics, int64_t now, enum br_metric_kind kind, const char *key,
                     struct bruit_bytes name, double value, uint64_t times);
 
+/* The unbiased standard deviation, as Serf's library has it. */
+double br_metric_deviation(const struct br_metric *metric);
+
 /* The intervals that are over, oldest first, in Serf's form. */
 struct br_blob;
 void br_metrics_dump(const struct br_metrics *metrics, int64_t now, struct br_blob *out);

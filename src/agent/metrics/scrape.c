@@ -129,9 +129,9 @@ static void write_table(struct br_prom *wanted, const struct br_readings *r, con
     br_blob_release(&unused);
 }
 
-static void serve_metrics(struct br_http_request *request)
+void br_serve_prometheus(struct br_http_request *request)
 {
-    const struct prometheus *state = request->state;
+    const struct prometheus *state = br_feature_state(request->agent, &br_feature_prometheus);
     struct br_prom prom = {.out = &request->json.out};
     struct br_readings readings;
     BR_ASSERT(state->totals != NULL);
@@ -162,7 +162,7 @@ static void fini_prometheus(struct br_agent *agent)
 }
 
 static const struct br_http_route routes[] = {
-    {.path = "/metrics", .handle = serve_metrics, .methods = BR_HTTP_GET | BR_HTTP_HEAD}, {0}};
+    {.path = "/metrics", .handle = br_serve_prometheus, .methods = BR_HTTP_GET | BR_HTTP_HEAD}, {0}};
 
 const struct br_feature br_feature_prometheus = {
     .state_size = sizeof(struct prometheus),
