@@ -108,7 +108,8 @@ static void fini_consul(struct br_agent *agent)
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
 
 /* clang-format off */
-#define ROUTE(allowed, name, handler, which) {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which)}
+#define ROUTE(allowed, name, handler, which) \
+    {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which)}
 #define GET(path, handler) ROUTE(BR_HTTP_GET, path, handler, 0)
 #define PUT(path, handler) ROUTE(BR_HTTP_PUT, path, handler, 0)
 #define VIEW(path, view) ROUTE(BR_HTTP_GET, path, br_consul_get_view, view)

@@ -183,7 +183,8 @@ static const char *check_host(const struct br_http_guard *guard, const struct br
         (guard->is_open && !is_from_browser(attempt)))
         return NULL;
     return guard->is_open
-               ? "Permission denied: a browser must use an IP address of this agent, localhost, or a name of -http-allow-host"
+               ? "Permission denied: a browser must use an IP address of this agent, localhost, "
+                     "or a name of -http-allow-host"
                : "Permission denied: unknown name in the Host header: use localhost or an IP address, or start "
                  "the agent with -http-allow-host or -http-token-file";
 }
