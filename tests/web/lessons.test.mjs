@@ -28,6 +28,18 @@ const valuesOf = (key) => (_, file) => {
   return Number(output.match(/values at n0 is (\d+)/)?.[1]);
 };
 
+/** The first millisecond after 1 s at which all have two messages. @type {Reader} */
+const untilSecondMessage = (_, file) => {
+  let [early, late] = [0, 256];
+  while (late - early > 1) {
+    const middle = (early + late) / 2;
+    const time = `${1000.5 + middle}ms`;
+    const { status } = runNative(`${file.replace(/^for .*/m, `for ${time}`)}at ${time} expect messages 2\n`);
+    [early, late] = status === 0 ? [early, middle] : [middle, late];
+  }
+  return late;
+};
+
 /** @type {Reader[]} */
 const READERS = [
   roundsUntilAllWrote(/messageUserEventType: rumour/),
@@ -41,6 +53,7 @@ const READERS = [
   valuesOf("colour"),
   valuesOf("seat"),
   (output) => Math.round(1000 * (Math.max(...timesOf(output, /EventMemberFailed: n3/)) - 1)),
+  untilSecondMessage,
 ];
 
 /** What the texts claim of the results of all steps. NaN: no verdict. @type {((results: number[]) => boolean)[]} */
@@ -56,6 +69,8 @@ const CLAIMS = [
   (values) => values.join() === "1,1,2,1",
   ([late]) => late === 1,
   ([probes, crash, frozen, proxy]) => 50 * crash < probes && frozen > 2000 && frozen < probes && Number.isNaN(proxy),
+  ([first, second, stopped, healed]) => first > second && stopped > 250 && stopped < 1000 && healed < 1000 &&
+    cluster.engine.head(19) === 5,
 ];
 
 /** Runs nothing: the program stops at the first wrong flag, which must be ours. @param {string} command */

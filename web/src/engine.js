@@ -33,6 +33,8 @@ export class Refusal extends Error {}
  * @property {(member: number, about: number) => number} phi
  * @property {(member: number) => void} listValues
  * @property {(member: number, writer: number) => number} writesSeen
+ * @property {(member: number) => number} parent
+ * @property {(member: number) => number} head
  */
 
 const WASI_BAD_DESCRIPTOR = 8;

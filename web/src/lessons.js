@@ -55,6 +55,11 @@ const COLOURS = cluster(6) + lines("modules status kv", "at 0.5s put n0 colour r
 /** @param {string} watch @param {string} fault */
 const watched = (watch, fault) => lines("seed 1", "nodes 8", "latency 5ms", `watch ${watch}`, `at 1s ${fault}`);
 
+/** n0 publishes once a second. @param {string[]} faults */
+const feed = (...faults) =>
+  lines("seed 1", "nodes 20", "latency 20ms", "jitter 0", "modules status topic",
+    "at 0s publish n0 news 200 every 1s for 10m", ...faults);
+
 /** @param {string} time */
 const seat = (time) =>
   cluster(20) + lines("modules status kv", "at 1s put n0 seat sold if absent",
@@ -324,5 +329,35 @@ export const LESSONS = [
     task: "After step 2, ask why n0 thinks that n3 is dead. Then pause n4: what does its kernel say?",
     command: "bruit sim detect --only bruit,watch --dead-host",
     focus: [0, 3],
+  },
+  {
+    title: "Grow a tree, and cut it",
+    text: [
+      "Gossip sends each rumour many times, which is too dear for a stream of messages. On a *topic*, each member " +
+        "keeps connections to at most eight neighbours. The one that brings the first message becomes its *parent*, " +
+        "and later messages follow this tree.",
+      "Messages have numbers (#). The other neighbours only announce theirs now and then. A member that stays " +
+        "behind takes one of them as its parent, and fetches what it lacks.",
+    ],
+    steps: [
+      { label: "The first message", scenario: feed(), until: 0.95, speed: 0.1,
+        note: "It opens the connections, and travels on all of them. The fastest ways become the tree." },
+      { label: "The second message", scenario: feed(), from: 0.98, until: 1.4, speed: 0.05,
+        note: "One copy for each member. The squares that follow are announcements of some 20 bytes." },
+      { label: "Stop a parent", scenario: feed("at 1.9s pause n13"), from: 1.88, until: 2.9, speed: 0.1,
+        note: "Its children hear of #3 from others, wait a quarter of a second, and change their parent." },
+      { label: "Cut off five members, and heal", scenario: feed("at 1.5s partition n15..n19 for 2s"), from: 1.4,
+        until: 4.95, speed: 0.5, note: "They stay at #2, and then catch up in order. Nothing is lost." },
+    ],
+    gauge: { unit: "ms until all have it", read: (cluster) => {
+      const { heard, since } = cluster.seen.rumour;
+      const isServed = (/** @type {number} */ member) => heard.has(member) || cluster.condition(member) !== "running";
+      if (!Array.from(cluster.seen.isUp.keys()).every(isServed)) return null;
+      return Math.round((Math.max(...heard.values()) - since) / MILLISECOND);
+    } },
+    question: { text: "A link takes 20 ms. After how many milliseconds do all 20 have the second message?", step: 1,
+      answer: 60, reason: "The tree has three levels. With 10,000 members it has seven." },
+    task: "After step 2, choose Cut off, click members that have children, and play. Can you make a member miss a number?",
+    command: "bruit sim topic --nodes 1000 --stop",
   },
 ];

@@ -76,6 +76,7 @@ export function drawStage(canvas, cluster, look) {
   const scene = { ...look, ...layOut(cluster.size, width, height), pen, cluster };
   pen.textAlign = "center";
   pen.textBaseline = "middle";
+  drawTree(scene);
   if (scene.isRing || scene.isStill) drawTrails(scene);
   if (!scene.isStill) drawFlights(scene);
   if (scene.isRing) scene.points.forEach((_, member) => drawMember(scene, member, scene.radius));
@@ -99,7 +100,7 @@ const towards = (from, to, length) => between(from, to, Math.min(length / Math.h
 
 /**
  * The first part of a message's way, as a curve. It bends inwards, or neighbours in a ring would leave it no room.
- * @param {Scene} scene @param {Flight} flight @param {number} share
+ * @param {Scene} scene @param {{from: number, to: number}} flight @param {number} share
  */
 function wayOf({ points, radius, middle, isRing }, flight, share) {
   const [from, to] = [points[flight.from], points[flight.to]];
@@ -108,6 +109,23 @@ function wayOf({ points, radius, middle, isRing }, flight, share) {
   const start = towards(from, bend, radius + 4);
   const control = between(start, bend, share);
   return { start, control, end: between(control, between(bend, towards(to, bend, radius + 4), share), share) };
+}
+
+/** The tree of a topic: an arrow from each parent to its child. @param {Scene} scene */
+function drawTree(scene) {
+  const { pen, cluster, palette, isRing } = scene;
+  pen.strokeStyle = pen.fillStyle = palette.ink;
+  pen.lineWidth = isRing ? 2.5 : 0.5;
+  for (let to = 0; to < cluster.size; to++) {
+    const from = cluster.engine.parent(to);
+    if (from < 0) continue;
+    const { start, control, end } = wayOf(scene, { from, to }, 1);
+    pen.beginPath();
+    pen.moveTo(start.x, start.y);
+    pen.quadraticCurveTo(control.x, control.y, end.x, end.y);
+    pen.stroke();
+    if (isRing) drawArrowhead(pen, end, Math.atan2(end.y - control.y, end.x - control.x), 13);
+  }
 }
 
 /** The messages of the last round as arrows: all that a still picture can say of them. @param {Scene} scene */
@@ -191,10 +209,10 @@ function drawCross(pen, { x, y }, size) {
 }
 
 /** @param {CanvasRenderingContext2D} pen @param {Point} tip @param {number} angle */
-function drawArrowhead(pen, { x, y }, angle) {
+function drawArrowhead(pen, { x, y }, angle, size = 8) {
   pen.beginPath();
   pen.moveTo(x, y);
-  for (const side of [-0.4, 0.4]) pen.lineTo(x - 8 * Math.cos(angle + side), y - 8 * Math.sin(angle + side));
+  for (const side of [-0.4, 0.4]) pen.lineTo(x - size * Math.cos(angle + side), y - size * Math.sin(angle + side));
   pen.fill();
 }
 
@@ -307,6 +325,7 @@ function captionOf({ cluster, subject }, member) {
   const phi = member === subject || cluster.seen.rumour.since >= 0 ? -1 : cluster.engine.phi(member, subject);
   if (cluster.condition(member) !== "running") words.push(cluster.condition(member));
   if (belief !== Belief.ALIVE) words.push(`${holders} ${holders === 1 ? "says" : "say"} ${BELIEF_NAMES[belief]}`);
+  if (cluster.engine.head(member) > 0) words.push(`#${cluster.engine.head(member)}`);
   if (phi >= 0 && cluster.size <= 16) words.push(`φ ${phi.toFixed(1)}`);
   return words.join(" · ");
 }

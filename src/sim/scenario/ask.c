@@ -158,6 +158,8 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
     struct bruit_query_done done;
     if (event->type == BRUIT_EVENT_USER)
         hear(run, node, event);
+    else if (event->type == BRUIT_EVENT_TOPIC) /* asks for the next event, so that the hash needs no check */
+        (void)bruit_topic_newest(engine);
     else if (event->type == BRUIT_EVENT_TOPIC_UNCHECKED)
         br_run_topic_unchecked(run, node);
     else if (event->type == BRUIT_EVENT_QUERY && bruit_query_read(event, &query) == 0 && !query.is_internal)

@@ -29,6 +29,10 @@ struct br_web {
     const struct br_statement *rumour; /* the latest `event` or `meta`, or NULL */
     bruit_time rumour_until;           /* when to look for a later one */
     uint32_t findings_told;
+    struct { /* the message that was published last, which also counts as a rumour */
+        uint64_t feed, number;
+        bruit_time since;
+    } message;
 };
 
 extern struct br_web br_web;
@@ -60,6 +64,9 @@ BR_EXPORT("phi") double br_web_phi(uint32_t node, uint32_t about);
 BR_EXPORT("listValues") void br_web_list_values(uint32_t node);
 /* One entry of the version vector of `node`: how many writes of `writer` it has seen. */
 BR_EXPORT("writesSeen") uint32_t br_web_writes_seen(uint32_t node, uint32_t writer);
+/* In the feed of the last message: the parent of `node`, or -1; and how many messages it has got or missed. */
+BR_EXPORT("parent") int br_web_parent(uint32_t node);
+BR_EXPORT("head") uint32_t br_web_head(uint32_t node);
 
 /* ---- observe.c ---- */
 

@@ -6,6 +6,7 @@
 
 #include <bruit/heartbeat.h>
 #include <bruit/kv.h>
+#include <bruit/topic.h>
 
 static const struct bruit_engine *engine_of(uint32_t node)
 {
@@ -74,4 +75,26 @@ uint32_t br_web_writes_seen(uint32_t node, uint32_t writer)
 {
     const struct br_kv_context *ours = context_of(node), *theirs = context_of(writer);
     return ours == NULL || theirs == NULL ? 0 : (uint32_t)br_kv_context_base(ours, theirs->own);
+}
+
+static struct bruit_topic_feed shown_feed(uint32_t node)
+{
+    struct bruit_topic_feed feed;
+    for (size_t i = 0; br_web.message.number > 0 && engine_of(node) != NULL &&
+                       bruit_topic_feed_get(engine_of(node), i, &feed);
+         i++)
+        if (feed.id == br_web.message.feed)
+            return feed;
+    return (struct bruit_topic_feed){0};
+}
+
+int br_web_parent(uint32_t node)
+{
+    bruit_node parent = shown_feed(node).parent;
+    return parent == 0 ? -1 : (int)bruit_sim_node_of(br_web.run->sim, node, parent);
+}
+
+uint32_t br_web_head(uint32_t node)
+{
+    return (uint32_t)shown_feed(node).head;
 }

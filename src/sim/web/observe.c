@@ -7,6 +7,7 @@
 #include "sim/world/core.h"
 
 #include <bruit/event.h>
+#include <bruit/topic.h>
 
 /* Engines report their first events while the run is still being made. */
 static bruit_time world_time(void)
@@ -42,6 +43,20 @@ static void tell_if_rumour(uint32_t node, struct bruit_bytes text)
         br_page_heard((double)world_time(), node, (double)br_web.rumour->at);
 }
 
+static void tell_if_newest_message(const struct bruit_engine *engine, uint32_t node)
+{
+    struct bruit_topic_feed feed;
+    for (size_t i = 0; bruit_topic_feed_get(engine, i, &feed); i++) {
+        if (feed.is_own && feed.idle == 0) {
+            br_web.message.feed = feed.id;
+            br_web.message.number = feed.head;
+            br_web.message.since = world_time();
+        }
+        if (feed.id == br_web.message.feed && feed.head == br_web.message.number && feed.kept > 0)
+            br_page_heard((double)world_time(), node, (double)br_web.message.since);
+    }
+}
+
 static void tell_life(void *context, uint32_t node, bool is_running)
 {
     (void)context;
@@ -56,6 +71,8 @@ static void tell_event(void *context, struct bruit_sim *sim, uint32_t node, cons
     (void)context;
     if (event->type == BRUIT_EVENT_USER && bruit_event_read(event, &user) == 0)
         tell_if_rumour(node, user.name);
+    if (event->type == BRUIT_EVENT_TOPIC)
+        tell_if_newest_message(bruit_sim_engine(sim, node), node);
     if (event->type != BRUIT_EVENT_MEMBER ||
         bruit_member_get(bruit_sim_engine(sim, node), event->node, &member) != 0)
         return;
