@@ -142,3 +142,15 @@ def test_promtool_accepts_metrics_rules_and_dashboard(lab):
     promtool("test", "rules", "alerts_test.yml")
     rules = [{"record": "panel%d" % i, "expr": query} for i, query in enumerate(dashboard_queries())]
     promtool("check", "rules", write_file(lab, "panels.yml", {"groups": [{"name": "panels", "rules": rules}]}))
+
+
+@discovery()
+def test_a_crash_has_its_cause_and_evidence(lab):
+    alpha, beta = cluster(lab, 2)
+    becomes(lambda: scrape(alpha)['bruit_links{purpose="watch",state="up"}'], 1)
+    same(scrape(alpha)['bruit_links{purpose="watch",state="down"}'], 0)
+    beta.kill()
+    reaches(alpha, 'bruit_member_failures_total{cause="crashed"}', 'bruit_failure_evidence_members{evidence="refused"}')
+    same(scrape(alpha)["bruit_cut_off"], 0)
+    row = alpha.read("bruit/members")["Members"]
+    same({member["Name"]: member.get("Cause") for member in row}, {"alpha": None, "beta": "crashed"})

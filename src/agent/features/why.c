@@ -1,13 +1,16 @@
 /*
  * The flight recorder (agent/log/recorder.h) for RPC clients.
  *
- *     why    {Name: text} -> {Failures: [{Cause, Evidence, Name}, ...], Forgotten,
- *                            Lines: [{About, Kind, Text, Time}, ...], Now, Reach: {CutOff, Reached, Total}, Status,
- *                            Unwatched: [{Error, Name}, ...]}
+ *     why    {Name: text} -> {Forgotten, Lines: [{About, Kind, Text, Time}, ...], Now, Status}
  *            Name "": all members. The oldest line comes first. Time and Now are milliseconds since 1970, Text is the
  *            sentence of the log, Kind the name in trace.def. Status is Serf's word, "suspect", or "" for an unknown
- *            member. Forgotten is the number of older lines that were dropped. Failures are the failed members.
- *            Unwatched are live members to which a watch link does not open.
+ *            member. Forgotten is the number of older lines that were dropped.
+ *
+ * These keys appear only when they have something to report:
+ *
+ *     Failures: [{Cause, Evidence, Name}, ...]   failed members
+ *     Reach: {Reached, Total}                    we are cut off
+ *     Unwatched: [{Error, Name}, ...]            live members to which a watch link does not open
  */
 #include "agent/features/list.h"
 
@@ -33,11 +36,20 @@ static const char *member_status_text(const struct bruit_engine *engine, struct 
     return bruit_status_find(engine, name, &entry) == 0 ? bruit_status_text(entry.status) : "";
 }
 
+/* Ends the list whose key begins at `start`, or takes the key back if the list is empty. */
+static void end_optional_list(struct br_blob *out, size_t start, size_t list)
+{
+    if (out->size == list)
+        out->size = start;
+    else
+        br_rpc_end_array(out, list);
+}
+
 static void write_failures(struct br_blob *out, const struct bruit_engine *engine, struct bruit_bytes name)
 {
     struct bruit_status_member member;
     char evidence[BR_EVIDENCE_TEXT_MAX];
-    size_t list = br_rpc_begin(out, "Failures");
+    size_t start = out->size, list = br_rpc_begin(out, "Failures");
     for (size_t at = 0; bruit_status_next(engine, &at, &member);) {
         if (member.status != BRUIT_STATUS_FAILED || (name.size > 0 && !br_bytes_equal(name, member.name)))
             continue;
@@ -46,15 +58,16 @@ static void write_failures(struct br_blob *out, const struct bruit_engine *engin
         br_pack_string(out, "Evidence", br_evidence_format(member.cause, member.evidence, evidence));
         br_pack_text(out, "Name", member.name);
     }
-    br_rpc_end_array(out, list);
+    end_optional_list(out, start, list);
 }
 
 static void write_reach(struct br_blob *out, const struct bruit_engine *engine)
 {
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
-    br_pack_map(out, "Reach", 3);
-    br_pack_bool(out, "CutOff", reach.is_cut_off);
+    if (!reach.is_cut_off)
+        return;
+    br_pack_map(out, "Reach", 2);
     br_pack_uint(out, "Reached", reach.reached);
     br_pack_uint(out, "Total", reach.total);
 }
@@ -63,7 +76,7 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
 {
     struct bruit_link link;
     struct bruit_member member;
-    size_t list = br_rpc_begin(out, "Unwatched");
+    size_t start = out->size, list = br_rpc_begin(out, "Unwatched");
     for (size_t i = 0; bruit_link_get(engine, i, &link); i++) {
         if (!link.is_watch || link.is_up || link.failures < LINK_FAILURES_MIN ||
             bruit_member_get(engine, link.node, &member) != 0 || member.state != BRUIT_ALIVE ||
@@ -73,7 +86,7 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
         br_pack_string(out, "Error", bruit_strerror(link.error));
         br_pack_text(out, "Name", member.name);
     }
-    br_rpc_end_array(out, list);
+    end_optional_list(out, start, list);
 }
 
 /* `why`: answers with the recorded lines about one member, or about all. The recorder keeps names escaped. */
@@ -85,7 +98,7 @@ static const char *execute_why(struct br_request *request)
     struct br_blob *out = request->out;
     struct bruit_bytes wanted = br_bytes_string(BR_ESCAPED(args->name));
     struct bruit_bytes self = br_bytes_string(BR_ESCAPED(br_agent_self(request->agent).name));
-    br_pack_map(out, NULL, 7);
+    BR_ASSERT(out->size == 0);
     write_failures(out, request->agent->engine, args->name);
     br_pack_uint(out, "Forgotten", recorder->forgotten);
     size_t list = br_rpc_begin(out, "Lines");
@@ -104,6 +117,7 @@ static const char *execute_why(struct br_request *request)
     write_reach(out, request->agent->engine);
     br_pack_string(out, "Status", member_status_text(request->agent->engine, args->name));
     write_unwatched(out, request->agent->engine);
+    br_rpc_end_map(out, 0);
     return NULL;
 }
 

@@ -95,6 +95,18 @@ static void count_member_event(struct br_agent *agent, uint32_t change, struct b
     }
 }
 
+static void count_failure(struct br_agent *agent, enum bruit_cause cause)
+{
+    static const enum br_counted rows[] = {[BRUIT_CAUSE_NONE] = BR_COUNTED_FAILED_SILENT,
+                                           [BRUIT_CAUSE_SILENT] = BR_COUNTED_FAILED_SILENT,
+                                           [BRUIT_CAUSE_CRASHED] = BR_COUNTED_FAILED_CRASHED,
+                                           [BRUIT_CAUSE_UNREACHABLE] = BR_COUNTED_FAILED_UNREACHABLE,
+                                           [BRUIT_CAUSE_STALLED] = BR_COUNTED_FAILED_STALLED,
+                                           [BRUIT_CAUSE_RESTARTED] = BR_COUNTED_FAILED_RESTARTED};
+    BR_ASSERT(cause <= BRUIT_CAUSE_RESTARTED);
+    br_count(agent, rows[cause], NO_NAME);
+}
+
 /* Counts an event of the engine. User events and queries also count by name. */
 static void count_engine_event(struct br_agent *agent, const struct bruit_event *event)
 {
@@ -103,6 +115,8 @@ static void count_engine_event(struct br_agent *agent, const struct bruit_event 
     struct bruit_query query;
     if (bruit_status_event(event, &member) == 0) {
         count_member_event(agent, event->changes, member.name, br_agent_now(agent));
+        if (event->changes == BRUIT_MEMBER_FAILED)
+            count_failure(agent, member.cause);
     } else if (bruit_event_read(event, &user) == 0) {
         br_count(agent, BR_COUNTED_EVENT, user.name);
     } else if (bruit_query_read(event, &query) == 0) {

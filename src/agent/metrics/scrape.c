@@ -95,6 +95,30 @@ static void write_members_by_state(struct br_prom *prom, const struct br_reading
         br_prom_sample(prom, "state", states[state], counts[state]);
 }
 
+static void write_failure_evidence(struct br_prom *prom, const struct br_readings *r)
+{
+    static const char *const names[] = {"closed", "refused", "no_port", "witnessed", "absent"}; /* by bit */
+    uint64_t counts[sizeof names / sizeof names[0]] = {0};
+    struct bruit_status_member member;
+    for (size_t at = 0; bruit_status_next(r->agent->engine, &at, &member);)
+        for (size_t bit = 0; bit < sizeof names / sizeof names[0]; bit++)
+            counts[bit] += member.status == BRUIT_STATUS_FAILED && member.evidence >> bit & 1;
+    for (size_t bit = 0; bit < sizeof names / sizeof names[0]; bit++)
+        br_prom_sample(prom, "evidence", names[bit], counts[bit]);
+}
+
+static void write_links(struct br_prom *prom, const struct br_readings *r)
+{
+    uint64_t counts[2][2] = {{0}};
+    struct bruit_link link;
+    for (size_t i = 0; bruit_link_get(r->agent->engine, i, &link); i++)
+        counts[link.is_watch][link.is_up]++;
+    for (unsigned i = 0; i < 4; i++) {
+        br_prom_label(prom, "purpose", br_bytes_string(i / 2 ? "watch" : "data"));
+        br_prom_sample(prom, "state", i % 2 ? "up" : "down", counts[i / 2][i % 2]);
+    }
+}
+
 /* A zero for each reason would add half as many series again. A wrong key is the one to alert on. */
 static void write_drops(struct br_prom *prom, const struct br_readings *r)
 {
