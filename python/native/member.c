@@ -47,7 +47,8 @@ static void on_event(struct bruit_thread *thread, void *context, const struct br
 {
     struct br_py_member *member = context;
     bool may_drop = event->type == BRUIT_EVENT_STATUS || event->type == BRUIT_EVENT_USER ||
-                    event->type == BRUIT_EVENT_QUERY || event->type == BRUIT_EVENT_QUERY_RESPONSE;
+                    event->type == BRUIT_EVENT_QUERY || event->type == BRUIT_EVENT_QUERY_RESPONSE ||
+                    event->type == BRUIT_EVENT_DELEGATE_STATE;
     const struct bruit_engine *engine = bruit_uv_engine(thread->uv);
     may_drop |= event->type == BRUIT_EVENT_MEMBER && br_py_is_plain(engine);
     uv_mutex_lock(&member->lock);
@@ -90,7 +91,8 @@ uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out)
 
 void br_py_config_memberlist(struct bruit_config *config)
 {
-    static const struct bruit_module *const modules[] = {&bruit_owner_module, &bruit_direct_module};
+    static const struct bruit_module *const modules[] = {&bruit_owner_module, &bruit_direct_module,
+                                                         &bruit_delegate_module};
     bruit_config_memberlist(config);
     config->modules = modules;
     config->module_count = sizeof modules / sizeof modules[0];

@@ -1,4 +1,4 @@
-/* The operations on topics and direct messages. Both stay in the engine until Python pulls them. */
+/* The operations on messages, which stay in the engine until Python pulls them. */
 #include "operations.h"
 
 #include "base/check.h"
@@ -164,6 +164,28 @@ static int fail_direct(struct br_py_context *c)
     return explain_answer(c, bruit_direct_fail(c->engine, c->call->number, c->call->value, c->now));
 }
 
+/* ---- memberlist's delegate ---- */
+
+static int broadcast_plain(struct br_py_context *c)
+{
+    int error = bruit_delegate_broadcast(c->engine, c->call->value, c->now);
+    if (error == BRUIT_EINVAL || error == BRUIT_ETOOBIG)
+        (void)snprintf(c->why, sizeof c->why,
+                       "a broadcast has 1 to some 1,300 bytes: direct.send() takes more");
+    if (error == BRUIT_EFULL)
+        (void)snprintf(c->why, sizeof c->why, "%d broadcasts wait for gossip: try again later",
+                       BRUIT_QUEUE_MAX);
+    return error;
+}
+
+static int set_plain_state(struct br_py_context *c)
+{
+    int error = bruit_delegate_set_state(c->engine, c->call->value);
+    if (error == BRUIT_ETOOBIG)
+        (void)snprintf(c->why, sizeof c->why, "the state has at most %d bytes", BRUIT_DELEGATE_STATE_MAX);
+    return error;
+}
+
 const struct br_py_operation br_py_message_operations[] = {
     {"publish", publish_message, &bruit_topic_module},  /* name, value -> false for back-pressure */
     {"newest", find_newest, &bruit_topic_module},       /* -> cursor */
@@ -181,5 +203,8 @@ const struct br_py_operation br_py_message_operations[] = {
     {"take direct", take_direct, &bruit_direct_module},       /* -> the message's fields, or nothing */
     {"answer direct", answer_direct, &bruit_direct_module},   /* number: handle, value -> is the link up */
     {"fail direct", fail_direct, &bruit_direct_module},       /* the same */
+
+    {"broadcast", broadcast_plain, &bruit_delegate_module}, /* value */
+    {"set state", set_plain_state, &bruit_delegate_module}, /* value */
     {0},
 };

@@ -246,8 +246,8 @@ static int require_module(struct br_py_context *c, const struct bruit_module *mo
     if (module == NULL || bruit_engine_module(c->engine, module) != NULL)
         return 0;
     (void)snprintf(c->why, sizeof c->why,
-                   "this needs the module \"%s\", which a member with memberlist=True does not have",
-                   module->name);
+                   "this needs the module \"%s\", which a member %s memberlist=True lacks", module->name,
+                   br_py_is_plain(c->engine) ? "with" : "without");
     return BRUIT_ENOSYS;
 }
 

@@ -240,6 +240,13 @@ static void pack_direct_done(struct br_blob *out, const struct bruit_event *even
     br_py_pack_bytes(out, event->data);
 }
 
+static void pack_remote_state(struct br_blob *out, const struct bruit_event *event)
+{
+    br_py_pack_head(out, "state", 2);
+    br_py_pack_bytes(out, event->data);
+    br_pack_bool(out, NULL, event->changes != 0);
+}
+
 /* Wakes the coroutines that wait for `subject`, which then pull from the engine. */
 static void pack_signal(struct br_blob *out, const char *subject)
 {
@@ -257,6 +264,7 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_KEYS_ANSWER: pack_keys_answer(out, event); break;
     case BRUIT_EVENT_KEYS_DONE: pack_result(out, "keys", event->request, event->changes); break;
     case BRUIT_EVENT_DIRECT_DONE: pack_direct_done(out, event); break;
+    case BRUIT_EVENT_DELEGATE_STATE: pack_remote_state(out, event); break;
     case BRUIT_EVENT_DIRECT: pack_signal(out, "inbox"); break;
     case BRUIT_EVENT_TOPIC: pack_signal(out, "topic"); break;
     case BRUIT_EVENT_TOPIC_WRITABLE: pack_signal(out, "writable"); break;

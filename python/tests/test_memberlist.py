@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support import HOST, PATIENCE, blocking_member, cluster, wait_until
+from support import HOST, PATIENCE, blocking_member, cluster, member, next_event, wait_until
 
 import bruit
 
@@ -28,18 +28,30 @@ async def test_members_have_metadata_and_owners_and_refuse_what_needs_serf():
         (bruit.Left, "b", b"two")]
 
 
+async def test_state_crosses_with_the_join_and_broadcasts_reach_the_inbox():
+    async with member("a", memberlist=True) as a:
+        a.set_state("of a")
+        inbox, b = a.direct.listen(), member("b", memberlist=True, join=a.addr)
+        b.set_state("of b")
+        async with b:
+            assert await next_event(a, bruit.RemoteState) == bruit.RemoteState(b"of b", is_join=True)
+            assert await next_event(b, bruit.RemoteState) == bruit.RemoteState(b"of a", is_join=True)
+            b.broadcast("news")
+            assert await anext(inbox) == bruit.DirectMessage(b"news", source="")
+
+
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("go") is None, reason="needs go")
 def test_a_program_on_memberlist_sees_us_and_gets_our_message(tmp_path):
     shutil.copy(Path(__file__).parents[2] / "tests/memberlist/member.go", tmp_path)
-    for words in ["mod", "init", "member"], ["get", MEMBERLIST], ["build", "-o", "member"]:
+    for words in ["mod", "init", "member"], ["get", MEMBERLIST], ["build", "member.go"]:
         subprocess.run(["go", *words], cwd=tmp_path, check=True)
     with subprocess.Popen([tmp_path / "member", HOST], stdout=subprocess.PIPE, text=True) as peer:
         try:
-            with blocking_member("py", join=peer.stdout.readline().strip(), memberlist=True, meta="hello") as member:
+            with blocking_member("py", join=peer.stdout.readline().strip(), memberlist=True, meta="hello") as py:
                 assert peer.stdout.readline() == "joined py hello\n"
-                wait_until(lambda: member.members[0].meta == b"probed")
-                member.direct.send("go", "reliable", timeout=PATIENCE)
+                wait_until(lambda: py.members[0].meta == b"probed")
+                py.direct.send("go", "reliable", timeout=PATIENCE)
                 assert peer.stdout.readline() == "unexpected user message\n"
             assert peer.stdout.read() == "gone py\n"
         finally:

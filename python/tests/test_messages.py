@@ -35,14 +35,19 @@ async def test_every_reader_gets_its_topics_in_order():
 
 
 async def test_a_fast_publisher_waits_and_a_slow_reader_learns_of_its_loss():
-    async with cluster("a", "b") as (a, b):
-        topic, prompt, slow = a.topic("large"), b.topic("large"), b.topic("large")
+    b = member("b")
+    slow_readers = [b.topic("large")]
+    async with member("a") as a, b:
+        await b.join(a.addr)
+        topic, prompt = a.topic("large"), b.topic("large")
+        slow_readers += b.topic("large"), b.topic("large", replay=True)
         payloads = [bytes([number]) * 8 * MIB for number in range(5)]
         publishing = asyncio.gather(*map(topic.publish, payloads))
         assert [each.payload for each in await take(prompt, 5)] == payloads
         await publishing
-        assert await anext(slow) == bruit.Lost(0, reason="overrun")
-        assert (await anext(slow)).payload in payloads[1:]
+        for slow in slow_readers:
+            assert await anext(slow) == bruit.Lost(0, reason="overrun")
+            assert (await anext(slow)).payload in payloads[1:]
 
 
 async def test_a_check_decides_what_is_read(caplog):
@@ -134,6 +139,7 @@ def test_threads_publish_check_and_answer():
 
 
 @pytest.mark.parametrize("mistake, kind, words", [
+    (lambda a: a.broadcast("x"), bruit.Error, "without memberlist=True"),
     (lambda a: a.topic(""), bruit.Invalid, "empty"),
     (lambda a: a.topic("x" * 256), bruit.Invalid, "255"),
     (lambda a: a.topic("t", check=True), TypeError, "function"),

@@ -206,6 +206,12 @@ class BlockingMember(LocalMember):
     def topics(self) -> list[TopicInfo]:
         return self._member.topics
 
+    def broadcast(self, payload: Data) -> None:
+        self._member.broadcast(payload)
+
+    def set_state(self, state: Data) -> None:
+        self._member.set_state(state)
+
     def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
         while self._engine.call("held")[0]:
             time.sleep(SEND_PAUSE)

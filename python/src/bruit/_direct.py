@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from ._convert import Data, Engine, to_nanoseconds
 from ._errors import Closed, Invalid, Refused, Timeout, check
 from ._ffi import lib
-from ._inbox import Inbox, within
+from ._inbox import Inbox
 
 # Why a send has not begun, and why it has ended.
 NOT_BEGUN = {
@@ -93,16 +93,19 @@ class Direct:
 
     async def _begin(self, operation: str, to: str, payload: Data, timeout: float) -> int:
         """Waits while too many sends are unfinished. It must not yield after the start: the result would be missed."""
-        inbox, clock = self._inbox, asyncio.get_running_loop().time
-        deadline = clock() + timeout
+        inbox, loop = self._inbox, asyncio.get_running_loop()
+        deadline = loop.time() + timeout
         async with inbox.turn("direct", to):
-            while (left := deadline - clock()) > 0:
+            while (left := deadline - loop.time()) > 0:
                 error, request = inbox.engine.call(operation, to, payload, number=math.ceil(left * 1e9))
                 if -error != lib.BRUIT_EFULL:
                     check(-error, NOT_BEGUN.get(-error, "").format(to=to))
                     return int(request)
-                with contextlib.suppress(Timeout):
-                    await within(left, lambda: inbox.news("direct done"), str)
+                alarm = loop.call_at(deadline, inbox.wake, "direct done")
+                try:
+                    await inbox.news("direct done")
+                finally:
+                    alarm.cancel()
         raise Timeout(f"{to!r} has not got the message: it could not be sent within {timeout} s")
 
 

@@ -105,6 +105,14 @@ class Query:
 
 
 @dataclass(frozen=True, slots=True)
+class RemoteState:
+    """In a plain memberlist cluster, a sync has brought another member's state. It comes only after set_state()."""
+
+    state: bytes
+    is_join: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Lost:
     """The reader has missed `count` events, or messages of a topic; 0 if their number is unknown.
 
@@ -118,7 +126,7 @@ class Lost:
     reason: Literal["overrun", "expired", "refused", "ignored", "unknown"] = "overrun"
 
 
-Event = MemberEvent | CutOff | Reconnected | UserEvent | Query | Lost
+Event = MemberEvent | CutOff | Reconnected | UserEvent | Query | RemoteState | Lost
 
 MEMBER_EVENTS: dict[int, type[MemberEvent]] = {
     lib.BRUIT_MEMBER_JOIN: Joined,

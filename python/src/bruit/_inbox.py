@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
-from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, UserEvent
+from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, RemoteState, UserEvent
 from ._thread import EngineThread
 
 T = TypeVar("T")
@@ -170,6 +170,8 @@ class Inbox:
                 self.wake("services")
             case "cut", is_cut_off, reached, total:
                 self.backlog.add(CutOff(reached, total) if is_cut_off else Reconnected(reached, total))
+            case "state", state, is_join:
+                self.backlog.add(RemoteState(state, is_join))
             case "signal", subject:
                 self.wake(subject)
             case "query", name, payload, source, handle:

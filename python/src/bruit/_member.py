@@ -8,7 +8,7 @@ import socket
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from ._config import Profile, Settings, Watching, check_meta, configure, decode_key, encode_tags
-from ._convert import Arena, Data, call_explained, to_address, to_count, to_list, to_nanoseconds
+from ._convert import Arena, Data, call_explained, to_address, to_bytes, to_count, to_list, to_nanoseconds
 from ._direct import Direct
 from ._errors import Closed, Invalid, Timeout, check
 from ._events import Event
@@ -265,6 +265,14 @@ class Member(LocalMember):
     def topics(self) -> list[TopicInfo]:
         """The topics with a message in the last hour, by name."""
         return [TopicInfo(*fields) for fields in sorted(self._engine.call("topics"))]
+
+    def broadcast(self, payload: Data) -> None:
+        """Gossips to a few members of a plain memberlist cluster. It may arrive several times, or never."""
+        self._engine.call("broadcast", value=payload)
+
+    def set_state(self, state: Data) -> None:
+        """Sets memberlist's LocalState, which others get as RemoteState. Call it before start() for the join."""
+        self._inbox.prepare(functools.partial(self._engine.call, "set state", value=to_bytes(state)))
 
     async def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
         """Sends a UserEvent to all members, including us. With `coalesce`, agents may skip it for a newer one.

@@ -67,7 +67,8 @@ class Subscription(AsyncIterator[Message | Lost]):
         self._is_closed = False
         if check is not None:  # before the cursor is taken, so that no unchecked message lies behind it
             judge.add(self, check)
-        self._cursor: int = 0 if replay or not inbox.has_started else inbox.engine.call("newest")[0]
+        self._cursor = 0  # the oldest message at the time of the read, so a replay must read now
+        inbox.prepare(self._fetch if replay else self._skip_to_newest)
 
     def __repr__(self) -> str:
         return f"<bruit.{type(self).__name__} {self.name!r}>"
@@ -79,14 +80,18 @@ class Subscription(AsyncIterator[Message | Lost]):
         with self._inbox.until_stopped():
             if not self._pending:
                 await asyncio.sleep(0)  # a busy topic must not starve other tasks
-            while not self._is_closed and not self._pending and not self._fetch():
-                await self._inbox.news("topic")
-        if self._is_closed:
-            raise StopAsyncIteration
-        return self._pending.popleft()
+            while not self._is_closed:
+                with contextlib.suppress(IndexError):  # other threads take from it too
+                    return self._pending.popleft()
+                self._inbox.require_open()
+                if not self._fetch():
+                    await self._inbox.news("topic")
+        raise StopAsyncIteration
+
+    def _skip_to_newest(self) -> None:
+        [self._cursor] = self._inbox.engine.call("newest")
 
     def _fetch(self) -> bool:
-        self._inbox.require_open()
         *rows, self._cursor = self._inbox.engine.call(self._operation, self.name, number=self._cursor)
         self._pending.extend(map(decode, rows))
         return bool(rows)
