@@ -196,6 +196,8 @@ static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint
         return status;
     edge->from = edge->told = br_topic_piece_end(&piece);
     br_topic_taken(t, entry, edge->from == br_topic_position(entry->number, 0));
+    /* Each piece ends the neighbour's NEXT, so a leaving publisher asks again behind the last. */
+    edge->owes_ask |= feed->is_unconfirmed && edge->from == br_topic_offer(feed);
     if (edge->mode == BR_TOPIC_NEXT)
         edge->mode = BR_TOPIC_QUIET;
     else if (edge->from == feed->bulk_end) /* there is room for another child */
