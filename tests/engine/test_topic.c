@@ -1,6 +1,7 @@
 /* Topics among whole engines. Every reader checks the promise: each message once and in order, or a gap. */
 #include "support/world.h"
 
+#include <bruit/direct.h>
 #include <bruit/topic.h>
 
 #include <setjmp.h>
@@ -14,15 +15,13 @@
 #define MS BRUIT_MILLISECOND
 #define NODES 24
 #define FEEDS 2048
-#define KIB 1024u
-#define MIB 1048576u
+#define KIB ((size_t)1024)
+#define MIB (1024 * KIB)
 
 struct reader {
     uint64_t cursor;
     uint64_t messages, bytes, lost, gaps[BRUIT_GAP_UNKNOWN + 1];
     uint32_t writables, feed_count;
-    bruit_time last_at;
-    bool is_asleep;
     struct {
         uint64_t id, next;
     } feeds[FEEDS];
@@ -61,13 +60,12 @@ static void read_all(struct world *w, uint32_t node)
         assert_true(m.payload.size == 0 || memcmp(m.payload.data, payload, m.payload.size) == 0);
         r->messages++;
         r->bytes += m.payload.size;
-        r->last_at = w->now;
     }
 }
 
 static void hear(struct world *w, uint32_t node, const struct bruit_event *event)
 {
-    if (event->type == BRUIT_EVENT_TOPIC && !readers[node].is_asleep)
+    if (event->type == BRUIT_EVENT_TOPIC)
         read_all(w, node);
     readers[node].writables += event->type == BRUIT_EVENT_TOPIC_WRITABLE;
 }
@@ -166,6 +164,299 @@ static void test_settled_feed_sends_each_byte_once(void **state)
     assert_in_range(w->stream_bytes - before, 20 * 10000 * (NODES - 1), 20 * 10000 * (NODES - 1) * 11 / 10);
 }
 
+static void test_members_with_heartbeats_carry_topics(void **state)
+{
+    struct world *w = *state;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    grow(w, 4);
+    publish(w, 1, "a", 100);
+    world_run(w, 10 * S);
+    expect_all(w, 1);
+}
+
+static size_t data_links_of(const struct world *w, uint32_t node)
+{
+    struct bruit_link link;
+    size_t count = 0;
+    for (size_t i = 0; bruit_link_get(w->nodes[node].engine, i, &link); i++)
+        count += !link.is_watch;
+    return count;
+}
+
+static void test_links_exist_only_while_there_are_feeds(void **state)
+{
+    struct world *w = *state;
+    w->config.probe_interval = 20 * S;
+    grow(w, 3);
+    assert_int_equal(data_links_of(w, 0), 0);
+    publish(w, 1, "a", 1);
+    world_run(w, 3500 * S);
+    assert_int_equal(data_links_of(w, 0), 2);
+    world_run(w, 200 * S);
+    assert_int_equal(data_links_of(w, 0), 0);
+    assert_int_equal(stats_of(w, 0).feeds, 0);
+    publish(w, 1, "a", 1);
+    world_run(w, S);
+    expect_all(w, 2);
+}
+
+static void test_members_without_the_module_are_stepped_over(void **state)
+{
+    static const struct bruit_module *const linking[] = {&bruit_direct_module};
+    struct world *w = *state;
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct bruit_config *config = &w->nodes[world_add(w)].config;
+        config->modules = i % 11 == 0 ? modules : linking;
+        config->module_count = i % 11 == 0 || i % 2 == 0;
+        start(w, i);
+    }
+    grow(w, NODES);
+    publish(w, 11, "a", 100);
+    world_run(w, S);
+    expect_all(w, 1);
+    assert_int_equal(stats_of(w, 0).neighbours, 2);
+    assert_int_equal(world_drops(w, 1), 0);
+}
+
+static void test_stopped_member_delays_nobody_for_a_second(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_feed feed;
+    uint32_t parent = 1;
+    grow(w, NODES);
+    publish(w, 0, "a", 1);
+    world_run(w, S);
+    while (bruit_topic_feed_get(w->nodes[parent].engine, 0, &feed) && feed.children == 0)
+        parent++;
+    world_pause(w, parent);
+    publish(w, 0, "a", 100 * KIB);
+    world_run(w, 100 * MS);
+    uint64_t served = 0;
+    for (uint32_t i = 0; i < NODES; i++)
+        served += readers[i].messages == 2;
+    assert_true(served < NODES - 1);
+    world_run(w, 800 * MS);
+    expect_all(w, 2);
+}
+
+static void test_publisher_is_held_back_for_less_than_a_second(void **state)
+{
+    struct world *w = *state;
+    uint64_t sent = 0;
+    grow(w, 2);
+    publish(w, 0, "a", 1);
+    world_run(w, S);
+    world_pause(w, 1);
+    for (; try_publish(w, 0, "a", MIB) == 0; sent++)
+        world_run(w, 10 * MS);
+    assert_in_range(sent, 4, 6);
+    assert_int_equal(try_publish(w, 0, "b", 1), BRUIT_EFULL);
+    assert_int_equal(readers[0].writables, 0);
+    world_run(w, S);
+    assert_int_equal(readers[0].writables, 1);
+    publish(w, 0, "a", 1);
+    world_resume(w, 1);
+    world_run(w, S);
+    expect_all(w, sent + 2);
+}
+
+static void test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest(void **state)
+{
+    struct world *w = *state;
+    options.keep_time = 20 * S;
+    grow(w, 3);
+    publish(w, 0, "a", 1);
+    world_run(w, 30 * S);
+    publish(w, 0, "a", 2);
+    grow(w, 4);
+    assert_int_equal(readers[3].bytes, 2);
+    assert_int_equal(stats_of(w, 3).gaps, 0);
+}
+
+static void test_cursor_is_overrun_only_by_its_own_topics_or_a_restart(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_message m;
+    options.keep_bytes = 64 * KIB;
+    grow(w, 1);
+    uint64_t quiet = bruit_topic_newest(w->nodes[0].engine), busy = quiet, oldest = 0;
+    for (int i = 0; i < 10; i++)
+        publish(w, 0, "busy", 20 * KIB);
+    assert_false(bruit_topic_next(w->nodes[0].engine, &quiet, bruit_text("quiet"), &m));
+    assert_true(bruit_topic_next(w->nodes[0].engine, &busy, bruit_text("bu"), &m));
+    assert_int_equal(m.gap, BRUIT_GAP_OVERRUN);
+    assert_true(bruit_topic_next(w->nodes[0].engine, &oldest, bruit_text("bu"), &m));
+    assert_int_equal(m.number, 8);
+    world_kill(w, 0);
+    world_run(w, S);
+    start(w, 0);
+    assert_true(bruit_topic_next(w->nodes[0].engine, &quiet, bruit_text("quiet"), &m));
+    assert_int_equal(m.gap, BRUIT_GAP_OVERRUN);
+}
+
+static void test_publisher_that_restarts_every_five_seconds_harms_nobody(void **state)
+{
+    struct world *w = *state;
+    options.feeds_max = 3;
+    grow(w, 4);
+    for (int life = 0; life < 8; life++) {
+        publish(w, 0, "steady", 1);
+        publish(w, 3, "restless", 1);
+        world_run(w, 3 * S);
+        world_kill(w, 3);
+        start(w, 3);
+        world_run(w, 2 * S);
+    }
+    world_kill(w, 3);
+    expect_all(w, 16);
+    assert_in_range(stats_of(w, 1).feeds_in_use, 2, 3);
+}
+
+static void test_refused_feed_is_a_gap_for_that_member_alone(void **state)
+{
+    struct world *w = *state;
+    grow(w, 4);
+    options.feeds_max = 1;
+    assert_int_equal(bruit_topic_configure(w->nodes[2].engine, &options), 0);
+    for (int i = 0; i < 6; i++) {
+        publish(w, 0, i % 2 == 0 ? "first" : "sec\nond", 1);
+        world_run(w, S);
+    }
+    assert_int_equal(readers[2].messages, 3);
+    assert_int_equal(readers[2].lost, 3);
+    assert_int_equal(readers[2].gaps[BRUIT_GAP_REFUSED], 3);
+    assert_true(world_expect_trace(w, 2, "feeds_max is 1"));
+    assert_int_equal(try_publish(w, 2, "own", 1), BRUIT_EBUSY);
+    world_kill(w, 2);
+    expect_all(w, 6);
+}
+
+static void test_feeds_beyond_the_table_are_a_gap_of_unknown_size(void **state)
+{
+    struct world *w = *state;
+    char topic[16];
+    grow(w, 2);
+    options.feeds_max = 1;
+    assert_int_equal(bruit_topic_configure(w->nodes[1].engine, &options), 0);
+    for (int i = 0; i < 1100; i++) {
+        (void)snprintf(topic, sizeof topic, "t%d", i);
+        publish(w, 0, topic, 1);
+    }
+    world_run(w, 3 * S);
+    assert_int_equal(stats_of(w, 1).feeds, 1026);
+    assert_int_equal(readers[1].messages + readers[1].lost, 1026);
+    assert_int_equal(readers[1].gaps[BRUIT_GAP_UNKNOWN], 1);
+}
+
+static void test_member_that_was_apart_until_all_forgot_is_told(void **state)
+{
+    struct world *w = *state;
+    w->config.probe_interval = 20 * S;
+    grow(w, 3);
+    world_partition(w, 2, true);
+    publish(w, 0, "a", 1);
+    world_run(w, 3800 * S);
+    assert_int_equal(stats_of(w, 0).feeds, 0);
+    world_partition(w, 2, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 30 * S);
+    assert_int_equal(readers[2].messages, 0);
+    assert_int_equal(readers[2].gaps[BRUIT_GAP_UNKNOWN], 1);
+    grow(w, 4);
+    assert_int_equal(stats_of(w, 3).gaps, 0);
+}
+
+static void judge(struct world *w, uint32_t node, uint64_t ticket, enum bruit_topic_verdict verdict)
+{
+    assert_int_equal(bruit_topic_judge(w->nodes[node].engine, ticket, verdict, w->now), 0);
+    world_settle(w, node);
+    world_run(w, S);
+}
+
+/* n2 hears only through n1, which checks. */
+static void test_checked_messages_wait_for_their_verdicts_in_order(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_message m[3];
+    grow(w, 3);
+    world_cut(w, 0, 2, true);
+    assert_int_equal(bruit_topic_check(w->nodes[1].engine, bruit_text("tx"), true, w->now), 0);
+    for (size_t i = 0; i < 3; i++)
+        publish(w, 0, "tx/new", (i + 1) * 20000);
+    publish(w, 0, "other", 1);
+    world_run(w, S);
+    for (size_t i = 0; i < 3; i++)
+        assert_true(bruit_topic_next_unchecked(w->nodes[1].engine, &m[i]));
+    judge(w, 1, m[2].cursor, BRUIT_TOPIC_ACCEPT);
+    judge(w, 1, m[1].cursor, BRUIT_TOPIC_REJECT);
+    assert_int_equal(readers[1].bytes + readers[2].bytes, 2);
+    judge(w, 1, m[0].cursor, BRUIT_TOPIC_ACCEPT);
+    for (size_t i = 1; i < 3; i++) {
+        assert_int_equal(readers[i].bytes, 80001);
+        assert_int_equal(readers[i].gaps[BRUIT_GAP_IGNORED], 1);
+    }
+    assert_int_equal(bruit_topic_judge(w->nodes[1].engine, m[0].cursor, BRUIT_TOPIC_ACCEPT, w->now),
+                     BRUIT_ENOENT);
+}
+
+static bool has_left(const struct world *w)
+{
+    return world_last_event(w, 1, BRUIT_EVENT_LEAVE_DONE) != NULL;
+}
+
+static void test_leave_waits_until_a_neighbour_has_the_last_message(void **state)
+{
+    struct world *w = *state;
+    grow(w, 4);
+    w->latency = 100 * MS;
+    publish(w, 1, "a", 3 * MIB);
+    world_leave(w, 1, 30 * S);
+    assert_int_equal(try_publish(w, 1, "a", 1), BRUIT_ECLOSED);
+    assert_true(world_wait(w, has_left, 20 * S));
+    world_kill(w, 1);
+    world_run(w, 10 * S);
+    expect_all(w, 1);
+}
+
+static void test_mistakes_name_their_limit(void **state)
+{
+    struct world *w = *state;
+    grow(w, 1);
+    assert_int_equal(try_publish(w, 0, "", 1), BRUIT_EINVAL);
+    assert_int_equal(try_publish(w, 0, "a", BRUIT_TOPIC_MESSAGE_MAX + 1), BRUIT_ETOOBIG);
+    assert_non_null(strstr(bruit_topic_strerror(BRUIT_ETOOBIG), "8388608"));
+    options.keep_time = S - 1;
+    assert_int_equal(bruit_topic_configure(w->nodes[0].engine, &options), BRUIT_EINVAL);
+    assert_int_equal(stats_of(w, 0).feeds, 0);
+}
+
+static uint64_t frame_bytes_for(struct world *w, const char *prefix, int topics)
+{
+    char topic[16];
+    uint64_t before = stats_of(w, 1).bytes_in;
+    for (int i = 0; i < topics; i++) {
+        (void)snprintf(topic, sizeof topic, "%s%03d", prefix, i);
+        publish(w, 0, topic, 10);
+    }
+    world_run(w, S);
+    return stats_of(w, 1).bytes_in - before;
+}
+
+static void test_cost_is_linear_in_topics_and_nothing_at_rest(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_info info;
+    grow(w, 4);
+    publish(w, 0, "first", 10);
+    world_run(w, S);
+    uint64_t few = frame_bytes_for(w, "a", 30);
+    assert_in_range(frame_bytes_for(w, "b", 300), few, 10 * few);
+    assert_int_equal(frame_bytes_for(w, "c", 0), 0);
+    assert_true(bruit_topic_get(w->nodes[1].engine, 330, &info));
+    assert_true(info.messages == 1 && info.bytes == 10 && info.publishers == 1 && info.rate > 0 &&
+                info.lag == 0);
+}
+
 int main(void)
 {
     for (size_t i = 0; i < sizeof payload; i++)
@@ -174,6 +465,21 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_all_get_messages_of_every_size_once),
         TEST(test_settled_feed_sends_each_byte_once),
+        TEST(test_members_with_heartbeats_carry_topics),
+        TEST(test_links_exist_only_while_there_are_feeds),
+        TEST(test_members_without_the_module_are_stepped_over),
+        TEST(test_stopped_member_delays_nobody_for_a_second),
+        TEST(test_publisher_is_held_back_for_less_than_a_second),
+        TEST(test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest),
+        TEST(test_cursor_is_overrun_only_by_its_own_topics_or_a_restart),
+        TEST(test_publisher_that_restarts_every_five_seconds_harms_nobody),
+        TEST(test_refused_feed_is_a_gap_for_that_member_alone),
+        TEST(test_feeds_beyond_the_table_are_a_gap_of_unknown_size),
+        TEST(test_member_that_was_apart_until_all_forgot_is_told),
+        TEST(test_checked_messages_wait_for_their_verdicts_in_order),
+        TEST(test_leave_waits_until_a_neighbour_has_the_last_message),
+        TEST(test_mistakes_name_their_limit),
+        TEST(test_cost_is_linear_in_topics_and_nothing_at_rest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
