@@ -1,6 +1,8 @@
 # One agent on each node. Push the image of the Containerfile to your registry, name it below, and then:
 #
 #   kubectl create secret generic bruit --from-literal=key.json="{\"encrypt_key\": \"$(bruit keygen)\"}"
+#   kubectl create secret generic bruit-tokens \
+#       --from-literal=tokens="$(printf 'read %s\nwrite %s' "$(bruit keygen)" "$(bruit keygen)")"
 #   kubectl apply -f packaging/kubernetes.yaml
 apiVersion: v1
 kind: Service
@@ -17,6 +19,35 @@ spec:
   ports:
     - {name: gossip-tcp, port: 7946, protocol: TCP}
     - {name: gossip-udp, port: 7946, protocol: UDP}
+---
+# Consul's API, /metrics and the page.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit-http
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  # A service belongs to the agent that registered it, so a pod must always reach the same one.
+  internalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: bruit
+  ports:
+    - {name: http, port: 8500, protocol: TCP}
+---
+# Forward the domain `consul` of the cluster's DNS to this address.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit-dns
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  selector:
+    app.kubernetes.io/name: bruit
+  ports:
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
+    - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -57,6 +88,9 @@ spec:
             - -config-dir=/etc/bruit
             - -data-dir=/data
             - -leave-on-terminate
+            - -http-addr=0.0.0.0:8500
+            - -http-token-file=/etc/bruit-tokens/tokens
+            - -dns-addr=0.0.0.0:8600
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -64,18 +98,22 @@ spec:
           ports:
             - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
-          # The loop that runs the failure detector also answers these commands.
+            - {name: http, containerPort: 8500, protocol: TCP}
+            - {name: dns-tcp, containerPort: 8600, protocol: TCP}
+            - {name: dns-udp, containerPort: 8600, protocol: UDP}
+          # These paths need no token. The loop that runs the failure detector also answers them.
           startupProbe:
-            exec: {command: [/bin/bruit, info]}
+            httpGet: {path: /, port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 60
           readinessProbe:
-            exec: {command: [/bin/bruit, wait, -synced, -timeout=3s]}
+            httpGet: {path: /v1/bruit/ready, port: http}
+            periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 1
           livenessProbe:
-            exec: {command: [/bin/bruit, info]}
+            httpGet: {path: /, port: http}
             periodSeconds: 20
             timeoutSeconds: 10
           # No CPU limit: the others suspect a throttled member.
@@ -88,10 +126,13 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/bruit, readOnly: true}
+            - {name: tokens, mountPath: /etc/bruit-tokens, readOnly: true}
             - {name: data, mountPath: /data}
       volumes:
         - name: config
           secret: {secretName: bruit}
+        - name: tokens
+          secret: {secretName: bruit-tokens}
         # This outlives a restart of the container, but not the pod.
         - name: data
           emptyDir: {}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tries the results of packaging/build as a user would.
 #
-#   tests/packaging/run.sh unit|debian|static|container|kubernetes
+#   tests/packaging/run.sh unit|debian|static|static_container|container|compose|kubernetes
 #
 # All but `unit` need root. They install only into a temporary folder, and agents run in network and PID namespaces of
 # their own.
@@ -87,83 +87,8 @@ use_empty_root() {
     [ "$(static_bruit kv get color)" = red ] || fail "the write did not survive the crash"
 }
 
-private_buildah() { buildah --root "$PWD/storage" --runroot "$PWD/run" --storage-driver vfs "$@"; }
-
-test_container() {
-    need buildah
-    need busybox
-    isolated use_image
-    echo "the image runs as pid 1 and reaps orphans"
-}
-
-# Starts the image's command as a runtime would: its user, its files, PID 1. A shell is added,
-# as docs/operating/install.md says.
-use_image() {
-    private_buildah build --isolation chroot -t bruit -f "$top/packaging/Containerfile" "$top/build/static/root"
-    root=$(private_buildah mount "$(private_buildah from --pull-never bruit)")
-    user=$(private_buildah inspect --format '{{.OCIv1.Config.User}}' bruit)
-    command=$(private_buildah inspect --format '{{.OCIv1.Config.Entrypoint}} {{.OCIv1.Config.Cmd}}' bruit | tr -d '[]')
-    cp "$(command -v busybox)" "$root/bin/sh"
-    install -D -m 666 /dev/null "$root/dev/null"
-    mkfifo -m 666 "$root/release"
-    # shellcheck disable=SC2086 # the words of the command
-    unshare --pid --fork chroot --userspec="$user" "$root" $command \
-        -event-handler='user=/bin/sh -c "read orphan </release" >/dev/null 2>&1 &' >agent.log &
-    await "$root/bin/bruit" event start
-    agent=$(pgrep -P $!)
-    await pgrep -P "$agent" -f '^/bin/sh -c read orphan'
-    orphan=$(cat await.log)
-    echo >"$root/release"
-    await test ! -e "/proc/$orphan"
-    kill -INT "$agent"
-    wait $! || fail "the stop signal did not make the agent leave"
-}
-
-test_kubernetes() {
-    for tool in kube-apiserver etcd kubectl openssl; do need $tool; done
-    grep -q "/bruit:$version\$" "$top/packaging/kubernetes.yaml" || fail "the manifest names another version"
-    isolated use_manifests
-    echo "accepted by the api server, and two pods form a cluster"
-}
-
-private_kubectl() {
-    kubectl --kubeconfig=/dev/null --cache-dir=cache --server=https://127.0.0.1:6443 --token=test --namespace=default \
-        --certificate-authority=certificates/apiserver.crt --warnings-as-errors "$@"
-}
-
-# A real API server checks the manifests, also against the strictest pod security standard. No kubelet runs here.
-use_manifests() {
-    openssl ecparam -name prime256v1 -genkey -noout -out key
-    echo test,test,1,system:masters >tokens
-    etcd --data-dir=etcd >etcd.log 2>&1 &
-    kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --advertise-address=10.0.0.1 \
-        --cert-dir=certificates --token-auth-file=tokens --service-cluster-ip-range=10.1.0.0/24 \
-        --service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key \
-        >server.log 2>&1 &
-    await grep -q 'Serving securely' server.log
-    await private_kubectl label namespace default pod-security.kubernetes.io/warn=restricted
-    private_kubectl apply --validate=strict -f "$top/packaging/kubernetes.yaml"
-    start_pod 1
-    start_pod 2
-    pod1/bin/bruit wait -members=2 -timeout=120s || fail "the pods do not find each other"
-    for probe in startup readiness liveness; do
-        container_field "${probe}Probe.exec.command" | xargs chroot pod1 >/dev/null
-    done
-}
-
-container_field() { private_kubectl get daemonset bruit -o "jsonpath={.spec.template.spec.containers[0].$1[*]}"; }
-
-# start_pod NUMBER: the manifest's arguments, a secret with the kubelet's links, and the service's name in /etc/hosts.
-start_pod() {
-    cp -R "$top/build/static/root" "pod$1"
-    mkdir -p "pod$1/etc/bruit/..data"
-    echo '{"encrypt_key": "AAAAAAAAAAAAAAAAAAAAAA=="}' >"pod$1/etc/bruit/..data/key.json"
-    ln -s ..data/key.json "pod$1/etc/bruit"
-    printf '127.0.0.%s bruit\n' 1 2 >"pod$1/etc/hosts"
-    arguments=$(container_field args | sed "s/\$(POD_IP)/127.0.0.$1/; s/\$([A-Z]*_NAME)/pod$1/g")
-    echo "$arguments -bind=127.0.0.$1 -rpc-addr=127.0.0.$1:7373" | xargs chroot "pod$1" /bin/bruit >"pod$1.log" &
-    await grep -q 'Encrypted: true' "pod$1.log"
-}
+# shellcheck source=tests/packaging/containers.sh
+. "$top/tests/packaging/containers.sh"
 
 case ${1:-} in
 --inside)
@@ -176,7 +101,8 @@ case ${1:-} in
     "$2"
     exit ;;
 unit) ;;
-debian | static | container | kubernetes) unshare --net --pid --fork true || { echo "needs root"; exit 77; } ;;
+debian | static | static_container | container | compose | kubernetes)
+    unshare --net --pid --fork true || { echo "needs root"; exit 77; } ;;
 *) sed -n '2,7s/^# \{0,1\}//p' "$0"; exit 1 ;;
 esac
 work=$(mktemp -d)

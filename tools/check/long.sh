@@ -88,7 +88,11 @@ packages_and_ports() {
     fi
     if step "build static program" packaging/build static; then
         step "static program" sh tests/packaging/run.sh static
+        step "image of the static program" sh tests/packaging/run.sh static_container
+    fi
+    if step "build container" packaging/build container; then
         step "container image" sh tests/packaging/run.sh container
+        step "compose file" sh tests/packaging/run.sh compose
         step "kubernetes manifests" kubernetes_manifests
     fi
     for port in musl arm64 armhf macos freebsd; do step "port to $port" sh tools/test-ports $port; done

@@ -1,0 +1,42 @@
+# Three agents and a web service. Build the image as the Containerfile says, and then:
+#
+#   docker compose -f packaging/compose/compose.yaml up
+#   dig @127.0.0.1 -p 8600 web.service.consul SRV
+#
+# The page is at http://localhost:8500/. The agents have no key and no tokens, so keep their network private.
+x-agent: &agent
+  image: bruit:0.2.0
+  read_only: true
+  cap_drop: [ALL]
+  restart: on-failure
+  healthcheck:
+    test: [CMD, bruit, wait, -synced, -timeout=3s]
+    interval: 5s
+
+services:
+  agent1:
+    <<: *agent
+    command: agent -node=agent1 -data-dir=/data -retry-join=agent2 -retry-join=agent3
+      -http-addr=0.0.0.0:8500 -http-open -dns-addr=0.0.0.0:8600
+    volumes: ["agent1:/data"]
+    ports: ["127.0.0.1:8500:8500", "127.0.0.1:8600:8600/tcp", "127.0.0.1:8600:8600/udp"]
+  agent2:
+    <<: *agent
+    command: agent -node=agent2 -data-dir=/data -retry-join=agent1 -retry-join=agent3
+    volumes: ["agent2:/data"]
+  agent3:
+    <<: *agent
+    command: agent -node=agent3 -data-dir=/data -retry-join=agent1 -retry-join=agent2 -config-file=/etc/web.json
+    volumes: ["agent3:/data", "./web.json:/etc/web.json:ro"]
+
+  # Your program goes here. It shares the address of agent3, which registers and checks it.
+  web:
+    image: bruit:0.2.0
+    entrypoint: [sh, -c, "echo hello >/tmp/index.html && exec httpd -f -p 8080 -h /tmp"]
+    init: true
+    network_mode: service:agent3
+
+volumes:
+  agent1:
+  agent2:
+  agent3:

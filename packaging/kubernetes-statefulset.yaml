@@ -1,0 +1,165 @@
+# Three agents with names and disks that last, in place of kubernetes.yaml. Push the image of the Containerfile to your
+# registry, name it below, and then:
+#
+#   kubectl create secret generic bruit --from-literal=key.json="{\"encrypt_key\": \"$(bruit keygen)\"}"
+#   kubectl create secret generic bruit-tokens \
+#       --from-literal=tokens="$(printf 'read %s\nwrite %s' "$(bruit keygen)" "$(bruit keygen)")"
+#   kubectl apply -f packaging/kubernetes-statefulset.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  # The name resolves to the addresses of all pods, which are the seeds.
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: bruit
+  ports:
+    - {name: gossip-tcp, port: 7946, protocol: TCP}
+    - {name: gossip-udp, port: 7946, protocol: UDP}
+---
+# Consul's API, /metrics and the page.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit-http
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  # A service belongs to the agent that registered it: register at one agent, such as bruit-0.bruit:8500.
+  selector:
+    app.kubernetes.io/name: bruit
+  ports:
+    - {name: http, port: 8500, protocol: TCP}
+---
+# Forward the domain `consul` of the cluster's DNS to this address.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit-dns
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  selector:
+    app.kubernetes.io/name: bruit
+  ports:
+    - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
+    - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: bruit
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: bruit
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: bruit
+  labels:
+    app.kubernetes.io/name: bruit
+spec:
+  serviceName: bruit
+  replicas: 3
+  # No agent is the first: each joins whichever others run.
+  podManagementPolicy: Parallel
+  # During an update, a new pod gets this time to fetch the replicated state before the next pod stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: bruit
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: bruit
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 45
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: bruit
+      containers:
+        - name: bruit
+          image: localhost/bruit:0.2.0
+          args:
+            - agent
+            # A new pod has a new address. After a crash of its predecessor it waits some seconds for the name.
+            - -node=$(POD_NAME)
+            - -tag=node=$(NODE_NAME)
+            - -advertise=[$(POD_IP)]:7946
+            - -retry-join=bruit
+            - -config-dir=/etc/bruit
+            - -data-dir=/data
+            - -leave-on-terminate
+            - -http-addr=0.0.0.0:8500
+            - -http-token-file=/etc/bruit-tokens/tokens
+            - -dns-addr=0.0.0.0:8600
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+          ports:
+            - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
+            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            - {name: http, containerPort: 8500, protocol: TCP}
+            - {name: dns-tcp, containerPort: 8600, protocol: TCP}
+            - {name: dns-udp, containerPort: 8600, protocol: UDP}
+          # These paths need no token. The loop that runs the failure detector also answers them.
+          startupProbe:
+            httpGet: {path: /, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /v1/bruit/ready, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 1
+          livenessProbe:
+            httpGet: {path: /, port: http}
+            periodSeconds: 20
+            timeoutSeconds: 10
+          # No CPU limit: the others suspect a throttled member.
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 512Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/bruit, readOnly: true}
+            - {name: tokens, mountPath: /etc/bruit-tokens, readOnly: true}
+            - {name: data, mountPath: /data}
+      volumes:
+        - name: config
+          secret: {secretName: bruit}
+        - name: tokens
+          secret: {secretName: bruit-tokens}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 1Gi}
