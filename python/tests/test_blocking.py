@@ -17,7 +17,11 @@ def start_script(text):
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
-@pytest.mark.parametrize("model, twin", [(bruit.Member, bruit.BlockingMember), (bruit.Store, bruit.BlockingStore)])
+@pytest.mark.parametrize("model, twin", [
+    (bruit.Member, bruit.BlockingMember), (bruit.Store, bruit.BlockingStore),
+    (bruit.Services, bruit.BlockingServices), (bruit.Keyring, bruit.BlockingKeyring),
+    (bruit.Direct, bruit.BlockingDirect), (bruit.Topic, bruit.BlockingTopic), (bruit.Listener, bruit.BlockingListener),
+])
 def test_both_forms_have_the_same_parameters(model, twin):
     for name, method in inspect.getmembers(model, inspect.isfunction):
         if not name.startswith("_") or (model, name) == (bruit.Member, "__init__"):

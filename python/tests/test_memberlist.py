@@ -42,7 +42,7 @@ async def test_state_crosses_with_the_join_and_broadcasts_reach_the_inbox():
 
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("go") is None, reason="needs go")
-def test_a_program_on_memberlist_sees_us_and_gets_our_message(tmp_path):
+def test_a_program_on_memberlist_sees_us_and_echoes_our_messages(tmp_path):
     shutil.copy(Path(__file__).parents[2] / "tests/memberlist/member.go", tmp_path)
     for words in ["mod", "init", "member"], ["get", MEMBERLIST], ["build", "member.go"]:
         subprocess.run(["go", *words], cwd=tmp_path, check=True)
@@ -51,8 +51,11 @@ def test_a_program_on_memberlist_sees_us_and_gets_our_message(tmp_path):
             with blocking_member("py", join=peer.stdout.readline().strip(), memberlist=True, meta="hello") as py:
                 assert peer.stdout.readline() == "joined py hello\n"
                 wait_until(lambda: py.members[0].meta == b"probed")
-                py.direct.send("go", "reliable", timeout=PATIENCE)
-                assert peer.stdout.readline() == "unexpected user message\n"
+                echoes = py.direct.listen(PATIENCE)
+                for payload in b"short", bytes(100_000):
+                    py.direct.send("go", payload, timeout=PATIENCE)
+                    assert peer.stdout.readline() == f"message {len(payload)}\n"
+                    assert next(echoes) == bruit.DirectMessage(payload, source="")
             assert peer.stdout.read() == "gone py\n"
         finally:
             peer.kill()

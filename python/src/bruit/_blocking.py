@@ -1,8 +1,9 @@
 """A member for programs with threads. Its calls run the coroutines of Member on a loop in the background."""
 import asyncio
+import inspect
 import os
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from ._background import BlockingIterator, background
@@ -16,8 +17,6 @@ from ._member import SEND_PAUSE, Member
 from ._services import Health, Instance, LocalServices, Services
 from ._store import Change, LocalStore, Store
 from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
-
-BlockingCheck = Callable[[Message], Verdict]
 
 
 class BlockingStore(LocalStore):
@@ -102,12 +101,17 @@ class BlockingTopic(BlockingSubscription):
             background.complete(self._topic.publish(payload))
 
 
-def on_own_thread(check: BlockingCheck | None) -> Check | None:
+def on_own_thread(check: Check | None) -> Check | None:
     """A check may block, or use the member, so it cannot run on the shared loop."""
     if check is None or not callable(check):
         return check
     executor = ThreadPoolExecutor(1, "bruit-check")
-    return lambda message: asyncio.get_running_loop().run_in_executor(executor, check, message)
+
+    async def run(message: Message) -> Verdict:
+        result = await asyncio.get_running_loop().run_in_executor(executor, check, message)
+        return await result if inspect.isawaitable(result) else result
+
+    return run
 
 
 class BlockingListener(BlockingIterator[DirectMessage]):
@@ -191,13 +195,13 @@ class BlockingMember(LocalMember):
         """As Member.events(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
         return BlockingIterator(self._member.events(), timeout)
 
-    def topic(self, name: str, *, check: BlockingCheck | None = None, replay: bool = False,
+    def topic(self, name: str, *, check: Check | None = None, replay: bool = False,
               timeout: float | None = None) -> BlockingTopic:
         """As Member.topic(), with a `timeout` for each step as in events(). `check` runs on a thread of its own."""
         return BlockingTopic(
             background.call(lambda: self._member.topic(name, check=on_own_thread(check), replay=replay)), timeout)
 
-    def subscribe(self, prefix: str = "", *, check: BlockingCheck | None = None, replay: bool = False,
+    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False,
                   timeout: float | None = None) -> BlockingSubscription:
         return BlockingSubscription(
             background.call(lambda: self._member.subscribe(prefix, check=on_own_thread(check), replay=replay)), timeout)
