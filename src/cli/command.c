@@ -102,6 +102,23 @@ static int take_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
     return CONTINUE;
 }
 
+/* Parses the flags between and behind the words, up to "--", and closes the gaps. Returns CONTINUE or the exit code. */
+static int take_late_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
+{
+    char **words = cli->words;
+    int count = 0, code = CONTINUE;
+    for (bool flags_ended = false; cli->word_count > 0 && code == CONTINUE;) {
+        words[count++] = *cli->words++;
+        cli->word_count--;
+        char **start = cli->words;
+        code = flags_ended ? CONTINUE : take_flags(cli, syntax);
+        flags_ended |= cli->words > start && strcmp(cli->words[-1], "--") == 0;
+    }
+    cli->words = words;
+    cli->word_count = count;
+    return code;
+}
+
 /* Serf silently ignores the flag in "leave now -rpc-addr=X", and stops the wrong agent. We at least warn. */
 static void find_late_flag(struct br_cli *cli, const struct br_flags_syntax *syntax)
 {
@@ -165,9 +182,12 @@ static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *synta
         code = subcommand == NULL ? 1 : flags_ended ? CONTINUE : take_flags(cli, syntax);
         flags_ended |= strcmp(cli->words[-1], "--") == 0;
     }
+    bool has_late_flags = cli->command->traits & BR_COMMAND_LATE_FLAGS;
+    if (code == CONTINUE && has_late_flags && !flags_ended)
+        code = take_late_flags(cli, syntax);
     if (code != CONTINUE)
         return code;
-    if (!flags_ended)
+    if (!flags_ended && !has_late_flags)
         find_late_flag(cli, syntax);
     return check_and_run(cli, subcommand);
 }

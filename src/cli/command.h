@@ -52,6 +52,7 @@ enum br_command_trait {
     BR_COMMAND_DATA = 4,
     BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */
     BR_COMMAND_CLUSTER = 16,      /* its success suggests that other members took part */
+    BR_COMMAND_LATE_FLAGS = 32,   /* flags may also follow its words */
 };
 
 /* The allowed number of words, with the message for each limit. A limit without a message is not checked. */
@@ -193,6 +194,10 @@ extern const struct br_command br_command_service_register;
 extern const struct br_command br_command_service_show;
 extern const struct br_command br_command_sim;
 extern const struct br_command br_command_tags;
+extern const struct br_command br_command_topic;
+extern const struct br_command br_command_topic_list;
+extern const struct br_command br_command_topic_publish;
+extern const struct br_command br_command_topic_subscribe;
 extern const struct br_command br_command_validate;
 extern const struct br_command br_command_version;
 extern const struct br_command br_command_wait;

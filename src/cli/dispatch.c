@@ -46,6 +46,10 @@ const struct br_command *const br_commands[] = {
     &br_command_service_show,
     &br_command_sim,
     &br_command_tags,
+    &br_command_topic,
+    &br_command_topic_list,
+    &br_command_topic_publish,
+    &br_command_topic_subscribe,
     &br_command_validate,
     &br_command_version,
     &br_command_wait,
@@ -69,7 +73,7 @@ const char *br_command_name_in(const struct br_command *command, const struct br
 
 void br_command_list(const struct br_command *group, struct br_blob *out)
 {
-    int width = group == &br_command_service ? 19 : 15;
+    int width = group == &br_command_service || group == &br_command_topic ? 19 : 15;
     BR_ASSERT(group == NULL || br_command_is_group(group));
     for (size_t i = 0; i < br_command_count; i++)
         if (br_commands[i]->synopsis != NULL && br_command_name_in(br_commands[i], group) != NULL)

@@ -61,9 +61,11 @@ def test_user_text_stays_text_on_a_dark_phone(lab, browser):
         shows(text + " is down")
         expect(page.locator("body")).to_have_css("background-color", "rgb(15, 18, 24)")
         node.put("bruit/event/" + quote(text), text.encode())
+        node.put("bruit/topic/" + quote(text), b"")
         for section, in_list, in_detail in [("Members", "__proto__=" + text, text + " joined"),
                                             ("Services", text, "output " + text),
                                             ("Events", "Event " + text, "output " + text),
+                                            ("Topics", text, "0 members"),
                                             ("Keys", text + "old", "3 bytes, written")]:
             page.locator("nav a", has_text=section).press("Enter")
             expect(page.locator("main h1")).to_have_text(section)

@@ -192,6 +192,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
     if (error == 0)
         error = read_size(options, "kv-rate", options->kv_rate, &options->kv_rate_bytes, why);
+    if (error == 0)
+        error = read_size(options, "topic-memory", options->topic_memory, &options->topic_memory_bytes, why);
     for (size_t i = 0; i < options->event_handlers.count && error == 0; i++) {
         const char *handler = options->event_handlers.items[i];
         error = br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why);
@@ -368,6 +370,12 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
         (config->watch_window < 100 * BRUIT_MILLISECOND || config->watch_window > 3600 * BRUIT_SECOND))
         return REFUSE(&options->watch_window, BRUIT_EINVAL,
                       "Invalid watch window: write 100ms to 1h, such as 2s");
+    if (options->topic_feeds < 1 || options->topic_feeds > 1048576)
+        return REFUSE(&options->topic_feeds, BRUIT_EINVAL, "Invalid -topic-feeds: write 1 to 1048576");
+    if (options->topic_keep < BRUIT_SECOND || options->topic_keep > 1800 * BRUIT_SECOND)
+        return REFUSE(&options->topic_keep, BRUIT_EINVAL, "Invalid -topic-keep: write 1s to 30m");
+    if (options->topic_memory != NULL && options->topic_memory_bytes < 65536)
+        return REFUSE(options->topic_memory, BRUIT_EINVAL, "Invalid -topic-memory: write at least 64KiB");
     if (options->packet_size < 1152 || options->packet_size > 65507)
         return REFUSE(&options->packet_size, BRUIT_EINVAL,
                       "Invalid packet size: write 1152 to 65507; the agent finds a smaller one by itself");

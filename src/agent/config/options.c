@@ -193,6 +193,13 @@ static const struct br_option table[] = {
           "A tag of this member; may be repeated. All tags together may have 512 bytes."),
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
+    FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
+         "How many feeds this agent carries. Each publisher of each topic needs one."),
+    FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",
+         "How long messages of topics are kept for replays, and for members that catch up: 1s to 30m."),
+    FLAG("topic-memory", BR_FLAG_TEXT, topic_memory, "32MiB", NULL, "topic_memory",
+         "The limit for kept messages; incomplete ones may take as much again. "
+         "Default: 32MiB, or less in a small container."),
     FLAG(
         "watch", BR_FLAG_TEXT, watch, "on|fast|off", "on", "watch",
         "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "

@@ -55,6 +55,9 @@ struct br_options {
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
     struct br_config_files files;
     int64_t packet_size;
+    const char *topic_memory;
+    int64_t topic_feeds;
+    bruit_time topic_keep;
     int64_t protocol, retry_max, query_response_size_limit, query_size_limit, user_event_size_limit;
     bruit_time retry_interval, broadcast_timeout, reconnect_interval, reconnect_timeout, tombstone_timeout,
         handler_timeout, cut_off_timeout;
@@ -95,7 +98,7 @@ struct br_options {
     /* Set by br_options_read. */
     char lower_datacenter[64];
     struct br_scripts scripts;
-    uint64_t kv_memory_bytes, kv_rate_bytes; /* 0: not given */
+    uint64_t kv_memory_bytes, kv_rate_bytes, topic_memory_bytes; /* 0: not given */
 
     /* Set by the checks. */
     char name[BRUIT_NAME_MAX + 1];

@@ -98,6 +98,19 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
                          BR_PRINT_BYTES(size_max));
 }
 
+void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    struct br_reply topics = br_reply_field(stats, "topics");
+    if (br_reply_text(topics, "feeds_refused").size == 0)
+        return;
+    if (!br_reply_is(topics, "feeds_refused", "0"))
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_FEEDS_FULL, diagnosis->self);
+    struct bruit_bytes topic = br_reply_text(topics, "lagging"), lag = br_reply_text(topics, "lag_seconds");
+    if (!br_reply_is(topics, "lag_seconds", "0"))
+        br_diagnosis_add(diagnosis, BR_FAULT_TOPIC_LAG, "%.*s (for %.*s s)", BR_PRINT_BYTES(topic),
+                         BR_PRINT_BYTES(lag));
+}
+
 /*
  * An agent that missed a key change sees all others as failed or as strangers. The advice for those findings would
  * send the user to healthy members, so one finding about this agent replaces them.

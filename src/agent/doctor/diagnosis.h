@@ -29,6 +29,8 @@ enum br_fault {
     BR_FAULT_NAMES,
     BR_FAULT_DISK,
     BR_FAULT_STORE_FULL,
+    BR_FAULT_FEEDS_FULL,
+    BR_FAULT_TOPIC_LAG,
     BR_FAULT_CLOCK,
     BR_FAULT_FORK,
     BR_FAULT_STARVED,
@@ -90,9 +92,10 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 /* The number of different faults found so far. */
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis);
 
-/* These evaluate the answers to `stats` (the first two), to `why` for all members, and to `kv-stat`. */
+/* These evaluate the answers to `stats` (the first three), to `why` for all members, and to `kv-stat`. */
 void br_diagnose_join(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats);
+void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
 

@@ -27,6 +27,14 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Members give different answers for the refused keys.",
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
          "For disk, find out why the disk of that agent is slow."},
+    [BR_FAULT_FEEDS_FULL] =
+        {"feeds-full", "it has no room for some publishers of topics",
+         "Its subscribers get gaps instead of their messages. Each publisher of each topic needs one feed.",
+         "`bruit topic list -feeds` shows them as refused. Use fewer topics, or raise -topic-feeds on all agents."},
+    [BR_FAULT_TOPIC_LAG] =
+        {"topic-lag", "this agent is behind on this topic",
+         "Messages come late. If the neighbours drop them first, subscribers get a gap.",
+         "Publish less, or check this host's CPU and bandwidth. `bruit topic list -feeds` names its neighbour."},
     [BR_FAULT_CLOCK] =
         {"clock", "the clocks differ",
          "Of two concurrent writes the older one may win, and values may expire at the wrong time after a restart.",

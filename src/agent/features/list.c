@@ -16,6 +16,7 @@
 #include "agent/http/feature.h"
 #include "agent/metrics/feature.h"
 #include "agent/service/feature.h"
+#include "agent/topic/feature.h"
 
 /* clang-format off */
 const struct br_feature *const br_features[] = {
@@ -47,6 +48,10 @@ const struct br_feature *const br_features[] = {
     &br_feature_services,
     &br_feature_service_lists,
     &br_feature_consul,
+    &br_feature_topics,
+    &br_feature_subscribers,
+    &br_feature_topic_events,
+    &br_feature_direct,
     &br_feature_why,
     &br_feature_dns,
     &br_feature_api,

@@ -246,10 +246,11 @@ static bool admit_to_memory(struct br_http_connection *connection, uint64_t size
 
 bool br_http_admit_body(struct br_http_connection *connection, uint64_t size)
 {
-    if (size <= BR_HTTP_BODY_MAX - connection->body.size)
+    const struct br_http_route *route = connection->request.route;
+    size_t limit = route != NULL && route->body_max != 0 ? route->body_max : BR_HTTP_BODY_MAX;
+    if (size <= limit - connection->body.size)
         return admit_to_memory(connection, connection->body.size + size);
-    br_http_fail(&connection->request, 413, "Request body too large: the limit is %zu bytes",
-                 BR_HTTP_BODY_MAX);
+    br_http_fail(&connection->request, 413, "Request body too large: the limit is %zu bytes", limit);
     return false;
 }
 

@@ -468,7 +468,8 @@ static void on_keep_alive_timer(uv_timer_t *timer)
 {
     struct br_http_connection *connection = timer->data;
     BR_ASSERT(connection->state == BR_HTTP_STREAMING);
-    if (connection->backlog.size == connection->backlog_sent)
+    /* A stream that is not parked may be in the middle of an event that on_drained() writes in pieces. */
+    if (connection->is_parked && connection->backlog.size == connection->backlog_sent)
         br_blob_text(&connection->backlog, ":\n\n");
     unpark_connection(connection);
 }

@@ -13,6 +13,7 @@ void br_readings_take(struct br_readings *out, struct br_agent *agent)
     br_rpc_stats_get(agent->rpc, &out->rpc);
     out->has_coord = bruit_coord_stats(agent->engine, &out->coord) == 0;
     out->has_kv = bruit_kv_stat(agent->engine, &out->kv) == 0;
+    (void)bruit_topic_stats_get(agent->engine, &out->topics); /* zero without the module */
     out->has_dns = dns != NULL;
     if (dns != NULL)
         out->dns = *dns;

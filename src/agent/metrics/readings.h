@@ -15,6 +15,7 @@ struct br_readings {
     struct br_http_stats http;
     struct bruit_coord_stats coord;
     struct bruit_kv_stat kv;
+    struct bruit_topic_stats topics;
     struct br_dns_stats dns;
     bool has_coord, has_kv, has_dns; /* a part that is absent is zero */
 };

@@ -8,6 +8,9 @@
 /* A burst of writes is sampled, because each change costs a look-up. */
 #define KV_SAMPLES_MAX 64
 
+/* Any member can invent names, and each name is three series on every agent. */
+#define TOPIC_LABELS_MAX 100
+
 struct prometheus {
     struct br_totals *totals; /* NULL without HTTP */
     uint64_t started_ms;      /* since 1970 */
@@ -126,6 +129,20 @@ static void write_drops(struct br_prom *prom, const struct br_readings *r)
         if (r->engine.drops[drop] > 0 || drop == BRUIT_DROP_UNDECRYPTABLE)
             br_prom_sample(prom, "reason", bruit_drop_name(drop), r->engine.drops[drop]);
 }
+
+#define TOPIC_SAMPLES(function, field)                                                                  \
+    static void function(struct br_prom *prom, const struct br_readings *r)                             \
+    {                                                                                                   \
+        struct bruit_topic_info topic;                                                                  \
+        for (size_t i = 0; i < TOPIC_LABELS_MAX && bruit_topic_get(r->agent->engine, i, &topic); i++) { \
+            br_prom_label(prom, "topic", topic.name);                                                   \
+            br_prom_value(prom, (double)topic.field);                                                   \
+        }                                                                                               \
+    }
+
+TOPIC_SAMPLES(write_topic_messages, messages)
+TOPIC_SAMPLES(write_topic_losses, lost)
+TOPIC_SAMPLES(write_topic_lags, behind)
 
 static void write_value(struct br_prom *prom, const char *label, const char *text, uint64_t value)
 {

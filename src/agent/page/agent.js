@@ -111,3 +111,6 @@ setInterval(() => {
   outdate("bruit/distances");
   outdate("bruit/doctor");
 }, REFRESH_MS);
+
+/* Rates have no event. */
+setInterval(() => location.hash.startsWith("#/topics") && outdate("bruit/topics"), 1000);

@@ -6,7 +6,9 @@ import { verdict } from "./overview.js";
 import { address, badge } from "./parts.js";
 import { viewOf } from "./views.js";
 
-const SECTIONS = { "": "Overview", members: "Members", services: "Services", events: "Events", keys: "Keys" };
+const SECTIONS = {
+  "": "Overview", members: "Members", services: "Services", events: "Events", topics: "Topics", keys: "Keys",
+};
 const MARKS = new Map([["failed", "✕ "], ["suspect", "▲ "], ["warning", "▲ "]]); /* for the title */
 const FRAME_MS = 40; /* a flood of changes is drawn this often */
 

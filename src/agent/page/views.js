@@ -1,10 +1,10 @@
-/* The lists of members, services, events and keys, their details, and the search. */
+/* The lists of members, services, events, topics and keys, their details, and the search. */
 import { cached } from "./agent.js";
 import { bytesOf, cluster, compareStates, distances, entryOf, serviceKey, services } from "./cluster.js";
 import { h } from "./dom.js";
 import { NO_SERVICES, overview, prose } from "./overview.js";
-import { badge, card, chips, heading, keyTable, legend, link, memberTable, note, pairTexts, plural, roundTrip, rowLimit,
-  serviceTable, table, time, timeline } from "./parts.js";
+import { badge, card, chips, heading, keyTable, legend, link, memberTable, note, number, pairTexts, plural, roundTrip,
+  rowLimit, serviceTable, table, time, timeline } from "./parts.js";
 
 /** @import {Content} from "./dom.js" */
 /** @typedef {{CheckID: string, Name: string, Status: string, Output: string, Notes: string,
@@ -86,6 +86,49 @@ const eventsView = () => [
   sheet(timeline(cluster.events)),
 ];
 
+/** @param {number} rate @param {string} unit */
+const perSecond = (rate, unit = "") => `${number(+rate.toPrecision(3))}${unit}/s`;
+
+/** @param {{Behind: number, Lag: number}} item */
+const lag = ({ Behind, Lag }) =>
+  Lag < 1e9 ? badge("alive", "level") : badge("warning", `${number(Behind)} behind for ${Math.round(Lag / 1e9)} s`);
+
+/** @param {any[]} topics */
+function topicTable(topics) {
+  topics.sort((a, b) => bytesOf(a, "Topic").localeCompare(bytesOf(b, "Topic")));
+  return table(["Topic", "Lag", "Rate", "Payload", "Messages", "Lost", "Publishers"], topics, (topic) => [
+    topic.Topic === undefined ? bytesOf(topic, "Topic") : link("topics", topic.Topic),
+    lag(topic),
+    perSecond(topic.Rate),
+    perSecond(topic.ByteRate / 1000, " kB"),
+    number(topic.Messages),
+    topic.Lost > 0 ? badge("warning", number(topic.Lost)) : "0",
+    number(topic.Publishers),
+  ]) || note(prose("This agent has heard of no topic in the last hour. `bruit topic publish NAME FILE` begins one."));
+}
+
+const topicsView = () => [
+  heading("Topics", "As this agent has counted them. Rates are means over five seconds."),
+  sheet(answer("bruit/topics", ({ Topics }) => topicTable(Topics))),
+];
+
+/** @param {any[]} feeds */
+const feedTable = (feeds) => table(["Publisher", "Lag", "Rate", "Newest", "From", "Passed on to"], feeds, (feed) => [
+  link("members", feed.Publisher),
+  feed.State === "open" ? lag(feed) : badge(feed.State === "ended" ? "left" : "failed", feed.State),
+  perSecond(feed.Rate),
+  number(feed.Head),
+  feed.Parent ? link("members", feed.Parent) : "–",
+  plural(feed.Children, "member"),
+]) || note("This agent has heard of no such topic in the last hour.");
+
+/** @param {string} name */
+const topicView = (name) => [
+  heading(name, link("topics", "", "All topics")),
+  sheet(answer(`bruit/topics?feeds&prefix=${encodeURIComponent(name)}`,
+    (/** @type {{Feeds: any[]}} */ { Feeds }) => feedTable(Feeds.filter((feed) => feed.Topic === name)))),
+];
+
 /** @param {number} limit */
 const keysPath = (limit, prefix = "") => `bruit/keys?values&limit=${limit}&prefix=${encodeURIComponent(prefix)}`;
 
@@ -139,6 +182,7 @@ export function viewOf(section, name) {
     case "members": return name ? memberView(name) : membersView();
     case "services": return name ? serviceView(name) : servicesView();
     case "events": return eventsView();
+    case "topics": return name ? topicView(name) : topicsView();
     case "keys": return name ? keyView(name) : keysView();
     default: return name ? searchView(name) : overview();
   }

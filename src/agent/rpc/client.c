@@ -201,6 +201,7 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
     struct br_request request;
     size_t consumed;
     struct bruit_bytes unread = br_bytes(client->input.data + *offset, client->input.size - *offset);
+    client->decoder.is_trusted = client->is_authenticated;
     struct br_rpc_decoder before = client->decoder;
     int result = br_rpc_decode(&client->decoder, unread, &consumed, &request);
     request.is_postponed = false;
@@ -211,7 +212,10 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
     if (result == 0)
         br_client_execute(client, &request);
     else if (result == BRUIT_ETOOBIG)
-        br_client_reject_oversized(client, "a request larger than 1 MiB");
+        br_client_reject_oversized(client, client->decoder.expects_body && client->is_authenticated &&
+                                                   client->decoder.command->body_max > 0
+                                               ? "a payload larger than 8 MiB"
+                                               : "a request larger than 1 MiB");
     else if (result != BR_MP_MORE)
         br_client_cut_off(client, &client->rpc->stats.cut_malformed,
                           client->decoder.expects_body

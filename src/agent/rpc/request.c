@@ -129,8 +129,10 @@ int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, siz
         if (unread.size == 0)
             return BR_MP_MORE;
         int result = br_mp_scanner_feed(&decoder->scanner, unread, &size);
+        size_t limit = BR_RPC_OBJECT_MAX +
+                       (decoder->expects_body && decoder->is_trusted ? decoder->command->body_max : 0);
         if (result != 0)
-            return result == BR_MP_MORE && unread.size >= BR_RPC_OBJECT_MAX ? BRUIT_ETOOBIG : result;
+            return result == BR_MP_MORE && unread.size >= limit ? BRUIT_ETOOBIG : result;
         BR_ASSERT(size <= unread.size);
         struct bruit_bytes object = br_bytes(unread.data, size);
         unread = br_bytes(unread.data + size, unread.size - size);

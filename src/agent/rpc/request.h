@@ -38,6 +38,7 @@ struct br_rpc_command {
     void (*cancel)(struct br_agent *agent, struct br_call *call); /* the client of an open call has gone */
     void (*resume)(struct br_agent *agent, struct br_call *call); /* its client has read all queued output */
     bool is_batched; /* pipelined calls of it may share one after_command() */
+    size_t body_max; /* bytes of a payload that its body may have besides BR_RPC_OBJECT_MAX */
 };
 
 /* A row of `fields`. `position` is the place of the field when a client sends the body as an array. */
@@ -82,6 +83,7 @@ struct br_rpc_decoder {
     uint64_t seq;
     char unknown_name[32]; /* the start of the name, if `command` is NULL */
     bool expects_body;
+    bool is_trusted;    /* set by the caller; before, no body may exceed BR_RPC_OBJECT_MAX */
     bool has_handshake; /* set by the caller; before, only the body of a handshake is awaited */
 };
 

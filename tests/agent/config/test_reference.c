@@ -31,6 +31,7 @@ static const char examples[] =
     "|rpc_addr '127.0.0.1:7374'|rpc_auth 'TOKEN'|snapshot_path 'snapshot'|tags {'role': 'web'}|tags_file 'tags'"
     "|https_addr ':8501'|https_cert_file 'agent.pem'|https_client_ca_file 'ca.pem'|https_key_file 'agent.key'"
     "|cut_off_timeout '1h'|dns_config.srv_record_limit 100"
+    "|topic_feeds 10000|topic_keep '10m'|topic_memory '256MiB'"
     "|check_deregister_interval_min '10s'|check_update_interval '30s'|dns_config.a_record_limit 8"
     "|dns_config.node_ttl '1m'|dns_config.recursor_timeout '1s'|dns_config.service_ttl {'*': '5s'}"
     "|dns_config.soa.min_ttl 5|dns_config.udp_answer_limit 3|query_response_size_limit 1300|query_size_limit 1300"

@@ -1,0 +1,18 @@
+/* Topics and direct messages as features. */
+#ifndef BR_AGENT_TOPIC_FEATURE_H
+#define BR_AGENT_TOPIC_FEATURE_H
+
+#include "agent/core/agent.h"
+
+extern const struct br_feature br_feature_topics;       /* publishing and lists */
+extern const struct br_feature br_feature_subscribers;  /* over RPC */
+extern const struct br_feature br_feature_topic_events; /* over HTTP */
+extern const struct br_feature br_feature_direct;
+
+/* A subscriber gets at most this many messages in one turn of the loop, so that a replay delays no probe. */
+#define BR_TOPIC_BATCH_MAX 256
+
+/* Writes the map "topics" of `stats`, while a topic is far behind or refused. */
+void br_topics_write_stats(const struct br_agent *agent, struct br_blob *out);
+
+#endif

@@ -1,0 +1,127 @@
+/* bruit topic subscribe: prints messages and gaps as they come. */
+#include "cli/command.h"
+
+struct options {
+    int64_t count, cursor;
+    bool is_raw, is_replay;
+};
+
+static const struct br_flag flags[] = {
+    {"count", BR_FLAG_INT, offsetof(struct options, count), "number", "0",
+     "End after this many messages. Default: no end."},
+    {"cursor", BR_FLAG_INT, offsetof(struct options, cursor), "number", "0",
+     "Begin after the message with this cursor, which -format=json shows."},
+    {"raw", BR_FLAG_SWITCH, offsetof(struct options, is_raw), NULL, NULL,
+     "Print only the payloads, byte for byte and without separators. Gaps go to standard error."},
+    {"replay", BR_FLAG_SWITCH, offsetof(struct options, is_replay), NULL, NULL,
+     "Begin with the oldest message that the agent keeps, instead of with the next one."},
+};
+
+static void write_json(struct br_json *json, struct br_reply record, bool is_gap)
+{
+    br_json_uint(json, "cursor", br_reply_uint(record, "Cursor"));
+    br_json_bytes(json, "topic", br_reply_text(record, "Topic"));
+    br_json_text(json, "publisher", br_reply_text(record, "Publisher"));
+    br_json_text(json, "feed", br_reply_text(record, "Feed"));
+    br_json_uint(json, "number", br_reply_uint(record, "Number"));
+    if (is_gap) {
+        br_json_text(json, "gap", br_reply_text(record, "Gap"));
+        br_json_uint(json, "lost", br_reply_uint(record, "Lost"));
+    } else {
+        br_json_bytes(json, "payload", br_reply_text(record, "Payload"));
+    }
+}
+
+static void write_origin(struct br_blob *out, struct br_reply record)
+{
+    br_quote_plain(out, br_reply_text(record, "Topic"));
+    br_blob_text(out, "  ");
+    br_quote_plain(out, br_reply_text(record, "Publisher"));
+    br_blob_printf(out, "  %" PRIu64 "  ", br_reply_uint(record, "Number"));
+}
+
+static void write_gap(struct br_blob *out, struct br_reply record)
+{
+    static const char *const reasons[][2] = {
+        {"overrun", "the agent dropped them before they were read, or has restarted"},
+        {"expired", "the agent was cut off, stopped or too slow, and no neighbour kept them"},
+        {"refused", "the agent had no room for their feed: raise -topic-feeds"},
+        {"ignored", "a member's check was against them"},
+        {"unknown", "members have forgotten their feed"},
+    };
+    uint64_t lost = br_reply_uint(record, "Lost");
+    if (br_reply_text(record, "Topic").size > 0)
+        write_origin(out, record);
+    if (lost > 0)
+        br_blob_printf(out, "gap: missed %" PRIu64 " message%s", lost, lost == 1 ? "" : "s");
+    else
+        br_blob_text(out, "gap: messages may be missing");
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++)
+        if (br_reply_is(record, "Gap", reasons[i][0]))
+            br_blob_printf(out, ": %s", reasons[i][1]);
+}
+
+static void write_record(struct br_cli *cli, struct br_reply record, bool is_gap)
+{
+    const struct options *options = cli->options;
+    if (cli->is_json) {
+        write_json(&cli->json, record, is_gap);
+    } else if (options->is_raw && is_gap) {
+        struct br_blob line = BR_BLOB_EMPTY;
+        write_gap(&line, record);
+        br_cli_warn(cli, "%s", br_blob_string(&line));
+        br_blob_release(&line);
+    } else if (options->is_raw) {
+        br_blob_add(&cli->text, br_reply_text(record, "Payload"));
+    } else if (is_gap) {
+        write_gap(&cli->text, record);
+        br_blob_text(&cli->text, "\n");
+    } else {
+        write_origin(&cli->text, record);
+        br_quote(&cli->text, br_reply_text(record, "Payload"));
+        br_blob_text(&cli->text, "\n");
+    }
+}
+
+static int print_messages(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    struct br_reply record;
+    uint64_t seq;
+    if (options->count < 0 || options->cursor < 0)
+        return br_cli_error(cli, "-count and -cursor cannot be negative");
+    if (options->is_raw && cli->is_json)
+        return br_cli_error(cli, "-raw and -format=json exclude each other: choose one");
+    br_pack_map(&cli->request, NULL, 3);
+    br_pack_uint(&cli->request, "Cursor", (uint64_t)options->cursor);
+    br_pack_string(&cli->request, "Prefix", cli->word_count > 0 ? cli->words[0] : "");
+    br_pack_bool(&cli->request, "Replay", options->is_replay);
+    if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "topic-subscribe", NULL))
+        return 1;
+    for (int64_t count = 0; br_session_read_record(&cli->session, &seq, &record) == 0;) {
+        bool is_gap = br_reply_text(record, "Gap").size > 0;
+        write_record(cli, record, is_gap);
+        if (!br_cli_print_result(cli))
+            return 1;
+        if (!is_gap && ++count == options->count)
+            return 0;
+    }
+    if (ferror(stdout) != 0)
+        return 1;
+    return br_cli_error(
+        cli, "The agent has ended the subscription, so later messages are missing. It may have exited.");
+}
+
+const struct br_command br_command_topic_subscribe = {
+    .name = "topic subscribe",
+    .synopsis = "Prints the messages of topics as they come",
+    .usage = "Usage: bruit topic subscribe [options] [prefix]\n\n"
+             "  Prints the messages of all topics that begin with the prefix, a line each:\n"
+             "  topic, publisher, number and payload. If messages were missed, it reports a\n"
+             "  gap in their place.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},
+    .failure = "Error subscribing",
+    .run = print_messages,
+};
