@@ -5,11 +5,11 @@
 
 #include <string.h>
 
-struct br_buf *br_buf_space(struct br_alloc *alloc, size_t size)
+static struct br_buf *allocate_buf(struct br_alloc *alloc, size_t size)
 {
     if (size > UINT32_MAX - sizeof(struct br_buf))
         return NULL;
-    struct br_buf *buf = br_alloc_new(alloc, sizeof *buf + size);
+    struct br_buf *buf = br_alloc_resize(alloc, NULL, 0, sizeof *buf + size);
     if (buf == NULL)
         return NULL;
     buf->holders = 1;
@@ -17,9 +17,17 @@ struct br_buf *br_buf_space(struct br_alloc *alloc, size_t size)
     return buf;
 }
 
+struct br_buf *br_buf_space(struct br_alloc *alloc, size_t size)
+{
+    struct br_buf *buf = allocate_buf(alloc, size);
+    if (buf != NULL)
+        memset(buf->data, 0, size);
+    return buf;
+}
+
 struct br_buf *br_buf_new(struct br_alloc *alloc, struct bruit_bytes bytes)
 {
-    struct br_buf *buf = br_buf_space(alloc, bytes.size);
+    struct br_buf *buf = allocate_buf(alloc, bytes.size);
     if (buf != NULL && bytes.size != 0)
         memcpy(buf->data, bytes.data, bytes.size);
     return buf;

@@ -20,7 +20,6 @@
 #ifndef BR_LINK_LINK_H
 #define BR_LINK_LINK_H
 
-#include "base/ring.h"
 #include "codec/frame.h"
 #include "link/wire.h"
 #include "member/core.h"
@@ -51,9 +50,9 @@ enum br_link_end {
 };
 
 struct br_channel {
-    struct br_ring queue; /* struct br_buf *: messages to send */
-    size_t queued;        /* what they count towards BRUIT_LINK_QUEUE_MAX */
-    uint32_t offset;      /* how much of the first has been sent */
+    struct br_link_run *first; /* the frames to send */
+    struct br_link_run *last;
+    size_t queued;        /* their bytes */
     uint32_t credit;      /* bytes that we may send */
     uint32_t consumed;    /* bytes that have come since our last credit */
     struct br_buffer in;  /* the pieces of the message that is coming */

@@ -5,7 +5,6 @@
  * has a credit, which the receiver renews as it consumes. That bounds what waits in kernels, and lets a module slow
  * its sender down without holding up other channels.
  */
-#include "base/buf.h"
 #include "base/check.h"
 #include "link/parts.h"
 
@@ -13,12 +12,23 @@
 /* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
 #define CREDIT_FIRST 1048576
 #define CREDIT_STEP (CREDIT_FIRST / 4)
-/* What a queued message costs besides its bytes, so that empty ones are bounded too. */
-#define MESSAGE_COST 32
+#define RUN_SIZE_MIN 256
+#define RUN_SIZE_MAX (BR_LINK_HEAD_SIZE + LINK_PIECE_MAX)
 /* A want, a bye, and a credit for each channel. */
 #define CONTROL_SIZE_MAX (2 * (BR_LINK_HEAD_SIZE + 1) + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
 
 enum { BYE_RESTART = 1, BYE_IDLE = 2 };
+
+/*
+ * Whole frames of one channel, ready to send. Small messages share a run, so they cost no allocation each. A record takes
+ * whole runs, so a message of one piece arrives in one frame, which the receiver reads in place.
+ */
+struct br_link_run {
+    struct br_link_run *next;
+    uint32_t size;
+    uint32_t capacity;
+    uint8_t bytes[];
+};
 
 static bool has_channel(const struct br_link *link, unsigned channel)
 {
@@ -44,18 +54,28 @@ int br_link_match_channels(struct br_links *links, struct br_link *link, struct 
     if (link->channels == NULL)
         return BRUIT_ENOMEM;
     link->common = common;
-    for (unsigned i = 0; i < links->channel_count; i++) {
-        br_ring_init(&link->channels[i].queue, &links->core->alloc, sizeof(struct br_buf *),
-                     BRUIT_LINK_QUEUE_MAX / MESSAGE_COST + 1);
+    for (unsigned i = 0; i < links->channel_count; i++)
         link->channels[i].credit = CREDIT_FIRST;
-    }
     return 0;
 }
 
-static struct br_buf *first_message(const struct br_channel *channel)
+static size_t least_of(size_t a, size_t b)
 {
-    struct br_buf *const *first = (struct br_buf *const *)br_ring_front(&channel->queue);
-    return first == NULL ? NULL : *first;
+    return a < b ? a : b;
+}
+
+/* Returns the next one. */
+static struct br_link_run *free_run(struct br_links *links, struct br_link_run *run)
+{
+    struct br_link_run *next = run->next;
+    br_alloc_free(&links->core->alloc, run, sizeof *run + run->capacity);
+    return next;
+}
+
+static void free_runs(struct br_links *links, struct br_link_run *run)
+{
+    while (run != NULL)
+        run = free_run(links, run);
 }
 
 void br_link_free_channels(struct br_links *links, struct br_link *link)
@@ -65,15 +85,52 @@ void br_link_free_channels(struct br_links *links, struct br_link *link)
         return;
     for (unsigned i = 0; i < links->channel_count; i++) {
         struct br_channel *channel = &link->channels[i];
-        for (struct br_buf *message; (message = first_message(channel)) != NULL; br_ring_pop(&channel->queue))
-            br_buf_drop(alloc, message);
-        br_ring_fini(&channel->queue);
+        free_runs(links, channel->first);
         br_buffer_free(&channel->in, alloc);
     }
     br_alloc_free(alloc, link->channels, links->channel_count * sizeof *link->channels);
 }
 
 /* ---- sending ---- */
+
+static void append_frame(struct br_link_run *run, const struct br_link_frame *frame)
+{
+    struct br_writer w;
+    br_writer_init(&w, run->bytes + run->size, run->capacity - run->size);
+    br_link_frame_write(&w, frame);
+    BR_ASSERT(!w.failed);
+    run->size += (uint32_t)br_writer_size(&w);
+}
+
+/* Queues a message in new runs, which grow with the queue. Returns 0, or BRUIT_ENOMEM. */
+static int queue_runs(struct br_links *links, struct br_channel *channel, uint8_t number,
+                      struct bruit_bytes message)
+{
+    struct br_link_run *first = NULL, *last = NULL;
+    struct br_reader r;
+    size_t size = 0;
+    br_reader_init(&r, message);
+    do {
+        struct bruit_bytes piece = br_read_bytes(&r, least_of(br_reader_left(&r), LINK_PIECE_MAX));
+        size_t needed = BR_LINK_HEAD_SIZE + piece.size, spare = RUN_SIZE_MIN + 2 * channel->queued;
+        size_t capacity = least_of(needed > spare ? needed : spare, RUN_SIZE_MAX);
+        struct br_link_run *run = br_alloc_resize(&links->core->alloc, NULL, 0, sizeof *run + capacity);
+        if (run == NULL) {
+            free_runs(links, first);
+            return BRUIT_ENOMEM;
+        }
+        *run = (struct br_link_run){.capacity = (uint32_t)capacity};
+        append_frame(run, &(struct br_link_frame){br_reader_left(&r) == 0 ? BR_LINK_LAST : BR_LINK_PIECE,
+                                                  number, piece});
+        *(last == NULL ? &first : &last->next) = run;
+        last = run;
+        size += needed;
+    } while (br_reader_left(&r) > 0);
+    *(channel->last == NULL ? &channel->first : &channel->last->next) = first;
+    channel->last = last;
+    channel->queued += size;
+    return 0;
+}
 
 int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message)
 {
@@ -86,12 +143,14 @@ int br_link_send(struct br_links *links, struct br_link *link, unsigned number, 
         channel->is_blocked = true;
         return BRUIT_EFULL;
     }
-    struct br_buf *copy =
-        br_ring_reserve(&channel->queue, 1) == 0 ? br_buf_new(&links->core->alloc, message) : NULL;
-    if (copy == NULL)
+    size_t size = BR_LINK_HEAD_SIZE + message.size;
+    if (channel->last != NULL && size <= channel->last->capacity - channel->last->size) {
+        append_frame(channel->last, &(struct br_link_frame){BR_LINK_LAST, (uint8_t)number, message});
+        channel->queued += size;
+        return 0;
+    }
+    if (queue_runs(links, channel, (uint8_t)number, message) != 0)
         return BRUIT_ENOMEM;
-    *(struct br_buf **)br_ring_push(&channel->queue) = copy;
-    channel->queued += message.size + MESSAGE_COST;
     links->may_owe = true;
     br_link_review(links, link);
     return 0;
@@ -150,45 +209,29 @@ static void write_control(const struct br_links *links, struct br_link *link, st
 }
 
 /* A frame costs its head and its payload in credit. */
-static bool can_send_piece(const struct br_link *link, unsigned number)
+static bool can_send_run(const struct br_link *link, unsigned number)
 {
-    return has_channel(link, number) && link->channels[number].queued > 0 &&
-           link->channels[number].credit > BR_LINK_HEAD_SIZE;
+    return has_channel(link, number) && link->channels[number].first != NULL &&
+           link->channels[number].first->size <= link->channels[number].credit;
 }
 
-static size_t least_of(size_t a, size_t b)
+static void write_runs(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    return a < b ? a : b;
-}
-
-static void write_piece(struct br_links *links, struct br_channel *channel, uint8_t number,
-                        struct br_writer *w)
-{
-    struct br_buf *message = first_message(channel);
-    size_t rest = message->size - channel->offset;
-    size_t room = least_of(br_writer_room(w), channel->credit) - BR_LINK_HEAD_SIZE;
-    size_t size = least_of(rest, least_of(room, LINK_PIECE_MAX));
-    br_link_frame_write(w, &(struct br_link_frame){size == rest ? BR_LINK_LAST : BR_LINK_PIECE, number,
-                                                   br_bytes(message->data + channel->offset, size)});
-    channel->credit -= (uint32_t)(BR_LINK_HEAD_SIZE + size);
-    channel->queued -= size;
-    channel->offset += (uint32_t)size;
-    if (size < rest)
-        return;
-    channel->queued -= MESSAGE_COST;
-    channel->offset = 0;
-    br_buf_drop(&links->core->alloc, message);
-    br_ring_pop(&channel->queue);
-}
-
-static void write_pieces(struct br_links *links, struct br_link *link, struct br_writer *w)
-{
-    for (unsigned idle = 0; idle < links->channel_count && br_writer_room(w) > BR_LINK_HEAD_SIZE;) {
-        uint8_t number = link->turn;
-        link->turn = (uint8_t)((number + 1) % links->channel_count);
-        idle = can_send_piece(link, number) ? 0 : idle + 1;
-        if (idle == 0)
-            write_piece(links, &link->channels[number], number, w);
+    for (unsigned idle = 0; idle < links->channel_count;
+         link->turn = link->turn + 1 == links->channel_count ? 0 : (uint8_t)(link->turn + 1)) {
+        idle = can_send_run(link, link->turn) ? 0 : idle + 1;
+        if (idle > 0)
+            continue;
+        struct br_channel *channel = &link->channels[link->turn];
+        struct br_link_run *run = channel->first;
+        if (run->size > br_writer_room(w))
+            return;
+        br_write_bytes(w, br_bytes(run->bytes, run->size));
+        channel->credit -= run->size;
+        channel->queued -= run->size;
+        channel->first = free_run(links, run);
+        if (channel->first == NULL)
+            channel->last = NULL;
     }
 }
 
@@ -202,8 +245,8 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
     bool owes = link->owes_want;
     size_t size = CONTROL_SIZE_MAX;
     for (unsigned i = 0; i < links->channel_count; i++) {
-        owes |= owes_credit(link, i) || can_send_piece(link, i);
-        if (can_send_piece(link, i))
+        owes |= owes_credit(link, i) || can_send_run(link, i);
+        if (can_send_run(link, i))
             size += link->channels[i].queued;
     }
     return owes ? least_of(size, BR_LINK_FRAMES_MAX) : 0;
@@ -225,7 +268,7 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
         link->owes_bye = false;
     } else {
         write_control(links, link, &w);
-        write_pieces(links, link, &w);
+        write_runs(links, link, &w);
     }
     BR_ASSERT(!w.failed);
     size = br_link_record_finish(links->wire, &link->sending, link->out.memory.data, br_writer_size(&w));

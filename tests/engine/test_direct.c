@@ -134,7 +134,7 @@ static int outcome(struct world *w, send_fn send, uint32_t from, uint32_t to, si
 
 static void test_messages_and_answers_of_all_sizes_arrive_in_order(void **state)
 {
-    static const size_t sizes[] = {4, 16371, 16372, 32754, 32755, BRUIT_DIRECT_SIZE_MAX, 5};
+    static const size_t sizes[] = {4, 16355, 16356, 32722, 32723, BRUIT_DIRECT_SIZE_MAX, 5};
     struct world *w = cluster_of(2, 0, false);
     (void)state;
     programs.is_ordered = true;

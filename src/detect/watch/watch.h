@@ -15,6 +15,7 @@
 #ifndef BR_DETECT_WATCH_WATCH_H
 #define BR_DETECT_WATCH_WATCH_H
 
+#include "base/ring.h"
 #include "base/token_bucket.h"
 #include "detect/watch/message.h"
 #include "link/link.h"

@@ -29,7 +29,7 @@ enum br_direct_frame {
     BR_DIRECT_REPLY_MORE,
 };
 enum br_direct_status { BR_DIRECT_TAKEN, BR_DIRECT_NOT_LISTENING, BR_DIRECT_FULL, BR_DIRECT_FAILED };
-#define BR_DIRECT_FRAME_MAX 16384
+#define BR_DIRECT_FRAME_MAX 16368 /* four fit into a record of a link */
 
 #define BR_DIRECT_TIMEOUT_MAX (86400 * BRUIT_SECOND)
 #define BR_DIRECT_RETRY (10 * BRUIT_MILLISECOND)
