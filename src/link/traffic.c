@@ -20,8 +20,8 @@
 enum { BYE_RESTART = 1, BYE_IDLE = 2 };
 
 /*
- * Whole frames of one channel, ready to send. Small messages share a run, so they cost no allocation each. A record takes
- * whole runs, so a message of one piece arrives in one frame, which the receiver reads in place.
+ * Whole frames of one channel, ready to send. Small messages share a run, so they cost no allocation each. A record
+ * takes whole runs, so a message of one piece arrives in one frame, which the receiver reads in place.
  */
 struct br_link_run {
     struct br_link_run *next;
