@@ -1,4 +1,4 @@
-/* The routes of /v1/bruit and of the page (docs/operating/monitoring.md). live.c has the stream. */
+/* The routes of /v1/bruit and of the page (docs/reference/http.md). live.c has the stream. */
 #include "agent/api/feature.h"
 
 #include "agent/api/cluster.h"

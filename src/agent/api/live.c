@@ -1,5 +1,5 @@
 /*
- * GET /v1/bruit/stream: what happens in the cluster, as server-sent events (docs/operating/monitoring.md).
+ * GET /v1/bruit/stream: what happens in the cluster, as server-sent events (docs/reference/http.md).
  *
  * Nothing is coalesced. A `member` event has the whole member, so a client can open the stream, then list the members,
  * and apply all events to that list. Without a client this feature does no work.

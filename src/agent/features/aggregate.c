@@ -1,21 +1,4 @@
-/*
- * Aggregates for RPC clients (<bruit/aggregate.h>). These are the commands with their bodies and answers:
- *
- *     agg-publish   {Name, Number: float} or {Name, Text}   publishes a value of the agent
- *     agg-withdraw  {Name}
- *     agg-ask       {Argument: float, Name, What: "count", "sum", "mean", "min", "max", "variance", "quantile" or
- *                   "distinct"} -> {Age, Error, Exact, Members, Nodes, Value}
- *     agg-top       {Count: 1..1000, Name} -> {Age, Error, Exact, Items: [{Count, Error, Node, Number, Text}, ...],
- *                   Members, Nodes, Value}; Text is "" for numbers, Node for texts
- *     agg-list      {Name: "" is all} -> {More: bool, Values: [{Exact, Name, Node, Number, Text}, ...]}
- *     agg-size      -> {Members, Peers}
- *     agg-checksum  -> {Agreeing, Alive, Answered, Asked, Different, Others: [{Alive, Node, View}, ...], View}; asks
- *                   all peers, and answers when all have answered, or two seconds after the last one was asked twice.
- *                   View has 16 hexadecimal digits, or is "" without an answer. Others are members that differ or do
- *                   not answer
- *
- * Ages are in nanoseconds. Keys are in alphabetical order, as in Go's maps.
- */
+/* Aggregates (<bruit/aggregate.h>) for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/features/list.h"
 
 #include <math.h>

@@ -1,15 +1,4 @@
-/*
- * Heartbeats for RPC clients (<bruit/heartbeat.h>). These are the commands with their bodies and answers:
- *
- *     heartbeat          -> {Members: [{Generation, Heartbeat, Limit, Name, Phi: float, Silence, Status, Version},
- *                        ...]}; Limit and Silence are nanoseconds
- *     heartbeat-state    {Name: "" is all} -> {State: [{Key, Name, Seconds, Value, Version}, ...]}; Seconds is the
- *                        remaining time to live, 0 if there is none
- *     heartbeat-set      {Key, Seconds: 0 for no limit, Value} sets a key of this agent
- *     heartbeat-delete   {Key}
- *
- * An agent that runs SWIM answers with an error. This feature also keeps the -generation-file.
- */
+/* Heartbeats (<bruit/heartbeat.h>): the -generation-file, and the commands of docs/reference/rpc.md. */
 #include "agent/features/list.h"
 
 #include "agent/disk/generation.h"

@@ -1,30 +1,4 @@
-/*
- * Replicated state for RPC clients (<bruit/kv.h>).
- *
- *     kv-get      {All: bool, Key} -> {Entries: [ENTRY, ...]}
- *                 the winner; with All also its siblings
- *     kv-put      {Ack, Key, Lifetime, Mode, Owner, Seen, TTL, Timeout, Value, Version}
- *                 -> {Error, Held, Version, Wanted}, and Warning while another member refuses writes
- *     kv-delete   the same, without Lifetime, Owner, TTL and Value
- *                 both answer when the write is durable here and held by Ack members, or after Timeout with an Error
- *     kv-list     {After, Limit, Prefix, Values: bool} -> {Entries, Last: bool}
- *                 a page in the order of keys; continue after its last Key until Last is true
- *     kv-watch    {Cursor, Prefix} -> nothing, and then records {Cursor, Entries, Gap: bool, Key}
- *                 a change of Key, with its winner if it has a value; or a gap: list all keys again
- *     kv-stat     -> {name: number or text, ...}
- *
- * ENTRY is {Actor, Count, Counter, Durable: bool, Key, Lifetime: "", "expires" or "owned", Owner, Seen, Size, Stamp,
- * TTL, Value, Version}. Keys, values, owners and Seen are bytes, times are in nanoseconds, and the rest are numbers.
- * Missing fields of a request count as empty or 0. Mode is "" (replaces the current values), "compare" (only if the
- * key has the version Version; 0: only if it has no value) or "seen" (replaces exactly the values named by Seen of an
- * earlier ENTRY).
- *
- * Until the agent is synced, these wait and then fail: a get or delete of a key that it lacks, a list, and a write with
- * the Mode "compare", which waits for its Timeout.
- *
- * A client may have several open writes; each gets its own answer. A watch sends only as fast as its client reads,
- * and stores only its cursor. If a client falls too far behind, it gets a gap.
- */
+/* Replicated state (<bruit/kv.h>) for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/features/list.h"
 
 #include "agent/core/gate.h"

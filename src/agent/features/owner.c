@@ -1,13 +1,4 @@
-/*
- * Ownership for RPC clients (<bruit/owner.h>): the members that own keys, by the tags `zone` and `weight`.
- *
- *     owner          {Count: 1..32, Keys: [text, ...]} -> {Owners: [[{Addr, Name, Zone}, ...], ...], View}
- *                    a list for each key, the first owner first; Addr is "ip:port"
- *     owner-shares   -> {Members: [{Addr, Name, Share, Weight, Zone}, ...], View}
- *                    all live members; Share is the fraction of all keys whose first owner it is
- *
- * View is the checksum of the agent's view in 16 hexadecimal digits. Agents with the same View have the same owners.
- */
+/* Ownership (<bruit/owner.h>) for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/features/list.h"
 
 #include "agent/core/gate.h"

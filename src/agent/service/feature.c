@@ -1,12 +1,4 @@
-/*
- * The services and checks of this agent (agent/service), and their RPC commands. With -data-dir, a change of
- * definitions is answered once it is saved.
- *
- *     service-register     {Definitions}         the JSON of a definition file; a service keeps no other checks
- *     service-deregister   {ID}
- *     check-update         {ID, Output, Status}  reports to a TTL check
- *     maintenance          {Enable, ID, Reason}  of a service, or with an empty ID of the node
- */
+/* The services and checks of this agent for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/service/feature.h"
 
 #include "agent/catalog/feature.h"

@@ -1,14 +1,4 @@
-/*
- * The RPC commands that show the catalogue and the services of this agent.
- *
- *     service-list   -> {Services: [{Critical, Name, Passing, Warning}, ...]}         the numbers of instances;
- *                    also CutOff: bool, if those out of reach count as critical
- *     service-show   {Name, Passing: bool, Stale: bool, Tags} ->
- *                    {Instances: [{Address, Checks, ID, Meta, Node, Port, Status, Tags}, ...]}
- *                    Checks: [{ID, Notes, Output, Status, Type}, ...], those of the node first.
- *                    It fails if a cut hides all healthy instances with Passing and Tags; Stale shows their last state
- *     service-local  -> {Services: [{Checks, ID, Name, Status}, ...]}     of this agent; the first is the node
- */
+/* The catalogue and the services of this agent for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/service/feature.h"
 
 #include "agent/catalog/feature.h"
