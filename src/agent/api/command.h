@@ -36,7 +36,6 @@ struct br_api_command {
     enum {
         BR_API_NO_RECORDS, /* the command opens no stream */
         BR_API_COLLECTED,  /* its records become the array "Answers", without the last one */
-        BR_API_EVENTS,     /* each record is a server-sent event, named after the command */
         BR_API_LINES,      /* write_record() sends plain text */
     } records;
     /* These replace the conversion to JSON. `error` is NULL after a success, and `body` may be empty. */

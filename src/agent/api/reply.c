@@ -46,9 +46,7 @@ static void on_http_call_opened(struct br_call *call)
     struct http_caller *http = HTTP_CALLER_OF(call->client);
     const struct br_api_command *command = http->command;
     BR_ASSERT((call->kind == BR_CALL_STREAM) == (command->records != BR_API_NO_RECORDS));
-    if (command->records == BR_API_EVENTS)
-        br_http_stream(http->request, &http->waiting);
-    else if (command->records == BR_API_LINES)
+    if (command->records == BR_API_LINES)
         br_http_stream_text(http->request, &http->waiting);
     else
         br_http_suspend(http->request, &http->waiting, command->timeout, command->on_timeout);
@@ -69,25 +67,16 @@ static void answer_http_call(struct br_call *call, const char *error, struct br_
 static void send_http_record(struct br_call *call, struct br_record *record)
 {
     struct http_caller *http = HTTP_CALLER_OF(call->client);
-    struct br_json event = {.layout = BR_JSON_COMPACT};
     struct br_reader r;
     if (br_list_is_empty(&http->waiting))
         return;
     br_reader_init(&r, br_blob_bytes(&record->body));
-    bool is_complete = !record->body.failed;
-    if (is_complete && http->command->write_record != NULL) {
-        http->command->write_record(http->request, br_blob_bytes(&record->body));
-    } else if (is_complete && http->command->records == BR_API_COLLECTED) {
-        br_api_write_json(&http->request->json, NULL, &r);
-    } else if (is_complete) {
-        br_api_write_json(&event, NULL, &r);
-        is_complete = !event.out.failed;
-        if (is_complete)
-            br_http_send_event(http->request, http->command->name, br_blob_bytes(&event.out));
-        br_blob_release(&event.out);
-    }
-    if (!is_complete) /* the client must not miss a record unawares */
+    if (record->body.failed) /* the client must not miss a record unawares */
         br_caller_reject(call->client, BR_REJECT_NO_MEMORY, NULL);
+    else if (http->command->write_record != NULL)
+        http->command->write_record(http->request, br_blob_bytes(&record->body));
+    else
+        br_api_write_json(&http->request->json, NULL, &r);
 }
 
 static bool is_http_call_writable(const struct br_call *call)
