@@ -2,9 +2,12 @@
  * Isolation: a node whose cable is pulled finds out that it is alone.
  *
  * The rule applies when the node has been unplugged, and otherwise healthy, for so long that it could probe each member
- * with the worst local health and suspect it for the longest time.
+ * with the worst local health and suspect it for the longest time. With watching, the suspicions begin anew after the
+ * roll call, which takes a window.
  */
 #include "sim/scenario/run.h"
+
+#include "engine/engine.h"
 
 #include <stdlib.h>
 
@@ -16,12 +19,14 @@ static int begin(struct br_run *run, void **state)
 }
 
 /* Three rounds: the rest of the present one, one in which a send error is excused, and one more. */
-static bruit_time time_to_notice(const struct br_run *run)
+static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
 {
     const struct bruit_config *config = &run->scenario->config.engine;
     if (config->detector == BRUIT_DETECTOR_HEARTBEAT)
         return br_run_detection_max(run);
-    return 3 * (bruit_time)run->capacity * (config->awareness_max + 1) * config->probe_interval +
+    const struct br_watch *watch = &bruit_sim_engine(run->sim, node)->watch;
+    bruit_time roll_call = br_watch_is_on(watch) ? watch->window + watch->window / 2 : 0;
+    return roll_call + 3 * (bruit_time)run->capacity * (config->awareness_max + 1) * config->probe_interval +
            br_run_suspicion_max(run);
 }
 
@@ -47,7 +52,7 @@ static void look(struct br_run *run, void *state)
             continue;
         }
         size_t others = bruit_member_alive_count(bruit_sim_engine(run->sim, i)) - 1;
-        if (others > 0 && now - excused[i] > time_to_notice(run))
+        if (others > 0 && now - excused[i] > time_to_notice(run, i))
             br_run_find(run, &br_check_isolation,
                         "n%u has had no network for %.0f s, and still takes %zu others for alive",
                         (unsigned)i, (double)(now - excused[i]) / 1e9, others);
