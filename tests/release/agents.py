@@ -1,4 +1,5 @@
 """Today's agent has the released commands, opens the released files, and forms a cluster with the released agent."""
+import http.client
 import json
 import os
 import re
@@ -6,9 +7,10 @@ import shutil
 import sqlite3
 import subprocess
 import time
+from contextlib import closing
 from datetime import datetime, timezone
 
-from support import COMMIT, HERE, RELEASED, ROOT, Case, build_unoptimised, output_of
+from support import COMMIT, HERE, RELEASED, RELEASED_0_2, ROOT, Case, build_unoptimised, output_of
 
 STORED_AT = datetime(2026, 12, 23, 8, 35, tzinfo=timezone.utc).timestamp()
 DAY = 86400
@@ -23,10 +25,17 @@ def flags_of(program, command):
 
 class Commands(Case):
     def test_released_commands_keep_their_flags(self):
-        for line in (RELEASED / "flags.txt").read_text().splitlines():
+        for line in ((RELEASED / "flags.txt").read_text() + (RELEASED_0_2 / "flags.txt").read_text()).splitlines():
             command, flags = line.split(":")
             with self.subTest(command=command):
                 self.assertEqual(set(flags.split()) - set(flags_of(self.build / "bruit", command.split())), set())
+
+    def test_released_routes_answer(self):
+        Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201))
+        for line in (RELEASED_0_2 / "routes.txt").read_text().splitlines():
+            with self.subTest(request=line), closing(http.client.HTTPConnection(address(17201))) as connection:
+                connection.request(*line.split(" ", 2))
+                self.assertEqual(connection.getresponse().status, 200)
 
 
 def address(port):

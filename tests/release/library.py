@@ -2,7 +2,7 @@
 import re
 import shutil
 
-from support import HERE, RELEASED, ROOT, Case, build_unoptimised, output_of
+from support import HERE, RELEASED, RELEASED_0_2, ROOT, Case, build_unoptimised, output_of
 
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
@@ -14,6 +14,7 @@ WITHOUT_WRAPPER = {"service": 16, "service_pair": 2, "service_address": 3, "chec
 SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)
 INCLUDES = "".join(f"#include <{name}.h>\n" for name in ["bruit/bruit", "bruit/sim", "bruit/uv", "stdio"])
+INCLUDES += "#if __has_include(<bruit/thread.h>)\n#include <bruit/thread.h>\n#endif\n"
 PROGRAMS = [HERE / "guarded.c", *sorted((RELEASED / "examples").glob("*.c"))]
 
 
@@ -27,7 +28,7 @@ def fields_of(body):
     return [re.search(r"(?<=\(\*)\w+|[\w.]+(?=\[|$)", field)[0] for field in body.split(";")[:-1]]
 
 
-class Interface(Case):
+class Values(Case):
     def evaluate(self, tree, expressions):
         """The values of C expressions with the headers of `tree`."""
         lines = "".join(f'printf("%.0Lf\\n", (long double)({text}));\n' for text in expressions)
@@ -35,26 +36,30 @@ class Interface(Case):
         output_of("cc", "-I", tree / "include", self.scratch / "values.c", "-o", self.scratch / "values")
         return dict(zip(expressions, map(int, output_of(self.scratch / "values").split()), strict=True))
 
+
+class Interface(Values):
+    released = RELEASED
+
     def assert_unchanged(self, expressions):
-        old, new = self.evaluate(RELEASED, expressions), self.evaluate(ROOT, expressions)
+        old, new = self.evaluate(self.released, expressions), self.evaluate(ROOT, expressions)
         self.assertEqual({text: (old[text], new[text]) for text in old if old[text] != new[text]}, {})
 
     def test_symbols_are_exported_with_their_version(self):
         exported = {f"lib{name} {line.split()[-1]}" for name in LIBRARIES
                     for line in output_of("nm", "-D", "--defined-only", self.build / f"lib{name}.so.0").splitlines()}
-        released = {line + "@@BRUIT_0" for line in (RELEASED / "symbols.txt").read_text().splitlines()}
+        released = {line + "@@BRUIT_0" for line in (self.released / "symbols.txt").read_text().splitlines()}
         self.assertEqual(released - exported, set())
 
     def test_functions_keep_their_types(self):
-        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(RELEASED), re.M))
+        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(self.released), re.M))
         (self.scratch / "types.c").write_text(INCLUDES + re.sub(r"(bruit_\w+)\(", r"(\1)(", prototypes))
         output_of("cc", "-Werror", "-fsyntax-only", "-I", ROOT / "include", self.scratch / "types.c")
 
     def test_constants_keep_their_values(self):
         (self.scratch / "all.c").write_text(INCLUDES)
-        expanded = output_of("cc", "-E", "-I", RELEASED / "include", self.scratch / "all.c")
+        expanded = output_of("cc", "-E", "-I", self.released / "include", self.scratch / "all.c")
         names = set(re.findall(r"\bBRUIT_\w+", expanded))
-        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(RELEASED)))
+        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.released)))
         self.assertGreater(len(names), 200)
         self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT"}))
 
@@ -63,7 +68,7 @@ class Interface(Case):
 
     def test_fields_keep_their_places(self):
         expressions = []
-        for name, body in STRUCT.findall(declarations(RELEASED)):
+        for name, body in STRUCT.findall(declarations(self.released)):
             shift = ""
             for field in fields_of(body):
                 expressions.append(f"offsetof(struct bruit_{name}, {field}){shift}")
@@ -76,14 +81,20 @@ class Interface(Case):
     def test_new_fields_of_inputs_avoid_the_released_padding(self):
         today = dict(STRUCT.findall(declarations(ROOT)))
         limits = {}
-        for name, body in STRUCT.findall(declarations(RELEASED)):
+        for name, body in STRUCT.findall(declarations(self.released)):
             shift = " - sizeof(struct bruit_config)" if name == "sim_config" else ""
             if "struct_size" in body or name in FROZEN or name == "event":
                 for field in set(fields_of(today[name])) - set(fields_of(body)):
                     limits[f"offsetof(struct bruit_{name}, {field}){shift}"] = f"sizeof(struct bruit_{name}){shift}"
-        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(RELEASED, limits.values())
+        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(self.released, limits.values())
         self.assertEqual([offset for offset, size in limits.items() if offsets[offset] < sizes[size]], [])
 
+
+class InterfaceOf02(Interface):
+    released = RELEASED_0_2
+
+
+class Wrappers(Values):
     def test_library_knows_the_released_sizes(self):
         names = re.findall(r"#define BR_SIZE_0_1_(\w+)", (ROOT / "src/abi/sizes.h").read_text())
         sizes = self.evaluate(RELEASED, [f"sizeof(struct bruit_{name})" for name in names]).values()
@@ -99,6 +110,7 @@ class Interface(Case):
         for function, parameters in re.findall(r"^BRUIT_API [^;(]*?(bruit_\w+)\(([^;]*);", text, re.M):
             # The functions that read these, and the two that adapt a profile, use only released fields.
             parameters = re.sub(r"const struct bruit_(event|instance|member|trace_record) ", "", parameters)
+            parameters = re.sub(r"struct bruit_(topic|direct)_message \*\*", "", parameters)  # the library allocates
             if function.endswith(("_sized", "config_memberlist", "config_standard_modules")):
                 continue
             if growing & set(re.findall(r"struct bruit_(\w+)", parameters)):
@@ -131,6 +143,9 @@ class Programs(Case):
 
     def test_released_binaries_run_with_todays_libraries(self):
         run_programs(self, RELEASED, self.build)
+
+    def test_binaries_of_0_2_run_with_todays_libraries(self):
+        run_programs(self, RELEASED_0_2, self.build, [HERE / "guarded.c", *sorted(RELEASED_0_2.glob("examples/*.c"))])
 
 
 def grown(struct):

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Tests a build against what release 0.1 offered and stored. See README.md."""
+"""Tests a build against what releases 0.1 and 0.2 offered and stored. See README.md."""
 import argparse
 import sys
 import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-QUICK = ["library.Interface", "library.Programs", "agents.Commands", "agents.StoredData", "agents.Migration"]
+QUICK = ["library.Interface", "library.InterfaceOf02", "library.Wrappers", "library.Programs", "agents.Commands",
+         "agents.StoredData", "agents.Migration"]
 LONG = ["library.GrownStructs", "agents.MixedCluster", "rolling.RollingUpgrade"]
 CANNOT_RUN = 77
 

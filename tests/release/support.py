@@ -9,6 +9,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 COMMIT = "704d50f"
 RELEASED = HERE / COMMIT
+RELEASED_0_2 = HERE / "f009fde"
 
 
 def output_of(*command, **environment):

@@ -1,0 +1,28 @@
+"""The names of release 0.2 still exist, and its functions take their parameters in the same order."""
+import functools
+import inspect
+from pathlib import Path
+
+import bruit
+import bruit.sim
+
+RECORD = Path(__file__).parents[2] / "tests/release/f009fde/python-names.txt"
+
+
+def is_kept(name, parameters):
+    *path, last = name.split(".")[1:]
+    owner = functools.reduce(getattr, path, bruit)
+    if not parameters:
+        bases = getattr(owner, "__mro__", ())
+        return hasattr(owner, last) or any(last in vars(base).get("__annotations__", {}) for base in bases)
+    today = list(inspect.signature(getattr(owner, last)).parameters.values())
+    by_place = [each.name for each in today if each.kind is each.POSITIONAL_OR_KEYWORD and each.name != "self"]
+    by_name = {each.name for each in today if each.kind is each.KEYWORD_ONLY}
+    ordered = [each for each in parameters if each not in by_name]
+    return by_place[:len(ordered)] == ordered
+
+
+def test_released_names_are_kept():
+    lines = [line.split() for line in RECORD.read_text().splitlines()]
+    assert len(lines) > 100
+    assert [name for name, *parameters in lines if not is_kept(name, parameters)] == []
