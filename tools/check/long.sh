@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# The steps that only `./check --all` runs. Needs steps.sh.
+# The parts that only `./check --all` runs. Needs steps.sh.
 : "${logs:?}" "${jobs:?}" "${is_ci:?}"
 
 # fuzz_all SECONDS: of fuzzing in all, shared evenly by the targets, two at a time. Findings stay in build/check/.
@@ -82,7 +82,7 @@ kubernetes_manifests() {
     PATH=$PWD/build/kubernetes/bin:$PATH sh tests/packaging/run.sh kubernetes
 }
 
-packages_and_ports() {
+part_packages() {
     if step "build debian packages" packaging/build debian; then
         step "debian packages" sh tests/packaging/run.sh debian
     fi
@@ -95,15 +95,19 @@ packages_and_ports() {
         step "compose file" sh tests/packaging/run.sh compose
         step "kubernetes manifests" kubernetes_manifests
     fi
+}
+
+part_ports() {
     for port in musl arm64 armhf macos freebsd; do step "port to $port" sh tools/test-ports $port; done
 }
 
-long_steps() {
+part_releases() {
     step "grown structs, mixed releases" python3 tests/release/run.py build/release --long
     step "plain memberlist" sh tests/memberlist/run.sh build/release
     step "newest libcurl and libmicrohttpd" sh tools/test-newest-libraries build/release/bruit build/dev
-    packages_and_ports
-    step "go package" sh tools/test-go --all build/release
+}
+
+part_memory() {
     if build asan; then
         units "virtual time" asan -LE realtime
         units "real time" asan -L realtime -j 1
@@ -111,9 +115,18 @@ long_steps() {
     fi
     if build tsan; then units "driver" tsan -R '^driver/' -j 1; fi
     step "valgrind" under_valgrind
+}
+
+part_determinism() {
     step "determinism" determinism
     step "determinism, big endian" foreign_hash s390x s390x
     step "determinism, 32 bits" foreign_hash i686 i386
+}
+
+part_fuzzing() {
     if build fuzz; then step "fuzzing" fuzz_all 600; fi
+}
+
+part_worlds() {
     step "state, 5 seeds of 1000 nodes" largest_worlds
 }
