@@ -133,13 +133,16 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 	config.configureModules(m.engine)
 	m.setWallTime(m.now())
 	if settings.has_store {
-		err = m.disk.file.Load(unsafe.Pointer(m.engine))
+		if err := m.disk.file.Load(unsafe.Pointer(m.engine)); err != nil {
+			m.disk.file.Close() // an engine with only some of the records must write nothing
+			m.disk.file = nil
+			return err
+		}
 	}
 	if config.State != nil {
-		err = m.setState(config.State)
-	}
-	if err != nil {
-		return err
+		if err := m.setState(config.State); err != nil {
+			return err
+		}
 	}
 	m.takeServiceChanges()
 	C.bruit_direct_listen(m.engine, C.bool(config.Inbox), m.now())

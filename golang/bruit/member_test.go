@@ -35,6 +35,7 @@ func TestACrashComesWithItsEvidence(t *testing.T) {
 	members := cluster(ctx, t, bruit.Config{Keys: [][]byte{key}}, "a", "b", "c")
 	a, c := members[0], members[2]
 	eventually(ctx, t, "watch links", func() bool { return a.Stats().WatchLinks == 2 })
+	expect(t, must(a.Members())[2].Life != 0, true)
 	c.Close()
 	failed := nextChange(ctx, t, a, "c", bruit.Failed)
 	expect(t, failed.Cause, bruit.Crashed)

@@ -19,6 +19,7 @@ type Peer struct {
 	Tags     map[string]string // nil if Meta holds no tags in a memberlist cluster
 	Meta     []byte            // the metadata as it is on the wire
 	Status   Status
+	Life     uint32   // changes when its process restarts unannounced; 0 unless it is live, and both it and we watch
 	Cause    Cause    // why it failed
 	Evidence Evidence // what Cause rests on
 }
@@ -76,6 +77,11 @@ func (m *Member) newPeer(member *C.struct_bruit_status_member) Peer {
 		Name: copyText(member.name), Addr: addrFromC(member.addr), Meta: copyBytes(member.meta),
 		Status: Status(C.GoString(C.bruit_status_text(member.status))),
 		Cause:  Cause(C.GoString(C.bruit_cause_text(member.cause))), Evidence: Evidence(member.evidence),
+	}
+	var present C.struct_bruit_member
+	if node := C.bruit_member_find(m.engine, member.name); peer.Status == StatusAlive &&
+		C.bruit_member_get_sized(m.engine, node, &present, C.sizeof_struct_bruit_member) == 0 {
+		peer.Life = uint32(present.life)
 	}
 	if m.isPlain && (len(peer.Meta) == 0 || peer.Meta[0] != tagsMagic) {
 		return peer

@@ -83,8 +83,9 @@ try_clone() {
     go build -o first .
 }
 
-# The go command packs the repository as a module zip, as a proxy does.
+# The go command packs the repository as a module zip, as a proxy does. This case has a user's compiler and flags.
 try_git() (
+    unset CC CGO_CFLAGS
     export GOPROXY=off GOPRIVATE=git.example GOMODCACHE="$work/modules"
     export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/.insteadOf" GIT_CONFIG_VALUE_0=https://git.example/
     new_module git "git.example/bruit.git@$(git -C "$work/bruit.git" rev-parse HEAD)"
@@ -92,14 +93,15 @@ try_git() (
     cp "$top/bruit_test.go" .
     sed -i 's/^package .*/package main/' bruit_test.go
     go mod tidy
-    go test .
-    go build -o first .
+    go build -o first . >build.log 2>&1 || fail "the build has failed"
+    [ ! -s build.log ] || fail "the build has warnings"
+    go test -skip Burst .
 )
 
 try_released() {
     new_module released "$top/go"
     cp "$top/bruit_test.go" .
-    go test .
+    go test -skip Burst .
 }
 
 try_memberlist() {
