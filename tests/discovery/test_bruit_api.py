@@ -52,7 +52,7 @@ def test_the_life_of_a_member(lab):
     same({row["Name"]: row["Status"] for row in alpha.read("bruit/members")["Members"]},
          {"alpha": "alive", "beta": "failed"})
     finding = alpha.read("bruit/doctor")["findings"][-1]
-    same((finding["id"], finding["who"]), ("failed", "beta (%s; silent: no answer in time)" % beta.gossip_address))
+    same((finding["id"], finding["who"]), ("failed", "beta (%s)" % beta.gossip_address))
     alpha.rpc().call("force-leave", {"Node": "beta", "Prune": True})
     stream.expect("member", Name="beta", Status="none")
 

@@ -1,17 +1,4 @@
-/*
- * The flight recorder (agent/log/recorder.h) for RPC clients.
- *
- *     why    {Name: text} -> {Forgotten, Lines: [{About, Kind, Text, Time}, ...], Now, Status}
- *            Name "": all members. The oldest line comes first. Time and Now are milliseconds since 1970, Text is the
- *            sentence of the log, Kind the name in trace.def. Status is Serf's word, "suspect", or "" for an unknown
- *            member. Forgotten is the number of older lines that were dropped.
- *
- * These keys appear only when they have something to report:
- *
- *     Failures: [{Cause, Evidence, Name}, ...]   failed members
- *     Reach: {Reached, Total}                    we are cut off
- *     Unwatched: [{Error, Name}, ...]            live members to which a watch link does not open
- */
+/* The flight recorder (agent/log/recorder.h) for RPC clients: docs/reference/rpc.md has the command `why`. */
 #include "agent/features/list.h"
 
 #include "member/cause.h"
