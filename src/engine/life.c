@@ -115,7 +115,7 @@ int br_life_set_traits(struct bruit_engine *engine, uint32_t mask, uint32_t trai
 int br_host_set_trait(struct bruit_host *host, enum br_trait trait, bool is_set)
 {
     struct br_core *core = &host->engine->core;
-    if (core->life == 0 || ((core->life & trait) != 0) == is_set)
+    if (!host->engine->detector->has_lives || ((core->life & trait) != 0) == is_set)
         return 0;
     if (bruit_member_alive_count(host->engine) > 1)
         return br_life_set_traits(host->engine, trait, is_set ? trait : 0);
