@@ -4,7 +4,7 @@
  *
  *     pods [COUNT]      default 100,000
  *
- * Time is compressed: five pods come each second, and members that have left are remembered for 20 s instead of a
+ * Time is compressed: five pods come each second, and members that have left are remembered for 2 s instead of a
  * day. The pods compare no stores, which would cost them each a copy of the archive.
  */
 #include <bruit/kv.h>
@@ -50,7 +50,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     (void)context;
     (void)sim;
     bruit_status_options_default(&status);
-    status.tombstone_timeout = 20 * BRUIT_SECOND;
+    status.tombstone_timeout = 2 * BRUIT_SECOND;
     status.reap_interval = BRUIT_SECOND;
     require(bruit_status_configure(engine, &status));
     bruit_kv_options_default(&kv);

@@ -143,8 +143,8 @@ def measure_writers(program: str, options: argparse.Namespace) -> dict[str, stat
 def main() -> None:
     parser = state.make_parser(__doc__)
     parser.add_argument("--runs", type=int, default=3, help="of the first table; 0 leaves it out (default 3)")
-    parser.add_argument("--rewrites", type=int, default=150_000, help="of scattered keys (default 150,000)")
-    parser.add_argument("--rest", type=float, default=25, help="seconds at rest; 0: no second table (default 25)")
+    parser.add_argument("--rewrites", type=int, default=100_000, help="of scattered keys (default 100,000)")
+    parser.add_argument("--rest", type=float, default=20, help="seconds at rest; 0: no second table (default 20)")
     options = parser.parse_args()
     setups = state.read_setups(options.programs)
     if not setups:
