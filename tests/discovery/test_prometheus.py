@@ -91,6 +91,7 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
                 flags=["-event-handler=echo secret", "-snapshot=%s/snapshot" % folder(lab)])
     node.put("bruit/event/deploy")
     node.put("bruit/query/up?timeout=25s")
+    node.put("bruit/topic/news")
     node.rpc().call("kv-put", {"Key": b"k", "Value": b"v"}, has_answer=True)
     reaches(node, 'bruit_handler_duration_seconds_count{script="echo"}')
     documented = documented_metrics()
