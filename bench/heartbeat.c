@@ -1,6 +1,6 @@
 /*
- * Heartbeat gossip at rest, among real engines in the simulator: the table of docs/concepts/heartbeats.md that no
- * command of bruit-sim makes.
+ * Heartbeat gossip at rest, among real engines in the simulator: traffic, silence and memory by the number of
+ * members, which no command of bruit-sim shows.
  *
  *     bench-heartbeat N ...     bytes, messages and silences, for each N
  */

@@ -6,7 +6,7 @@
  *                                  whose name has the WORD
  *
  * The others are written here as their papers have them, without weights and zones, which bruit's figures include.
- * Used by docs/concepts/ownership.md and docs/internals/decisions/0007-ownership.md.
+ * Used by docs/internals/decisions/0007-ownership.md.
  */
 #include "base/siphash.h"
 #include "module/owner/map.h"

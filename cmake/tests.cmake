@@ -223,6 +223,14 @@ if(TARGET bruit AND NOT BRUIT_FUZZ)
         PASS_REGULAR_EXPRESSION "there is no command 'membrs': did you mean 'members'\\?\n")
 endif()
 
+# The commands of the manual, on three hosts.
+if(TARGET bruit AND NOT BRUIT_FUZZ)
+    set(run_pages Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/run_pages.py $<TARGET_FILE:bruit>)
+    add_test(NAME docs/pages COMMAND ${run_pages})
+    add_test(NAME docs/pages-long COMMAND ${run_pages} --long)
+    set_tests_properties(docs/pages docs/pages-long PROPERTIES LABELS "unit;realtime" TIMEOUT 600)
+endif()
+
 # The recorded vectors, checked by the decoders that came with them.
 if(EXISTS ${BRUIT_VECTORS}/decode.py AND NOT BRUIT_FUZZ)
     add_test(NAME vectors/memberlist COMMAND Python3::Interpreter decode.py --selftest

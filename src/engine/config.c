@@ -15,7 +15,7 @@
 #define EARLY_SYNC_BUDGET 32768
 
 /*
- * Of heartbeats: docs/concepts/heartbeats.md measures what they do. Arrivals of one member's beats scatter with loss,
+ * Of heartbeats: docs/internals/heartbeats.md gives their reasons. Arrivals of one member's beats scatter with loss,
  * and a tail that the normal distribution does not have; less than this deviation, and 20 % loss convicts the living.
  */
 #define HEARTBEAT_DEVIATION_MIN BRUIT_SECOND
