@@ -1,0 +1,36 @@
+# The manual as a site. tools/site copies the pages to docs_dir, and takes the navigation from docs/README.md.
+INHERIT: build/site-source/navigation.yml
+site_name: bruit
+docs_dir: build/site-source/pages
+site_dir: build/site
+strict: true
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false
+  features: [content.code.copy, navigation.footer, navigation.indexes, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
+
+plugins: [search, offline]
+
+extra:
+  generator: false
+  # The search needs this script on a page from file://. Without a copy, the theme loads it from the network.
+  polyfills: [assets/iframe-worker.js]
+
+markdown_extensions:
+  - tables
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      # The same anchors as in the repository's own view of a page.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
