@@ -1,6 +1,6 @@
 /*
- * Every key and flag of Consul's agent, with bruit's answer to it. `bruit consul agent` reads by this table, `bruit
- * agent` recognises Consul's keys by it, and docs/reference/consul.md is generated from it.
+ * Every key and flag of Consul's agent, with bruit's answer to it; consul_keys.def has the rows. `bruit consul agent`
+ * reads by this table, `bruit agent` recognises Consul's keys by it, and docs/reference/consul.md is generated from it.
  */
 #ifndef BR_AGENT_CONFIG_CONSUL_KEYS_H
 #define BR_AGENT_CONFIG_CONSUL_KEYS_H

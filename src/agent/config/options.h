@@ -43,6 +43,7 @@ struct br_options;
 struct br_options_dialect {
     int (*merge)(struct br_options *options, char why[BR_WHY_MAX]);
     int (*cite)(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
+    void (*reword)(char why[BR_WHY_MAX]); /* replaces the flags of `bruit agent` in a sentence */
 };
 
 enum br_rpc_use { BR_RPC_AS_GIVEN, BR_RPC_ANY_PORT /* if the given one is taken */, BR_RPC_OFF };
@@ -93,6 +94,8 @@ struct br_options {
     enum br_rpc_use rpc_use;
     struct br_log_rotation log_rotation;
     bool log_json, is_server;
+    bool https_needs_tls13;
+    const char *http_socket;    /* the path of a Unix socket for plain HTTP, or NULL */
     const char *hidden_service; /* in the catalogue, but not among the agent's own */
 
     /* Set by br_options_read. */

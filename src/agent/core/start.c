@@ -11,6 +11,8 @@
 /* Returns whether a step of the start succeeded. If not, prints the reason after `prefix`, which may be NULL. */
 static bool check_step(struct br_agent *agent, int error, const char *prefix)
 {
+    if (error != 0 && agent->options.dialect != NULL)
+        agent->options.dialect->reword(agent->why);
     if (error != 0)
         br_log_note(&agent->log, "%s%s",
                     prefix != NULL ? prefix : "Failed to start the Bruit agent: Error creating Serf: ",

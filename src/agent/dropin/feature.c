@@ -51,7 +51,8 @@ static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
 static int write_pid_file(struct br_agent *agent)
 {
     struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
-    const char *path = br_setting_text(agent->options.consul, "pid_file");
+    const char *path =
+        agent->options.consul == NULL ? "" : br_setting_text(agent->options.consul, "pid_file");
     dropin->started_at = br_agent_now(agent);
     if (path[0] == 0)
         return 0;

@@ -7,11 +7,11 @@
 
 #include "agent/core/agent.h"
 
-extern const struct br_feature br_feature_dropin, br_feature_watches;
+extern const struct br_feature br_feature_dropin, br_feature_http_socket, br_feature_watches;
 
 /*
- * folder.c: creates our folder in data_dir and the first keyring, and says what was not taken over from Consul. Call
- * it before the start. Returns 0, or an error with a sentence in agent->why.
+ * folder.c: creates the log's folder, ours in data_dir and the first keyring, and says what was not taken over from
+ * Consul. Call it before the start. Returns 0, or an error with a sentence in agent->why.
  */
 int br_dropin_prepare_folder(struct br_agent *agent);
 

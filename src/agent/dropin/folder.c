@@ -9,20 +9,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char *path_in_data_dir(const struct br_agent *agent, const char *name, char out[PATH_MAX])
+static char *path_in_data_dir(const struct br_agent *agent, const char *name, char out[PATH_MAX])
 {
     (void)snprintf(out, PATH_MAX, "%s/%s", br_setting_text(agent->options.consul, "data_dir"), name);
     return out;
 }
 
-static int create_folders(struct br_agent *agent)
+/* Creates the folders of a path that the setting `name` gave, up to its last slash. */
+static int create_folders(struct br_agent *agent, const char *name, char *path)
 {
-    char path[PATH_MAX];
-    (void)path_in_data_dir(agent, BR_DROPIN_FOLDER "/", path);
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = 0;
         if (access(path, F_OK) != 0 && mkdir(path, slash[1] == 0 ? 0700 : 0755) != 0 && errno != EEXIST)
-            return br_setting_fail(agent->options.consul, "data_dir", agent->why,
+            return br_setting_fail(agent->options.consul, name, agent->why,
                                    ": cannot create %.300s: %s: give this user a directory that it may write",
                                    path, strerror(errno));
         *slash = '/';
@@ -69,14 +68,20 @@ static int create_keyring(struct br_agent *agent)
 
 int br_dropin_prepare_folder(struct br_agent *agent)
 {
+    char path[PATH_MAX];
     BR_ASSERT(agent->options.consul != NULL);
+    if (agent->options.log_file != NULL) {
+        (void)snprintf(path, sizeof path, "%s", agent->options.log_file);
+        if (create_folders(agent, "log_file", path) != 0)
+            return BRUIT_EIO;
+    }
     if (agent->options.data_dir == NULL) {
         if (!br_setting_is_on(agent->options.consul, "-dev"))
             br_log_note(&agent->log,
                         "Warning: without data_dir, this agent keeps keys and registrations in memory");
         return 0;
     }
-    int error = create_folders(agent);
+    int error = create_folders(agent, "data_dir", path_in_data_dir(agent, BR_DROPIN_FOLDER "/", path));
     if (error == 0)
         note_consul_files(agent);
     return error != 0 || agent->options.keyring_file == NULL ? error : create_keyring(agent);

@@ -123,3 +123,23 @@ int br_dropin_judge(const struct br_options *options, char why[BR_WHY_MAX])
         note_needless_settings(options);
     return error;
 }
+
+void br_dropin_reword(char why[BR_WHY_MAX])
+{
+    static const char *const words[][2] = {
+        {" -http-addr", " client_addr or ports.http"},
+        {" -https-addr", " client_addr or ports.https"},
+        {" -dns-addr", " client_addr and ports.dns"},
+        {"-https-cert-file", "cert_file"},
+        {"-https-key-file", "key_file"},
+        {"-https-client-ca-file", "ca_file"},
+        {"-http-token-file", "http_token_file"},
+        {" -kv-memory", " kv_memory"},
+        {"-rpc-addr", "rpc_addr"},
+        {"-rpc-auth", "rpc_auth"},
+    };
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        for (const char *at; (at = strstr(why, words[i][0])) != NULL;)
+            (void)br_why(why, BRUIT_EINVAL, "%.*s%s%s", (int)(at - why), why, words[i][1],
+                         at + strlen(words[i][0]));
+}

@@ -75,6 +75,9 @@ int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX]);
 /* br_options_cite() for such options. */
 int br_dropin_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
 
+/* Replaces the flags of `bruit agent` in a sentence with the keys that set them here. */
+void br_dropin_reword(char why[BR_WHY_MAX]);
+
 /* The service by which clients find Consul's servers. */
 #define BR_DROPIN_SERVICE "consul"
 

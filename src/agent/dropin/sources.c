@@ -63,7 +63,7 @@ static int merge_consul_sources(struct br_options *options, char why[BR_WHY_MAX]
 
 enum br_flags_result br_dropin_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
 {
-    static const struct br_options_dialect dialect = {merge_consul_sources, br_dropin_cite};
+    static const struct br_options_dialect dialect = {merge_consul_sources, br_dropin_cite, br_dropin_reword};
     struct consul_flag flag;
     int at = 0;
     *options = (struct br_options){.dialect = &dialect};

@@ -149,6 +149,13 @@ static unsigned read_port(struct translation *t, const char *name)
     return port < 0 || port > UINT16_MAX ? 0 : (unsigned)port;
 }
 
+static void take_socket_path(struct translation *t, const char *name, const char *path)
+{
+    if (strcmp(name, "addresses.http") != 0 || t->options->http_socket != NULL)
+        FAIL_AT(t, name, ": only addresses.http may have a Unix socket, and only one");
+    t->options->http_socket = path;
+}
+
 /* Joins each address of a setting with the port, and counts them. Returns NULL for none. */
 static const char *make_endpoints(struct translation *t, const char *name, unsigned port, size_t *count)
 {
@@ -158,16 +165,16 @@ static const char *make_endpoints(struct translation *t, const char *name, unsig
         int size = (int)strcspn(at, ADDRESS_BLANKS);
         const char *colon = memchr(at, ':', (size_t)size);
         bool is_bare_ipv6 = colon != NULL && *at != '[';
-        br_blob_text(&out, *count > 0 ? " " : "");
         if (strncmp(at, "unix://", 7) == 0)
-            br_blob_printf(&out, "%.*s", size, at);
+            take_socket_path(t, name, derive_text(t, name, "%.*s", size - 7, at + 7));
         else if (colon != NULL && memchr(colon + 1, ':', (size_t)(at + size - colon - 1)) == NULL)
             FAIL_AT(t, name, ": write '%.*s' without a port, which belongs into 'ports'", size, at);
         else
-            br_blob_printf(&out, is_bare_ipv6 ? "[%.*s]:%u" : "%.*s:%u", size, at, port);
+            br_blob_printf(&out, is_bare_ipv6 ? "%s[%.*s]:%u" : "%s%.*s:%u", out.size > 0 ? " " : "", size,
+                           at, port);
         at += size;
     }
-    const char *endpoints = *count == 0 ? NULL : derive_text(t, name, "%s", br_blob_string(&out));
+    const char *endpoints = out.size == 0 ? NULL : derive_text(t, name, "%s", br_blob_string(&out));
     br_blob_release(&out);
     return endpoints;
 }
@@ -218,11 +225,68 @@ static void translate_addresses(struct translation *t)
         options->bind = derive_text(t, "bind_addr", "0.0.0.0:%u", port);
     options->advertise = make_gossip_endpoint(t, "advertise_addr", port);
     options->http_addr = make_client_endpoints(t, "addresses.http client_addr", "ports.http");
+    options->http_open = true;
     options->dns_addr = make_client_endpoints(t, "addresses.dns client_addr", "ports.dns");
     expand_list(t, "start_join", &options->join);
     expand_list(t, "retry_join", &options->retry_join);
     expand_list(t, "recursors", &options->recursors);
     expand_list(t, "recursor", &options->recursors);
+}
+
+/* Returns the most specific of the three keys for a setting of TLS, or "". */
+static const char *tls_text(const struct translation *t, const char *key)
+{
+    char names[3 * BR_CONSUL_NAME_MAX], name[BR_CONSUL_NAME_MAX];
+    (void)snprintf(names, sizeof names, "tls.https.%s tls.defaults.%s %s", key, key, key);
+    return br_setting_text(t->settings, br_setting_among(t->settings, names, name));
+}
+
+static bool verifies_https_clients(const json_t *settings)
+{
+    if (br_setting(settings, "tls.https.verify_incoming") != NULL)
+        return br_setting_is_on(settings, "tls.https.verify_incoming");
+    return br_setting_is_on(settings, "verify_incoming_https") ||
+           br_setting_is_on(settings, "verify_incoming") ||
+           br_setting_is_on(settings, "tls.defaults.verify_incoming");
+}
+
+/* Without a certificate, Consul starts too, and fails each handshake. */
+static void skip_https(struct translation *t)
+{
+    char sentence[BR_WHY_MAX];
+    if (br_setting_is_on(t->settings, "auto_encrypt.tls"))
+        FAIL_AT(t, "ports.https",
+                " is refused: there are no servers to issue the certificate of auto_encrypt. "
+                "Give the agent a cert_file and a key_file.");
+    if (t->error != 0)
+        return;
+    (void)br_setting_fail(t->settings, "ports.https", sentence,
+                          " has no effect without cert_file and key_file");
+    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
+    t->options->files.warn(t->options->files.context, sentence);
+}
+
+static void translate_https(struct translation *t)
+{
+    struct br_options *options = t->options;
+    const char *authorities =
+        tls_text(t, "ca_file")[0] != 0 ? tls_text(t, "ca_file") : tls_text(t, "ca_path");
+    const char *version = tls_text(t, "tls_min_version");
+    if (read_port(t, "ports.https") == 0)
+        return;
+    if (tls_text(t, "cert_file")[0] == 0) {
+        skip_https(t);
+        return;
+    }
+    options->https_addr = make_client_endpoints(t, "addresses.https client_addr", "ports.https");
+    options->https_cert_file = tls_text(t, "cert_file");
+    options->https_key_file = tls_text(t, "key_file");
+    options->https_needs_tls13 = strcasecmp(version, "tls13") == 0 || strcasecmp(version, "TLSv1_3") == 0;
+    options->https_client_ca_file = verifies_https_clients(t->settings) ? authorities : NULL;
+    if (options->https_key_file[0] == 0)
+        FAIL_AT(t, "ports.https", " needs a key_file beside the cert_file");
+    if (options->https_client_ca_file != NULL && authorities[0] == 0)
+        FAIL_AT(t, "ports.https", " with verify_incoming needs a ca_file or ca_path");
 }
 
 /* Consul's files never name bruit's RPC, so it must neither collide nor give more than the HTTP API gives. */
@@ -231,8 +295,7 @@ static void translate_rpc(struct translation *t)
     struct br_options *options = t->options;
     if (br_setting_text(t->settings, "rpc_addr")[0] != 0)
         return;
-    bool is_http_open = options->http_addr != NULL && strncmp(options->http_addr, "unix://", 7) != 0 &&
-                        options->http_token_file == NULL;
+    bool is_http_open = options->http_addr != NULL && options->http_token_file == NULL;
     options->rpc_use = is_http_open || options->rpc_auth != NULL ? BR_RPC_ANY_PORT : BR_RPC_OFF;
 }
 
@@ -344,6 +407,7 @@ int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX])
     if (t.error == 0)
         t.error = br_dropin_judge(options, why);
     translate_addresses(&t);
+    translate_https(&t);
     translate_rpc(&t);
     translate_role(&t);
     free(t.host.items);

@@ -182,6 +182,8 @@ static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsi
 {
     struct br_blob input = BR_BLOB_EMPTY;
     struct br_watch_memory memory = watch->memory;
+    if (strcmp(br_schema_text(watch->definition, "type"), "event") == 0) /* the list of events sets no mark */
+        watch->mark.index = br_consul_next_index(watch->mark.index);
     if (br_watch_take_answer(watch->definition, &memory, status == 404 ? br_bytes(NULL, 0) : body, &input) &&
         !start_handler(agent, watch, input))
         return false;

@@ -71,12 +71,17 @@ static void restart_polling(struct br_agent *agent, struct br_options *options)
 {
     struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
     stop_polling(agent);
-    if (!br_setting_is_on(options->consul, "auto_reload_config"))
+    if (options->consul == NULL || !br_setting_is_on(options->consul, "auto_reload_config"))
         return;
     const json_t *paths = br_dropin_paths(options->consul);
-    for (size_t i = 0; i < json_array_size(paths); i++)
-        if (!poll_path(agent, state, json_string_value(json_array_get(paths, i))))
-            BR_LOG(agent, WARN, "Cannot watch a file of the configuration: out of memory");
+    const char *certificates[] = {options->https_cert_file, options->https_key_file,
+                                  options->https_client_ca_file};
+    size_t count = json_array_size(paths);
+    for (size_t i = 0; i < count + 3; i++) {
+        const char *path = i < count ? json_string_value(json_array_get(paths, i)) : certificates[i - count];
+        if (path != NULL && !poll_path(agent, state, path))
+            BR_LOG(agent, WARN, "Cannot watch %s for changes: out of memory", path);
+    }
 }
 
 static void start_polling(struct br_agent *agent)

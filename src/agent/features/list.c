@@ -59,6 +59,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_prometheus,
     &br_feature_discover,
     &br_feature_dropin,
+    &br_feature_http_socket,
     &br_feature_watches,
     &br_feature_auto_reload,
     &br_feature_systemd,

@@ -233,6 +233,8 @@ static struct br_http_connection *open_connection(struct br_http *http, struct M
     connection->fd = fd;
     (void)getpeername(fd, &name.any, &(socklen_t){sizeof name});
     (void)br_sockaddr_read(&connection->peer, &name); /* an empty address is not loopback */
+    if (name.any.sa_family == AF_UNIX)
+        connection->peer = (struct bruit_addr){.ip = {127, 0, 0, 1}, .size = 4};
     (void)uv_timer_init(http->library_timer.loop, &connection->timer);
     connection->timer.data = connection->departure_poll.data = connection;
     (void)uv_poll_start(&connection->departure_poll, UV_DISCONNECT, on_departure);

@@ -49,10 +49,12 @@ static int open_http(struct br_agent *agent)
     struct br_blob tokens = BR_BLOB_EMPTY;
     struct br_http_options options = {.hosts = given->http_allow_hosts.items,
                                       .host_count = given->http_allow_hosts.count,
+                                      .adopts = given->http_socket != NULL,
+                                      .needs_tls13 = given->https_needs_tls13,
                                       .is_open = given->http_open,
                                       .agent = agent,
                                       .after_write = br_agent_kick};
-    if (!is_given(given->http_addr) && !is_given(given->https_addr))
+    if (!is_given(given->http_addr) && !is_given(given->https_addr) && !options.adopts)
         return 0;
     for (size_t i = 0; i < agent->feature_count; i++) {
         if (agent->features[i]->routes == NULL)

@@ -99,6 +99,12 @@ static void on_accepted(void *server, int fd)
     add_connection(server, &((struct br_http *)server)->plain, fd);
 }
 
+void br_http_adopt(struct br_http *http, int fd)
+{
+    BR_ASSERT(http->options.adopts);
+    add_connection(http, &http->plain, fd);
+}
+
 static void on_tls_accepted(void *server, int fd)
 {
     add_connection(server, &((struct br_http *)server)->secure, fd);
@@ -131,7 +137,8 @@ static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
         BR_MHD_OPTION_CONNECTION_LIMIT, (unsigned)http->connections_max + CONNECTIONS_SPARE,
         BR_MHD_OPTION_CONNECTION_MEMORY_LIMIT, BR_HTTP_CONNECTION_MEMORY,
         BR_MHD_OPTION_CONNECTION_TIMEOUT, BR_HTTP_IDLE_SECONDS,
-        is_tls ? BR_MHD_OPTION_HTTPS_PRIORITIES : BR_MHD_OPTION_END, BR_TLS_PRIORITIES,
+        is_tls ? BR_MHD_OPTION_HTTPS_PRIORITIES : BR_MHD_OPTION_END,
+        http->options.needs_tls13 ? BR_TLS_PRIORITIES ":-VERS-TLS1.2" : BR_TLS_PRIORITIES,
         BR_MHD_OPTION_HTTPS_CERT_CALLBACK, offer_no_certificate,
         BR_MHD_OPTION_END);
     /* clang-format on */
@@ -161,7 +168,7 @@ static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, 
         if (is_tls)
             listener->accepts_max = TLS_ACCEPTS_MAX;
     }
-    if (binds->count > 0 && !start_daemon(http, daemon))
+    if ((binds->count > 0 || (!is_tls && http->options.adopts)) && !start_daemon(http, daemon))
         return br_why(why, BRUIT_EIO,
                       "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
     return 0;

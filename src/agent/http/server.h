@@ -22,6 +22,8 @@ struct br_http_group {
 struct br_http_options {
     struct br_listen_addrs binds, tls_binds;
     struct br_tls *tls;       /* for `tls_binds`; the server takes this reference, also if it fails */
+    bool adopts;              /* br_http_adopt() brings connections too */
+    bool needs_tls13;
     bool is_open;             /* -http-open */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
@@ -48,6 +50,9 @@ void br_http_set_tokens(struct br_http *http, struct br_blob *tokens);
 
 /* Takes over credentials for new connections. If they have other authorities, the old HTTPS connections end. */
 void br_http_set_tls(struct br_http *http, struct br_tls *tls);
+
+/* Takes over a plain connection that another listener has accepted; -1 counts as a refused one. */
+void br_http_adopt(struct br_http *http, int fd);
 
 /* Ends the waits of br_http_postpone(). */
 void br_http_resume_postponed(struct br_http *http);

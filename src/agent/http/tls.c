@@ -6,7 +6,9 @@
 #include "base/check.h"
 #include "driver/disk/library.h"
 
+#include <dirent.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define ENUMERATOR(name, value) GNUTLS_##name = (value),
@@ -163,6 +165,28 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
     return tls->authorities.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : error;
 }
 
+/* Loads a file of authorities, or each file of a directory. */
+static int load_all_authorities(struct br_tls *tls, const char *path, char why[BR_WHY_MAX])
+{
+    struct dirent **entries;
+    int error = 0, count = scandir(path, &entries, NULL, alphasort);
+    if (count < 0)
+        return load_authorities(tls, path, why);
+    for (int i = 0; i < count; i++) {
+        struct br_blob file = BR_BLOB_EMPTY;
+        struct stat status;
+        br_blob_printf(&file, "%s/%s", path, entries[i]->d_name);
+        if (error == 0 && stat(br_blob_string(&file), &status) == 0 && S_ISREG(status.st_mode))
+            error = load_authorities(tls, br_blob_string(&file), why);
+        br_blob_release(&file);
+        free(entries[i]);
+    }
+    free(entries);
+    if (error == 0 && !br_tls_verifies_clients(tls))
+        return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is a directory without a file", path);
+    return error;
+}
+
 int br_tls_load(struct br_tls **out, const struct br_options *options, char why[BR_WHY_MAX])
 {
     int error = load_gnutls(why);
@@ -177,7 +201,7 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
     error = load_certificate(tls, options, why);
     /* An empty path is an error too: an unset variable in a script must not open the server. */
     if (error == 0 && options->https_client_ca_file != NULL)
-        error = load_authorities(tls, options->https_client_ca_file, why);
+        error = load_all_authorities(tls, options->https_client_ca_file, why);
     if (error != 0) {
         br_tls_release(tls);
         return error;

@@ -112,6 +112,26 @@ static void test_addresses_get_their_ports(void **state)
     assert_int_equal(options.rpc_use, BR_RPC_ANY_PORT);
 }
 
+static void test_https_takes_the_most_specific_keys(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-https-port=1", "-encrypt=" KEY,
+                             "-hcl=cert_file=\"old\" key_file=\"key\" ca_path=\"cas\" verify_incoming=true",
+                             "-hcl=tls { defaults { cert_file=\"new\" tls_min_version=\"TLSv1_3\" } }"),
+                        "");
+    assert_string_equal(options.https_addr, "127.0.0.1:1");
+    assert_string_equal(options.https_cert_file, "new");
+    assert_string_equal(options.https_client_ca_file, "cas");
+    assert_true(options.https_needs_tls13);
+    assert_string_equal(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" ca_file=\"c\""), "");
+    assert_null(options.https_client_ca_file);
+    assert_has(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" verify_incoming_https=true"),
+               "needs a ca_file");
+    assert_has(READ("-https-port=1", "-hcl=auto_encrypt { tls = true }"), "no servers to issue");
+    assert_string_equal(READ("-https-port=1"), "");
+    assert_has(br_blob_string(&notes), "-https-port has no effect without cert_file");
+}
+
 static void test_one_line_names_all_that_is_not_needed(void **state)
 {
     (void)state;
@@ -312,11 +332,17 @@ static void test_page_ends_with_the_table(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_defaults_are_consuls),          TEST(test_later_sources_override_and_lists_are_joined),
-        TEST(test_addresses_get_their_ports),     TEST(test_one_line_names_all_that_is_not_needed),
-        TEST(test_each_refusal_names_its_cause),  TEST(test_a_watch_becomes_a_route_and_a_command),
-        TEST(test_serfs_agent_points_to_consuls), TEST(test_templates_choose_among_interfaces),
-        TEST(test_no_row_hides_another),          TEST(test_page_ends_with_the_table),
+        TEST(test_defaults_are_consuls),
+        TEST(test_later_sources_override_and_lists_are_joined),
+        TEST(test_addresses_get_their_ports),
+        TEST(test_https_takes_the_most_specific_keys),
+        TEST(test_one_line_names_all_that_is_not_needed),
+        TEST(test_each_refusal_names_its_cause),
+        TEST(test_a_watch_becomes_a_route_and_a_command),
+        TEST(test_serfs_agent_points_to_consuls),
+        TEST(test_templates_choose_among_interfaces),
+        TEST(test_no_row_hides_another),
+        TEST(test_page_ends_with_the_table),
     };
     must_write = argc > 1 && strcmp(argv[1], "--write") == 0;
     return cmocka_run_group_tests(tests, NULL, NULL);

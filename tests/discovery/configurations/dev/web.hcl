@@ -1,0 +1,7 @@
+service {
+  name = "web"
+  id   = "web1"
+  check {
+    ttl = "1m"
+  }
+}

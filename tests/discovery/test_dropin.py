@@ -1,0 +1,166 @@
+"""Configurations that run unchanged on Consul 1.7.3 and on bruit, and the move from one to the other.
+
+Each folder of configurations/ has a story.txt. In it, `HOST& command` starts an agent, and `HOST$ command` is repeated
+until it prints the lines below it. Each host has a copy of the folder, its name, and the next address of 10.82.0.0/24.
+"""
+import os
+import re
+import shutil
+import subprocess
+from typing import Any
+
+from harness import SECONDS, discovery, folder
+from programs import program, start
+from support import PATIENCE, Network, become_root_of_own_namespace, step, until
+
+HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "configurations")
+NAMES = sorted(os.listdir(HERE))
+LONG = ("checks", "compose-json", "dns", "restart")
+STEP = re.compile(r"^(\w+)([&$]) (.*)\n((?:(?!\w+[&$] ).*\n)*)", re.MULTILINE)
+ENTER = 'mount --bind ../hosts /etc/hosts && hostname "$0" && exec sh -c "$1"'
+
+
+class Site:
+    """Hosts on one bridge. On them, `consul` is the given program, and `bruit` is bruit."""
+
+    def __init__(self, lab: Any, consul: str, files: str | None = None) -> None:
+        if os.geteuid() != 0:
+            become_root_of_own_namespace()
+        self.lab, self.files, self.root = lab, files, folder(lab)
+        self.hosts: dict[str, int] = {}
+        self.hub = Network.new_namespace()
+        Network.ip(self.hub, "link add hub up type bridge")
+        os.mkdir(self.root + "/bin")
+        os.symlink(os.path.abspath(consul), self.root + "/bin/consul")
+        os.symlink(os.path.abspath(lab.binaries["ours"]), self.root + "/bin/bruit")
+        self.environment = {"PATH": self.root + "/bin:" + os.environ["PATH"], "CHECKPOINT_DISABLE": "1"}
+        program("dig")
+        program("curl")
+
+    def add_host(self, name: str) -> None:
+        number = len(self.hosts) + 1
+        self.hosts[name] = namespace = Network.new_namespace()
+        Network.ip(namespace, f"link add eth0 type veth peer name port{number} netns /proc/{os.getpid()}/fd/{self.hub}")
+        Network.ip(self.hub, f"link set port{number} up master hub")
+        for words in ("link set lo up", "link set eth0 up", f"addr add 10.82.0.{number}/24 dev eth0"):
+            Network.ip(namespace, words)
+        if self.files is not None:
+            shutil.copytree(self.files, f"{self.root}/{name}")
+        os.makedirs(f"{self.root}/{name}", exist_ok=True)
+        with open(self.root + "/hosts", "a", encoding="ascii") as file:
+            file.write(("127.0.0.1 localhost\n" if number == 1 else "") + f"10.82.0.{number} {name}\n")
+
+    def argv(self, host: str, command: str) -> list[str]:
+        return ["nsenter", f"--net=/proc/{os.getpid()}/fd/{self.hosts[host]}", "unshare", "--mount", "--uts",
+                "sh", "-c", ENTER, host, command]
+
+    def expect(self, host: str, command: str, wanted: str) -> None:
+        """A command without output must succeed."""
+        outputs = []
+
+        def answers() -> bool:
+            done = subprocess.run(self.argv(host, command), cwd=f"{self.root}/{host}", env=self.environment,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                                  timeout=SECONDS * PATIENCE)
+            outputs.append(done.stdout)
+            return done.stdout == wanted and (wanted != "" or done.returncode == 0)
+        until(answers, SECONDS, lambda: f"{command}\nprints\n{outputs[-1]}and not\n{wanted}")
+
+    def play(self, story: str) -> None:
+        steps = STEP.findall(story)
+        assert steps
+        for host in dict.fromkeys(host for host, *_ in steps if host not in self.hosts):
+            self.add_host(host)
+        for host, kind, command, wanted in steps:
+            step(f"{host}{kind} {command}")
+            if kind == "$":
+                self.expect(host, command, wanted)
+            else:
+                start(self.lab, *self.argv(host, "exec " + command), cwd=f"{self.root}/{host}", env=self.environment)
+
+
+def play_configuration(lab: Any, consul: str, name: str) -> None:
+    with open(os.path.join(HERE, name, "story.txt"), encoding="utf-8") as file:
+        Site(lab, consul, os.path.join(HERE, name)).play(file.read())
+
+
+def real_consul() -> str:
+    return str(program("consul", "tools/clients consul"))
+
+
+@discovery({name: {"name": name} for name in NAMES}, long=LONG)
+def test_bruit_runs_the_configuration(lab: Any, name: str) -> None:
+    play_configuration(lab, lab.binaries["ours"], name)
+
+
+@discovery({name: {"name": name} for name in NAMES}, long=True)
+def test_consul_gives_the_same_answers(lab: Any, name: str) -> None:
+    play_configuration(lab, real_consul(), name)
+
+
+@discovery(long=True)
+def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
+    server = "agent -server -bootstrap -data-dir=data -pid-file=pid -hcl='performance { raft_multiplier = 1 }'"
+    checksum = "find data -path data/bruit -prune -o -type f -exec cksum {} + | sort"
+    Site(lab, real_consul()).play(f"""
+old& consul {server} -encrypt=c2l4dGVlbiBieXRlcyBvaw==
+old$ consul kv put -flags=7 a/b c && consul kv export > keys.json
+Success! Data written to: a/b
+new$ bruit consul agent -retry-join=old -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log; echo $?; grep -c from-consul.md log
+1
+1
+old$ kill "$(cat pid)"
+old$ test ! -e pid && {checksum} > before
+old& bruit consul {server} > log
+old$ consul kv import @keys.json && bruit consul kv export | cmp - keys.json
+Imported: a/b
+old$ grep -o 'keys and registrations were not taken over' log && grep -o 'Encrypted: .*' log
+keys and registrations were not taken over
+Encrypted: true
+old$ kill "$(cat pid)"
+old$ test ! -e pid && {checksum} | cmp - before
+old& consul {server}
+old$ bruit consul kv get a/b
+c
+""")
+
+
+@discovery(long=True)
+def test_variables_rotation_and_reload_at_a_change(lab: Any) -> None:
+    """Consul 1.7.3 lacks auto_reload_config, and only the script of its container reads these variables."""
+    Site(lab, lab.binaries["ours"]).play("""
+box$ mkdir -p config && echo 'auto_reload_config = true' > config/a.hcl
+box& env CONSUL_CONFIG_DIR=config CONSUL_DATA_DIR=data CONSUL_CLIENT_INTERFACE=eth0 \
+CONSUL_LOCAL_CONFIG='{"node_name": "boxed"}' consul agent -log-file=logs/a.log -log-rotate-bytes=1 \
+-log-rotate-max-files=1
+box$ consul members -http-addr=10.82.0.1:8500 | cut -d' ' -f1 && ls data
+Node
+boxed
+bruit
+box$ echo 'service { name = "late" }' > config/b.hcl
+box$ consul catalog services -http-addr=10.82.0.1:8500
+late
+box$ ls logs | sed 's/[0-9][0-9]*/TIME/'
+a-TIME.log
+a-TIME.log
+""")
+
+
+@discovery(long=True)
+def test_a_socket_a_folder_of_authorities_and_a_taken_port(lab: Any) -> None:
+    tls = ('cert_file = "cas/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '
+           'tls_min_version = "tls13"')
+    socket = 'addresses { http = "unix://api.sock" } unix_sockets { mode = "0640" }'
+    curl = "curl -s --cacert cas/cert.pem --cert cas/cert.pem --key key.pem https://localhost:8501/v1/kv/a?raw"
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ mkdir cas && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
+-keyout key.pem -out cas/cert.pem 2>/dev/null
+box& consul agent -dev -https-port=8501 -hcl='{tls} {socket}'
+box$ CONSUL_HTTP_ADDR=unix://api.sock consul kv put a b && stat -c %a api.sock
+Success! Data written to: a
+640
+box$ {curl}; {curl} --tls-max 1.2 || echo ' only with TLS 1.3'
+b only with TLS 1.3
+box$ consul agent -dev -node=second -serf-lan-port=1 | grep -o 'ports.dns'
+ports.dns
+""")
