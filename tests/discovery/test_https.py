@@ -94,6 +94,10 @@ def test_https_admits_other_hosts_by_certificate(lab: Any, network: Any) -> None
     client, streaming = secure.connect(ours), secure.connect(ours)
     ask(client, "PUT", "/v1/kv/a", "1").expect(200)
     ask(client, "GET", "/v1/operator/keyring").expect(403, "needs a write token")
+    code, out, err = lab.command("ours", "consul", "kv", "get", "-http-addr=https://" + secure.address,
+                                 "-ca-file=" + secure.authorities, "-client-cert=" + ours[0], "-client-key=" + ours[1],
+                                 "a", namespace=network.sides[0])
+    same((code, out, err), (0, "1\n", ""))
     streaming.request("GET", "/v1/bruit/stream")
     stream = streaming.getresponse()
     shutil.copy(other.certificate, secure.authorities)
