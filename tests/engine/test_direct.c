@@ -236,17 +236,17 @@ static void test_more_members_than_links_take_turns_in_both_directions(void **st
     world_free(w);
 }
 
-/* n1 closes the link 10 s after n0's want has ended. One of these messages crosses its bye. */
+/* The last sender closes the link 10 s after its want has ended. Some messages of the other side cross its bye. */
 static void test_a_message_that_crosses_the_close_of_an_idle_link_arrives_once(void **state)
 {
     struct world *w = cluster_of(2, 0, false);
     (void)state;
     w->latency = 30 * MS;
     for (uint32_t i = 0; i < 20; i++) {
-        assert_int_equal(outcome(w, bruit_direct_send, 0, 1, 4), 0);
+        assert_int_equal(outcome(w, bruit_direct_send, i % 2, 1 - i % 2, 4), 0);
         world_run(w, 10 * S + i * 10 * MS);
     }
-    assert_int_equal(programs.nodes[1].taken, 20);
+    assert_int_equal(programs.nodes[0].taken + programs.nodes[1].taken, 20);
     world_free(w);
 }
 
