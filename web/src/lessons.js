@@ -356,7 +356,7 @@ export const LESSONS = [
       return Math.round((Math.max(...heard.values()) - since) / MILLISECOND);
     } },
     question: { text: "A link takes 20 ms. After how many milliseconds do all 20 have the second message?", step: 1,
-      answer: 60, reason: "The tree has three levels. With 10,000 members it has seven." },
+      answer: 60, reason: "The tree has three levels. With 10,000 members it has about six." },
     task: "After step 2, choose Cut off, click members that have children, and play. Can you make a member miss a number?",
     command: "bruit sim topic --nodes 1000 --stop",
   },
