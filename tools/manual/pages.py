@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from manual.headers import header_page
+from headers import header_page
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"

@@ -1,0 +1,87 @@
+"""Builds the manual as a site in build/site, which works from any file server and from the disk.
+
+It fails if a link is broken, if docs/README.md lacks a page, if the site would load anything from the network, or if
+the manual is too long. MkDocs is installed into build/site-tools.
+"""
+import argparse
+import json
+import re
+import shutil
+import subprocess
+import sys
+
+from pages import DOCS, ROOT, copy_pages, navigation
+
+PYTHON_TOOLS = ["mkdocs==1.6.1", "mkdocs-material==9.8.3", "Markdown==3.11.4", "pymdown-extensions==14.0.1",
+                "Pygments==2.21.1"]
+JAVASCRIPT_TOOL = "iframe-worker@1.0.4"
+TOOLS = ROOT / "build/site-tools"
+SOURCE = ROOT / "build/site-source"
+SITE = ROOT / "build/site"
+# People read these pages through, and only look things up in reference/ and internals/.
+WORDS_MAX = 30_000
+
+
+def check_length() -> None:
+    words = {page.relative_to(DOCS): len(page.read_text().split()) for page in DOCS.rglob("*.md")}
+    words = {page: count for page, count in words.items() if page.parts[0] not in ("reference", "internals")}
+    total = sum(words.values())
+    print(f"{total} words outside reference/ and internals/")
+    if total > WORDS_MAX:
+        longest = ", ".join(f"{page} ({words[page]})" for page in sorted(words, key=lambda page: -words[page])[:5])
+        sys.exit(f"The limit is {WORDS_MAX}: shorten a page. The longest are {longest}.")
+
+
+def install_tools() -> None:
+    stamp = TOOLS / " ".join([*PYTHON_TOOLS, JAVASCRIPT_TOOL])
+    if stamp.exists():
+        return
+    subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
+    subprocess.run([str(TOOLS / "bin/pip"), "install", "--quiet", "--no-compile", "--disable-pip-version-check",
+                    *PYTHON_TOOLS], check=True)
+    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
+                    "--prefix", str(TOOLS), JAVASCRIPT_TOOL], check=True)
+    stamp.touch()
+
+
+def gather_sources() -> None:
+    shutil.rmtree(SOURCE, ignore_errors=True)
+    pages = SOURCE / "pages"
+    copy_pages(pages)
+    shutil.copytree(ROOT / "build/web", pages / "simulator/page")
+    (pages / "assets").mkdir()
+    shutil.copy(TOOLS / "node_modules/iframe-worker/shim/index.js", pages / "assets/iframe-worker.js")
+    shutil.copy(TOOLS / "node_modules/iframe-worker/LICENSE", pages / "assets/iframe-worker.LICENSE")
+    settings = {"nav": navigation(), "not_in_nav": "/source/\n/internals/decisions/"}
+    (SOURCE / "navigation.yml").write_text(json.dumps(settings))
+
+
+def check_offline() -> None:
+    remote = re.compile(r"<(?:script|link|img|iframe)\b[^>]*\b(?:src|href)=[\"']?(?:https?:)?//[^>]*>")
+    for page in SITE.rglob("*.html"):
+        found = remote.search(page.read_text())
+        if found:
+            sys.exit(f"{page.relative_to(ROOT)} loads from the network: {found[0]}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="tools/site", description=__doc__)
+    parser.add_argument("--keep-web", action="store_true", help="take the simulator in build/web as it is")
+    options = parser.parse_args()
+    if not options.keep_web or not (ROOT / "build/web").exists():
+        subprocess.run(["sh", "tools/web"], cwd=ROOT, check=True)
+    if not shutil.which("npm"):
+        sys.exit("The site needs npm and Python's venv: on Debian, apt install npm python3-venv.")
+    install_tools()
+    gather_sources()
+    subprocess.run([TOOLS / "bin/mkdocs", "build"], cwd=ROOT, check=True)
+    check_offline()
+    check_length()
+    print("open build/site/index.html")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except subprocess.CalledProcessError as error:
+        sys.exit(error.returncode)
