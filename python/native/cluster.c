@@ -46,6 +46,15 @@ static int measure_reach(struct br_py_context *c)
     return 0;
 }
 
+static size_t count_watch_links(const struct bruit_engine *engine)
+{
+    struct bruit_link link;
+    size_t count = 0;
+    for (size_t i = 0; bruit_link_get(engine, i, &link); i++)
+        count += link.is_watch && link.is_up;
+    return count;
+}
+
 static int read_counters(struct br_py_context *c)
 {
     struct bruit_stats stats;
@@ -53,7 +62,8 @@ static int read_counters(struct br_py_context *c)
     uint64_t dropped = 0;
     for (size_t i = 0; i < BRUIT_DROP_MAX; i++)
         dropped += stats.drops[i];
-    br_pack_map(c->out, NULL, 10);
+    br_pack_map(c->out, NULL, 11);
+    br_pack_uint(c->out, "watch_links", count_watch_links(c->engine));
     br_pack_uint(c->out, "datagrams_in", stats.datagrams_in);
     br_pack_uint(c->out, "datagrams_out", stats.datagrams_out);
     br_pack_uint(c->out, "bytes_in", stats.bytes_in);

@@ -1,4 +1,6 @@
 """Verdicts by evidence, restarts and cuts, as a program sees them."""
+import contextlib
+
 import pytest
 from support import QUICK_PROBES, cluster, member, next_event, until
 
@@ -8,6 +10,14 @@ import bruit
 PATIENT = {"gossip_interval": 0.01, "suspicion_mult": 1000}
 
 
+@contextlib.asynccontextmanager
+async def watched_cluster(*names):
+    """A member that ends before its links are up is left to the probes."""
+    async with cluster(*names, config=PATIENT) as members:
+        await until(lambda: all(each.stats["watch_links"] == len(names) - 1 for each in members))
+        yield members
+
+
 async def next_about(reader, name):
     async for event in reader.events():
         if isinstance(event, bruit.MemberEvent) and event.member.name == name:
@@ -15,7 +25,7 @@ async def next_about(reader, name):
 
 
 async def test_a_crash_is_told_with_its_cause_and_evidence():
-    async with cluster("a", "b", "c", config=PATIENT) as (a, b, _):
+    async with watched_cluster("a", "b", "c") as (a, b, _):
         await b.close()
         failed = (await next_event(a, bruit.Failed)).member
         assert (failed.name, failed.cause) == ("b", "crashed")
@@ -25,7 +35,7 @@ async def test_a_crash_is_told_with_its_cause_and_evidence():
 
 
 async def test_a_quick_restart_is_a_failure_and_a_new_life_without_the_owned_keys():
-    async with cluster("a", "b", config=PATIENT) as (a, b):
+    async with watched_cluster("a", "b") as (a, b):
         await b.kv.put("job", "running", owned=True, ack=2, timeout=60)
         first, addr = (await next_about(a, "b")).member, b.addr
         await b.close()
@@ -38,7 +48,7 @@ async def test_a_quick_restart_is_a_failure_and_a_new_life_without_the_owned_key
 
 
 async def test_an_announced_restart_is_no_event():
-    async with cluster("a", "b", config=PATIENT) as (a, b):
+    async with watched_cluster("a", "b") as (a, b):
         await next_about(a, "b")
         addr = b.addr
         await b.close(restart=True)

@@ -72,7 +72,7 @@ class LocalMember:
 
     @property
     def stats(self) -> dict[str, int]:
-        """The main counters of <bruit/stats.h>, with the sum of all `drops`."""
+        """The main counters of <bruit/stats.h>, with the sum of all `drops`, and the `watch_links` that are up."""
         return dict(self._engine.call("stats")[0])
 
     def rtt(self, name: str) -> float | None:
