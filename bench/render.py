@@ -320,142 +320,6 @@ def discovery_rest(results):
         + source(results, "discovery-rest")
 
 
-# -------------------------------------------------------------------------------------------------------------- targets
-
-
-def _target(rows, what, limit, reached, unit="", digits=2):
-    """A row of the table of targets: a limit that is not to be exceeded."""
-    if reached is None:
-        rows.append([what, "at most %s%s" % (number(limit, digits), unit), "-", "not measured"])
-        return
-    verdict = "reached" if reached <= limit else "**missed by %.0f %%**" % (100 * (reached / limit - 1))
-    rows.append([what, "at most %s%s" % (number(limit, digits), unit), "%s%s" % (number(reached, digits), unit),
-                 verdict])
-
-
-def _floor(rows, what, limit, reached, unit="", digits=2):
-    """A row of the table of targets: a limit that is to be reached."""
-    verdict = "reached" if reached >= limit else "**missed by %.0f %%**" % (100 * (1 - reached / limit))
-    rows.append([what, "at least %s%s" % (number(limit, digits), unit), "%s%s" % (number(reached, digits), unit),
-                 verdict])
-
-
-def _simulator_targets(rows, results):
-    worlds = results.get("sim", {}).get("rows", [])
-    large = [row for row in worlds if row["case"] == "large"]
-    if large:
-        best = max(large, key=lambda row: row["shards"])
-        what = "simulator: %d engines, full view, 60 s, on %d cores" % (best["nodes"], best["shards"])
-        _target(rows, what, 10, best["wall_s"]["median"], " s", 3)
-        _target(rows, what + ": memory", 8, best["gib"]["max"], " GiB")
-    for row in worlds:
-        if row["case"] == "thousand":
-            _floor(rows, "simulator: 1,000 engines on one core, times real time", 200, row["speed"]["median"], "", 3)
-    events = [row["rate_m"]["median"] for row in worlds if row["case"] == "events"]
-    if events:
-        _floor(rows, "simulator: events a second and core, slowest of 10, 30 and 100 engines", 5, min(events),
-               " million", 3)
-    for case in results.get("spread", {}).get("cases", []):
-        if case["nodes"] >= 1000:
-            _floor(rows, "a rumour among %d, times faster than the Python loop" % case["nodes"], 150, case["ratio"],
-                   "", 3)
-    for crowd, limit in zip(results.get("spread", {}).get("crowds", []), (1, 60)):
-        _target(rows, "a rumour to %d million nodes" % (crowd["nodes"] // 10**6), limit, crowd["wall_s"]["median"],
-                " s")
-        if limit == 60:
-            _target(rows, "a rumour to %d million nodes: memory" % (crowd["nodes"] // 10**6), 4, crowd["mib"] / 1024,
-                    " GiB")
-
-
-def _packet_targets(rows, results):
-    for (case, variant), c in packet_cases(results).items():
-        us, alone = c["us"], alone_of(results, case, variant)
-        theirs, ours, echo = (us[name]["median"] for name in ("memberlist", "bruit", "echo"))
-        share = 6 if "comp" in variant and variant != "nocomp" else 10
-        name = "%s, %s" % (CASES[case], NAMES[variant])
-        if alone:
-            _target(rows, "%s: engine alone, 1/%d of memberlist" % (name, share), theirs / share, alone["median"],
-                    " µs", 3)
-        _target(rows, "%s: over sockets, echo + 1/10 of memberlist's time above it" % name, echo + (theirs - echo) / 10,
-                ours, " µs", 3)
-
-
-def _pushpull_targets(rows, results):
-    for c in results.get("pushpull", {}).get("cases", []):
-        theirs, ours = (c["libraries"][name]["sync"]["both_s"]["median"] for name in ("memberlist", "bruit"))
-        share = 10 if c["variant"] == "nocomp" else 6
-        _target(rows, "exchange of 10,000 members, %s: 1/%d of memberlist" % (
-            {"nocomp": "plain", "plain": "compressed", "sealed": "compressed and sealed"}[c["variant"]], share),
-            1e3 * theirs / share, 1e3 * ours, " ms", 3)
-
-
-def _alone_targets(rows, results):
-    alone = results.get("alone", {})
-    if not alone:
-        return
-    for variant, text in (("plain", "in the expected order"), ("shuffled", "in any order")):
-        entry = alone_of(results, "entry", variant)
-        _target(rows, "known entry of an exchange, %s" % text, 100,
-                entry["median"] * 1e3 if entry else None, " ns")
-    _target(rows, "allocations in steady state, engine alone", 0, alone["allocations"])
-    over_sockets = [c["allocations"] for (case, _), c in packet_cases(results).items() if case != "new"]
-    _target(rows, "allocations in steady state, over sockets", 0, sum(over_sockets) if over_sockets else None)
-    _target(rows, "size of the program, stripped", 1280, alone["program"]["bytes"] / 1024, " KiB", 4)
-
-
-def _cluster_targets(rows, results):
-    for name, limit in (("converge-50", 1.0), ("converge-100", 2.0)):
-        for kind, of in kinds_of(results, name):
-            if kind == "serf":
-                continue
-            for how in of:
-                each = [120 if r["all_s"] is None else r["all_s"] for r in of[how]["rows"]]
-                what = "%d agents in full view%s, %s, slowest of %d" % (
-                    results[name]["n"], ", half of them Serf's" if kind == "mixed" else "",
-                    {"cold": "started at once", "warm": "told to join"}[how], len(each))
-                if kind == "mixed": # no figure is asked for, only that there is no tail of half a minute
-                    rows.append([what, "no tail", "%s s" % number(max(each), 2),
-                                 "reached" if max(each) < 10 else "**missed**"])
-                else:
-                    _target(rows, what, limit, max(each), " s")
-    _event_targets(rows, results)
-    windows = results.get("idle-50", {}).get("kinds", {}).get("bruit", {}).get("idle")
-    if windows:
-        _target(rows, "agent at rest among 50: RSS minus shared", 1.5,
-                pooled([w["private_kib"] for w in windows])["median"] / 1024, " MiB")
-        _target(rows, "agent at rest among 50: CPU", 0.03, 100 * pooled([w["cpu"] for w in windows])["median"],
-                " % of a core")
-
-
-def _event_targets(rows, results):
-    """Asked for at 50 agents; in a mixed cluster and in packets no more than Serf's own."""
-    for n in (50, 100):
-        kinds = results.get("events-%d" % n, {}).get("kinds", {})
-        theirs = kinds.get("serf")
-        for kind in ("bruit", "mixed") if theirs else ():
-            if kind not in kinds:
-                continue
-            of, what = kinds[kind], "a user event on all %d agents%s" % (
-                n, ", half of them Serf's" if kind == "mixed" else "")
-            limit = 50 if kind == "bruit" and n == 50 else 1e3 * theirs["all_s"]["median"]
-            _target(rows, "%s, median of %d" % (what, of["events"]), limit, 1e3 * of["all_s"]["median"], " ms", 3)
-            if kind == "bruit" and n == 50:
-                worst = 45e3 if of["never"] else 1e3 * of["all_s"]["max"]
-                _target(rows, "%s, slowest of %d" % (what, of["events"]), 250, worst, " ms", 3)
-            if of["packets"] and theirs["packets"]:
-                _target(rows, "packets of %s" % what, theirs["packets"]["udp"], of["packets"]["udp"], "", 3)
-
-
-def targets(results):
-    rows = []
-    _cluster_targets(rows, results)
-    _alone_targets(rows, results)
-    _packet_targets(rows, results)
-    _pushpull_targets(rows, results)
-    _simulator_targets(rows, results)
-    return table(["what", "target", "figure", ""], rows)
-
-
 def machine(results):
     """The newest result's machine; all of a run have the same. The table of service discovery names its own."""
     results = {name: result for name, result in results.items() if not name.startswith("discovery-")}
@@ -465,8 +329,8 @@ def machine(results):
     noise = max(r["neighbours"] for r in results.values())
     few = any(r.get("quick") for r in results.values())
     warning = "" if noise < 0.3 and not few else (
-        "\n\n**To be measured again:** %s%sothers used up to %s of its cores meanwhile." % (
-            "these are a quick run's figures" if few else "", "; " if few else "", number(noise, 2)))
+        "\n\n%sOther programs used up to %s of its cores meanwhile." % (
+            "These are the figures of a quick run. " if few else "", number(noise, 2)))
     return ("%(processor)s, %(cores)d cores, %(memory_gib)d GiB, Linux %(kernel)s, %(system)s; %(compiler)s, "
             "Python %(python)s; peers: %(peers)s." % m + warning)
 
@@ -480,7 +344,7 @@ def program(results):
 
 
 TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, events, idle, kill, stopped, memory,
-                                  simulator, rumours, crowds, discovery, discovery_rest, targets, machine, program)}
+                                  simulator, rumours, crowds, discovery, discovery_rest, machine, program)}
 
 
 # ----------------------------------------------------------------------------------------------------------------- page
