@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Topics among 50 processes, beside a bare TCP tree, NATS and gossipsub; and a request beside a TCP round trip.
 
-    bench/topics.py                              all of it, in about three minutes
+    bench/topics.py                              all of it, in about four minutes
     bench/topics.py --quick --nodes 10 bruit     one round, fewer nodes, some systems
 
 Needs the target bench-topic_node, Go, and nats-server (apt). Runs in a network namespace of its own, whose loopback
@@ -134,14 +134,15 @@ def measure_singles(cluster: Cluster, label: str, idle: list[float], figures: Fi
         figures.setdefault(f"{label}: {name}", []).append(value)
 
 
-def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures) -> None:
+def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures) -> bool:
+    """Returns whether the system has kept up."""
     each = rate * RATE_SECONDS // publishers
     total = each * publishers
     cluster.clear()
     before = cluster.counters()
     for i in range(publishers):
         cluster.tell(i, f"publish {i * each} {each} 200 {rate // publishers}")
-    cluster.wait_arrivals(total, RATE_SECONDS + 4)
+    has_kept_up = cluster.wait_arrivals(total, RATE_SECONDS + 3)
     seconds, cpu, _ = cluster.spent_since(before)
     arrivals, delays = cluster.arrivals(), cluster.last_delays_ms(total) or [float("inf")]
     label = f"{rate:,} a second from {publishers}"
@@ -151,6 +152,7 @@ def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures)
                         ("ms to the last receiver, p99", delays[len(delays) * 99 // 100]),
                         ("µs of CPU for a delivery", cpu * 1e6 / max(1, arrivals))):
         figures.setdefault(f"{label}: {name}", []).append(value)
+    return has_kept_up
 
 
 def start_warm(stack: contextlib.ExitStack, options: argparse.Namespace, kind: str, publishers: int) -> Cluster:
@@ -158,8 +160,8 @@ def start_warm(stack: contextlib.ExitStack, options: argparse.Namespace, kind: s
     cluster = Cluster(stack, options, kind, options.nodes)
     time.sleep(2 if kind == "gossipsub" else 0.2)
     for i in range(publishers):
-        cluster.tell(i, f"publish {3 * i} 3 200 3")
-    cluster.wait_arrivals(3 * publishers, 8)
+        cluster.tell(i, f"publish {2 * i} 2 200 2")
+    cluster.wait_arrivals(2 * publishers, 6)
     time.sleep(1)
     return cluster
 
@@ -167,7 +169,6 @@ def start_warm(stack: contextlib.ExitStack, options: argparse.Namespace, kind: s
 def measure_topics(options: argparse.Namespace, kind: str) -> Figures:
     figures: Figures = {}
     rounds = 1 if options.quick else 3
-    loads = 1 if kind == "gossipsub" else rounds  # it does not recover from one
     with contextlib.ExitStack() as stack:
         cluster = start_warm(stack, options, kind, 1)
         time.sleep(2 if kind.startswith("bruit") else 0)  # the gossip of the joins ends
@@ -176,8 +177,9 @@ def measure_topics(options: argparse.Namespace, kind: str) -> Figures:
         idle = cluster.spent_since(before)
         for label in list(SINGLES) * rounds:
             measure_singles(cluster, label, idle, figures)
-        for _ in range(loads):
-            measure_rate(cluster, 1, options.rate, figures)
+        for _ in range(rounds):
+            if not measure_rate(cluster, 1, options.rate, figures):
+                break  # its backlog would spoil the next round
     with contextlib.ExitStack() as stack:
         cluster = start_warm(stack, options, kind, options.nodes)
         measure_rate(cluster, options.nodes, options.rate, figures)
