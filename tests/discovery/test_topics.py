@@ -140,6 +140,18 @@ def test_tokens_and_the_limit_of_feeds(lab: Lab) -> None:
 
 
 @discovery()
+def test_a_receiver_that_has_gone_takes_no_message(lab: Lab) -> None:
+    node = Node(lab)
+    gone = node.send("PUT", "bruit/direct/receive")
+    becomes(lambda: "bruit_http_waiting_requests 1" in node.get("/metrics").text, True)
+    gone.connection.close()
+    becomes(lambda: "bruit_http_waiting_requests 0" in node.get("/metrics").text, True)
+    sending = node.send("PUT", "bruit/direct/send/alpha?timeout=1m", b"hello")
+    same(node.put("bruit/direct/receive").json, {"From": "alpha", "Payload": "hello"})
+    sending.answer().expect(200)
+
+
+@discovery()
 def test_direct_messages_and_requests(lab: Lab) -> None:
     alpha, beta = cluster(lab, 2)
     alpha.put("bruit/direct/send/gamma", status=404)

@@ -159,7 +159,7 @@ static void shorten_wait(struct br_http_connection *connection)
     bool is_read = connection->request.method == BR_HTTP_GET || connection->request.method == BR_HTTP_HEAD;
     if (is_read && connection->state == BR_HTTP_STREAMING)
         abort_connection(connection);
-    else if (is_read && connection->on_timeout != NULL)
+    else if ((is_read || connection->request.route->is_long_poll) && connection->on_timeout != NULL)
         (void)uv_timer_start(&connection->timer, on_request_timeout, 0, 0);
     else if (connection->on_timeout == NULL || connection->state == BR_HTTP_STREAMING)
         (void)uv_timer_start(&connection->timer, on_arrival_timeout, DEPARTED_PATIENCE_MS, 0);

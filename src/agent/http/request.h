@@ -43,6 +43,7 @@ struct br_http_route {
     bool is_public;  /* needs no token, and other sites may link to it: only for files without cluster data */
     uint8_t variant; /* for a handler that serves several routes */
     bool takes_any_type; /* a program may POST without a Content-Type, as Consul's client does */
+    bool is_long_poll;   /* a write whose wait ends when its client goes, as that of a read does */
     uint32_t body_max;   /* 0: BR_HTTP_BODY_MAX */
 };
 

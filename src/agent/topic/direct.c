@@ -248,7 +248,7 @@ static void serve_direct(struct br_http_request *request)
 #define ROUTE(name, which)                                                                               \
     {                                                                                                    \
         .path = "/v1/bruit/direct/" name, .handle = serve_direct, .methods = BR_HTTP_PUT | BR_HTTP_POST, \
-        .variant = (which), .body_max = BRUIT_DIRECT_SIZE_MAX                                            \
+        .variant = (which), .is_long_poll = (which) == RECEIVE, .body_max = BRUIT_DIRECT_SIZE_MAX        \
     }
 
 static const struct br_http_route routes[] = {
