@@ -116,6 +116,24 @@ def test_an_open_api_admits_programs_but_no_foreign_page_script_or_key(lab: Any,
 
 
 @discovery()
+def test_an_http_check_of_another_host_reaches_no_script_or_key(lab: Any, network: Any) -> None:
+    node = Node(lab, address=network.add_address(1, 1), namespace=network.sides[0],
+                flags=["-http-open", "-enable-script-checks", "-http-addr=:8500", "-encrypt=" + random_key(16)])
+    api, script = "http://127.0.0.1:8500/v1/", json.dumps({"Name": "script", **SCRIPT})
+    second = f"PUT /v1/agent/check/register HTTP/1.0\r\nContent-Length: {len(script)}\r\n\r\n{script}"
+    keys = {"HTTP": api + "operator/keyring"}
+    checks = {"keys": keys, "blank": {**keys, "Header": {"bruit-check": [""]}},
+              "longer": {**keys, "Header": {"Bruit-Check-2": ["1"]}},
+              "register": {"HTTP": api + "agent/check/register", "Method": "PUT", "Body": script},
+              "second": {**keys, "Body": second, "Header": {"Content-Length": ["0"], "Connection": ["keep-alive"]}}}
+    for name, check in checks.items():
+        node.put("agent/check/register", {"Name": name, "Interval": "1s", **check})
+    becomes(lambda: all(node.read("agent/checks")[name]["Output"] for name in checks), True)
+    same({name: "Permission denied" in check["Output"] for name, check in node.read("agent/checks").items()},
+         dict.fromkeys(checks, True))
+
+
+@discovery()
 def test_a_read_token_does_not_show_the_keys(lab: Any) -> None:
     node = Node(lab, flags=["-encrypt=" + random_key(16), "-http-open",
                             "-http-token-file=" + write_file(lab, "tokens", "read r\nwrite w")])

@@ -1,6 +1,7 @@
 /* HTTP checks: 2xx is passing, 429 is a warning, and all else is critical. A broken body changes nothing. */
 #include "agent/check/transfer.h"
 
+#include "agent/http/request.h"
 #include "text/libc.h"
 
 #ifdef BR_HAS_CURL
@@ -77,6 +78,7 @@ static void prepare_http(struct br_transfer *transfer)
     }
     br_transfer_default_header(transfer, "Accept: text/plain, text/*, */*");
     br_transfer_default_header(transfer, "Connection: close");
+    br_transfer_default_header(transfer, BR_HTTP_CHECK_HEADER ": 1");
 }
 
 static bool begin_http(struct br_runner *runner)

@@ -69,6 +69,7 @@ static struct br_http_attempt describe_attempt(const struct br_http_connection *
         .peer = connection->peer,
         .is_tls = connection->tls != NULL,
         .is_certified = connection->tls != NULL && br_tls_verifies_clients(connection->tls),
+        .is_from_check = connection->is_from_check,
         .method = request->route != NULL ? request->method : 0,
         .is_public = request->route != NULL && request->route->is_public,
         .takes_any_type = request->route != NULL && request->route->takes_any_type,
@@ -210,6 +211,7 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     struct br_http_request *request = &connection->request;
     struct br_http_guard *guard = &connection->http->guard;
     BR_ASSERT(connection->state == BR_HTTP_IDLE);
+    connection->is_from_check |= br_http_header(request, BR_HTTP_CHECK_HEADER) != NULL;
     if (!admit_head(connection, version))
         return false;
     unsigned methods = find_route(connection, parse_method(method));

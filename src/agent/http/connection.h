@@ -74,6 +74,7 @@ struct br_http_connection {
     bool is_parked;    /* suspended in the library */
     bool has_departed; /* the client sends no more */
     bool is_answered;  /* past the library, so the connection ends with the request */
+    bool is_from_check; /* stays set, because the body of a check can hold further requests */
     uv_poll_t departure_poll;
     uv_timer_t timer; /* ends a wait, or a request that does not arrive */
 

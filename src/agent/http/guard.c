@@ -227,10 +227,11 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
     return (struct br_http_refusal){reason == NULL ? 0 : 403, reason};
 }
 
+/* A health check comes from loopback, but any admitted host can define its request and read its output. */
 bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
     return guard->tokens.size > 0 ? (rights_of_attempt(&guard->tokens, attempt) & MAY_WRITE) != 0
-                                  : br_http_is_loopback(&attempt->peer);
+                                  : br_http_is_loopback(&attempt->peer) && !attempt->is_from_check;
 }
 
 /* Finds the budget of an address. A new address replaces the one that has used least. */

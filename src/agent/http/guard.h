@@ -29,6 +29,7 @@ struct br_http_attempt {
     unsigned method; /* enum br_http_method, or 0 for one that no handler will get */
     bool is_public, takes_any_type; /* of the route */
     bool is_tls, is_certified;      /* the second: the handshake has verified a certificate of the client */
+    bool is_from_check;             /* a health check of some agent has opened the connection */
     const char *host, *origin, *fetch_site, *fetch_mode, *user_agent, *language, *content_type;
     const char *token_header, *token_param, *authorization;
 };

@@ -84,6 +84,9 @@ const char *br_http_header(const struct br_http_request *request, const char *na
 /* Whether the client may register scripts and see keys: it has a write token, or is on loopback where none exist. */
 bool br_http_is_trusted(const struct br_http_request *request);
 
+/* Each HTTP check sends this header. Loopback does not make such a client trusted. */
+#define BR_HTTP_CHECK_HEADER "Bruit-Check"
+
 #define BR_HTTP_UNTRUSTED \
     "Permission denied: %s needs a write token of -http-token-file, or without that file a client on loopback"
 
