@@ -100,7 +100,7 @@ spec:
               app.kubernetes.io/name: bruit
       containers:
         - name: bruit
-          image: localhost/bruit:0.2.0
+          image: localhost/bruit:0.3.0
           args:
             - agent
             # A new pod has a new address. After a crash of its predecessor it waits some seconds for the name.

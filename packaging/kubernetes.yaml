@@ -77,7 +77,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: bruit
-          image: localhost/bruit:0.2.0
+          image: localhost/bruit:0.3.0
           args:
             - agent
             # A new pod has a new address. With the name of its node, it would conflict with a crashed predecessor.

@@ -5,7 +5,7 @@
 #
 # The page is at http://localhost:8500/. The agents have no key and no tokens, so keep their network private.
 x-agent: &agent
-  image: bruit:0.2.0
+  image: bruit:0.3.0
   read_only: true
   cap_drop: [ALL]
   restart: on-failure
@@ -31,7 +31,7 @@ services:
 
   # Your program goes here. It shares the address of agent3, which registers and checks it.
   web:
-    image: bruit:0.2.0
+    image: bruit:0.3.0
     entrypoint: [sh, -c, "echo hello >/tmp/index.html && exec httpd -f -p 8080 -h /tmp"]
     init: true
     network_mode: service:agent3
