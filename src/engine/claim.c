@@ -575,7 +575,7 @@ static bool is_doubtful(const struct bruit_engine *engine, uint32_t slot, const 
 {
     const struct br_view *view = &engine->core.view;
     uint32_t known = br_life_number(view->life[slot]), examined = br_life_number(dead->life);
-    if (known != 0 && examined != 0 && known != examined && dead->incarnation <= view->incarnation[slot])
+    if (known != 0 && examined != 0 && known != examined)
         return true;
     return br_cause_kind(dead->cause) == BRUIT_CAUSE_UNREACHABLE &&
            br_watch_vouches_for(&engine->watch, slot);
