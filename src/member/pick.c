@@ -43,6 +43,18 @@ static uint32_t pick_drawn(const struct br_view *view, struct br_rng *rng, uint3
     return count;
 }
 
+/* One member that fits escapes all draws once in twenty times, and callers conclude from "none" that they are alone. */
+static uint32_t pick_first(const struct br_view *view, br_pick_fits fits, const void *context, uint32_t *out)
+{
+    for (uint32_t i = 0; i < view->count; i++) {
+        if (fits(context, view->order[i])) {
+            *out = view->order[i];
+            return 1;
+        }
+    }
+    return 0;
+}
+
 uint32_t br_pick(const struct br_view *view, struct br_rng *rng, uint32_t k, br_pick_fits fits,
                  const void *context, uint32_t *out)
 {
@@ -51,5 +63,6 @@ uint32_t br_pick(const struct br_view *view, struct br_rng *rng, uint32_t k, br_
         return 0;
     if (view->count < SMALL * k)
         return pick_shuffled(view, rng, k, fits, context, out);
-    return pick_drawn(view, rng, k, fits, context, out);
+    uint32_t count = pick_drawn(view, rng, k, fits, context, out);
+    return count > 0 ? count : pick_first(view, fits, context, out);
 }

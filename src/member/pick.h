@@ -3,7 +3,7 @@
  *
  * It works like memberlist (docs/internals/wire/memberlist.md 8.2, as of June 2026). Small lists are shuffled, so that
  * no suitable member is missed. From large ones, members are drawn with replacement, at most three times as often as
- * there are members, and this may find fewer than exist.
+ * there are members, and this may find fewer than exist, but at least one.
  */
 #ifndef BR_MEMBER_PICK_H
 #define BR_MEMBER_PICK_H

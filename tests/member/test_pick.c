@@ -64,6 +64,26 @@ static void test_keeps_to_k(void **state)
     }
 }
 
+static bool is_last(const void *context, uint32_t slot)
+{
+    const struct br_view *view = context;
+    return slot == view->order[view->count - 1];
+}
+
+static void test_finds_the_only_one_that_fits(void **state)
+{
+    (void)state;
+    struct test_core t;
+    test_core_init(&t, 40, 40);
+    struct br_rng rng;
+    br_rng_init(&rng, 1, "test");
+    for (int i = 0; i < 500; i++) {
+        uint32_t slot;
+        assert_int_equal(br_pick(&t.core.view, &rng, 1, is_last, &t.core.view, &slot), 1);
+    }
+    test_core_fini(&t);
+}
+
 /* In 12,000 choices of 3 among 40 each member is chosen 900 times on average; five standard deviations are 150. */
 static void test_prefers_nobody(void **state)
 {
@@ -90,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_misses_nobody_in_a_small_list),
         cmocka_unit_test(test_keeps_to_k),
+        cmocka_unit_test(test_finds_the_only_one_that_fits),
         cmocka_unit_test(test_prefers_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
