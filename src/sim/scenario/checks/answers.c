@@ -2,7 +2,8 @@
  * Answers: no node says "there is none" about a service that is healthy and reachable. It may say "I do not know".
  *
  * A node *owes* a service once it has listed it as passing. A new process owes it from its first instant, if it has a
- * running node to join and all nodes of that cluster owe it and do not suspect its node.
+ * running node to join, and all nodes of the clusters that it may join owe it and do not suspect its node: any synced
+ * member may be its source.
  *
  * The debt ends with a fault, with the service's process, and with a verdict against that process, which the check
  * "accuracy" judges. A process that is not synced yet also owes nothing once another has ended or has started alone,
@@ -106,21 +107,10 @@ static bool will_contact(const struct br_run *run, uint32_t node, uint32_t other
            (run->limits.retry_interval > 0 && br_run_is_seed(run, entry->seeds, other));
 }
 
-static void on_start(struct br_run *run, void *state, uint32_t node)
+/* Keeps the debts that all members of the contact's cluster have. */
+static void narrow_debts(const struct br_run *run, struct debts *debts, uint32_t node, uint32_t contact)
 {
-    struct debts *debts = state;
-    uint32_t contact = 0;
-    if (debts == NULL || !follow_faults(run, debts))
-        return;
-    while (contact < run->count &&
-           (contact == node || !takes_part(run, contact) || !will_contact(run, node, contact)))
-        contact++;
-    if (contact == run->count) {
-        release_unsynced(run, debts);
-        return;
-    }
     bool *owes = debts_of(debts, node);
-    memcpy(owes, debts_of(debts, contact), debts->capacity * sizeof(bool));
     for (uint32_t other = 0; other < run->count; other++) {
         if (other == node || !br_run_is_member(run, other) ||
             br_run_cluster_of(run, other) != br_run_cluster_of(run, contact))
@@ -129,6 +119,24 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             owes[subject] &=
                 debts_of(debts, other)[subject] && bruit_sim_belief(run->sim, other, subject) == BRUIT_ALIVE;
     }
+}
+
+static void on_start(struct br_run *run, void *state, uint32_t node)
+{
+    struct debts *debts = state;
+    bool has_contact = false;
+    if (debts == NULL || !follow_faults(run, debts))
+        return;
+    for (uint32_t contact = 0; contact < run->count; contact++) {
+        if (contact == node || !takes_part(run, contact) || !will_contact(run, node, contact))
+            continue;
+        if (!has_contact)
+            memcpy(debts_of(debts, node), debts_of(debts, contact), debts->capacity * sizeof(bool));
+        has_contact = true;
+        narrow_debts(run, debts, node, contact);
+    }
+    if (!has_contact)
+        release_unsynced(run, debts);
 }
 
 /* ------------------------------------------------------------------ asking */
