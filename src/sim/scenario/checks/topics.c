@@ -18,6 +18,8 @@
 
 /* A link may wait 19 s before it dials again, after an attempt of 15 s. */
 #define REPAIR_TIME (45 * BRUIT_SECOND)
+/* A member may give up the rest of an old message at any time. Each neighbour waits a second before it follows. */
+#define GAP_TRAVEL_TIME (5 * BRUIT_SECOND)
 
 struct published {
     bruit_time time;
@@ -37,6 +39,7 @@ struct reader {
     uint64_t cursor;
     bruit_time excused_at; /* messages that were published before this time may be passed over */
     bruit_time read_at;
+    bruit_time gap_at; /* when it last read a gap */
     bool is_reported;
 };
 
@@ -83,7 +86,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     if (topics == NULL)
         return;
     uint64_t cursor = bruit_topic_newest(bruit_sim_engine(run->sim, node));
-    topics->readers[node] = (struct reader){cursor, br_run_now(run), br_run_now(run), false};
+    topics->readers[node] =
+        (struct reader){.cursor = cursor, .excused_at = br_run_now(run), .read_at = br_run_now(run)};
     for (uint32_t i = 0; i < topics->count; i++)
         topics->feeds[i].passed[node] = 0;
 }
@@ -198,6 +202,8 @@ static void read_all(struct br_run *run, struct topics *topics, uint32_t node)
         bool is_general = m.gap == BRUIT_GAP_OVERRUN || m.gap == BRUIT_GAP_UNKNOWN;
         const char *wrong = is_general ? NULL : judge_read(run, topics, node, &m);
         reader->read_at = br_run_now(run);
+        if (m.gap == BRUIT_GAP_EXPIRED)
+            reader->gap_at = reader->read_at;
         if (is_general)
             reader->excused_at = reader->read_at;
         if (wrong != NULL && !run->is_forgeable)
@@ -223,6 +229,7 @@ static void expect_feed(struct br_run *run, struct topics *topics, const struct 
         while (number > feed->passed[node] && feed->messages[number - 1].time + REPAIR_TIME > br_run_now(run))
             number--;
         if (number <= feed->passed[node] || is_excused(reader, feed, number) ||
+            topics->readers[holder].gap_at + GAP_TRAVEL_TIME > br_run_now(run) ||
             !br_run_is_member(run, holder) || run->nodes[holder].is_odd ||
             bruit_sim_belief(run->sim, node, holder) != BRUIT_ALIVE)
             continue;
