@@ -216,6 +216,8 @@ static int direct_init(void *self, struct bruit_host *host)
     struct br_direct *d = self;
     d->host = host;
     d->deadline = BRUIT_NEVER;
+    d->last_session =
+        (uint32_t)bruit_host_random(host); /* a receiver may still hold a session of our last life */
     br_list_init(&d->peers);
     br_list_init(&d->waiting);
     br_list_init(&d->inbox);
