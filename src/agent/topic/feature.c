@@ -60,6 +60,8 @@ static const char *hold_message(struct br_request *request)
 {
     struct topics *topics = request->state;
     const struct publish_args *args = request->args;
+    if (args->topic.size == 0 || args->topic.size > BRUIT_TOPIC_NAME_MAX)
+        return explain_refusal(BRUIT_EINVAL);
     if (topics->held + args->payload.size > HELD_MAX)
         return "64 MiB of messages wait for the other members: nothing was published, try again";
     struct held_message *held = malloc(sizeof *held + args->topic.size + args->payload.size);
