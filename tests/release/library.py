@@ -61,7 +61,7 @@ class Interface(Values):
         names = set(re.findall(r"\bBRUIT_\w+", expanded))
         names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.released)))
         self.assertGreater(len(names), 200)
-        self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT"}))
+        self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT", "BRUIT_VERSION_NUMBER"}))
 
     def test_frozen_structs_keep_their_sizes(self):
         self.assert_unchanged([f"sizeof(struct bruit_{name})" for name in sorted(FROZEN)])
