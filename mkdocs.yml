@@ -19,6 +19,8 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
 
+extra_css: [assets/style.css]
+
 plugins: [search, offline]
 
 extra:

@@ -50,6 +50,7 @@ def gather_sources() -> None:
     copy_pages(pages)
     shutil.copytree(ROOT / "build/web", pages / "simulator/page")
     (pages / "assets").mkdir()
+    shutil.copy(ROOT / "tools/manual/style.css", pages / "assets")
     shutil.copy(TOOLS / "node_modules/iframe-worker/shim/index.js", pages / "assets/iframe-worker.js")
     shutil.copy(TOOLS / "node_modules/iframe-worker/LICENSE", pages / "assets/iframe-worker.LICENSE")
     settings = {"nav": navigation(), "not_in_nav": "/source/\n/internals/decisions/"}

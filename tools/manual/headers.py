@@ -4,21 +4,25 @@ import textwrap
 from collections.abc import Iterator
 
 COMMENT = re.compile(r"/\*.*?\*/", re.DOTALL)
+MARKUP = re.compile(r"(`[^`]*`|<bruit/\w+\.h>|docs/[\w/-]+\.md|\*\*\w[\w .,']*\*\*|\*[a-z]+\*)")
 SECTION = re.compile(r"/\* -{3,} *(.*?)[ -]*\*/")
 # The include guard and the lines for C++ tell a reader nothing.
 FRAME = re.compile(r"^#ifdef __cplusplus\n.*\n#endif\n|^#ifndef (\w+_H)\n#define \1\n|^#endif.*\n\Z", re.MULTILINE)
 NAMED = re.compile(r"^(?:BRUIT_API|static inline) [^;(]*?(\w+)(?:\(|\[\];|;)|^((?:struct|enum) \w+) \{"
                    r"|^typedef [^;(]*(?:\(\*(\w+)\)|\b(\w+);)", re.MULTILINE)
+NAMES_MAX = 4   # in one heading
 
 
 def escape(text: str) -> str:
-    """Markdown that shows the text as it is, but for its spans of code and the headers that it names."""
-    parts = re.split(r"(`[^`]*`|<bruit/\w+\.h>)", text)
+    """Markdown that shows the text as it is, but for its code and emphasis, and with links to headers and pages."""
+    parts = MARKUP.split(text)
     for index, part in enumerate(parts):
         if index % 2 == 0:
             parts[index] = re.sub(r"([\\*_\[\]#])", r"\\\1", part).replace("&", "&amp;").replace("<", "&lt;")
         elif part.startswith("<"):
             parts[index] = f"[`{part}`]({part.removeprefix('<bruit/').removesuffix('.h>')}.md)"
+        elif part.startswith("docs/"):
+            parts[index] = f"[{part}](../../{part.removeprefix('docs/')})"
     return "".join(parts)
 
 
@@ -45,7 +49,7 @@ def header_page(name: str, text: str) -> str:
         if section:
             page.append(f"## {escape(section[1][:1].upper() + section[1][1:])}\n")
         names = [next(filter(None, groups)) for groups in NAMED.findall(code)]
-        if names:
+        if 0 < len(names) <= NAMES_MAX:
             page.append("### " + ", ".join(f"`{found}`" for found in names) + "\n")
         if comment and not section:
             page.append(comment_text(comment))
