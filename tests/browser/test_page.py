@@ -38,7 +38,7 @@ def test_a_member_is_found_by_keyboard_and_seen_to_fail(lab, browser):
 
         gamma.kill()
         expect(page.locator(".heading")).to_contain_text("failed since")
-        expect(card(page, "Story")).to_contain_text(re.compile("gamma is suspected by (alpha|beta)"))
+        expect(card(page, "Story")).to_contain_text(re.compile("gamma has failed: crashed, says (alpha|beta)"))
         page.locator(".brand").press("Enter")
         expect(page.locator("main h1")).to_have_text("gamma has failed, and web is down")
         expect(page.locator(".map .dot.failed")).to_have_count(1)

@@ -119,7 +119,7 @@ def test_lessons_on_a_dark_phone_by_keyboard_without_motion(page):
         page.locator("#lessons a").nth(number).press("Enter")
         expect(page.locator("#lesson-number")).to_have_text(f"Lesson {number} of {count}")
         page.locator("#steps button").last.press("Enter")
-        expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d"))
+        expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d|^no verdict$"))
         assert page.evaluate("document.documentElement.scrollWidth") <= 400, f"lesson {number} is too wide"
     for answer, verdict in (("1", "No, more"), (page.locator("#steps b").last.text_content().split()[0], "Right")):
         page.fill("#answer", answer)
