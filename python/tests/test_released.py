@@ -19,7 +19,8 @@ def is_kept(name, parameters):
     by_place = [each.name for each in today if each.kind is each.POSITIONAL_OR_KEYWORD and each.name != "self"]
     by_name = {each.name for each in today if each.kind is each.KEYWORD_ONLY}
     ordered = [each for each in parameters if each not in by_name]
-    return by_place[:len(ordered)] == ordered
+    required = {each.name for each in today if each.default is each.empty and each.name in (*by_place, *by_name)}
+    return by_place[:len(ordered)] == ordered and required <= set(parameters)
 
 
 def test_released_names_are_kept():

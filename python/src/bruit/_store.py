@@ -77,7 +77,7 @@ def write_options(ack: int, timeout: float, version: int | None) -> Any:
 class Store(LocalStore):
     """`Member.kv`. Every member holds all keys in memory, and may write."""
 
-    def __init__(self, inbox: Inbox, has_disk: bool) -> None:
+    def __init__(self, inbox: Inbox, has_disk: bool = False) -> None:
         super().__init__(inbox.engine)
         self._inbox, self._has_disk = inbox, has_disk
 
