@@ -1,4 +1,4 @@
-// Package core compiles bruit's C sources, and wraps the few functions that have no public header.
+// Package core compiles the C drivers that need no libuv, and wraps the few functions that have no public header.
 package core
 
 /*
@@ -30,6 +30,7 @@ import (
 	"syscall"
 	"unsafe"
 
+	_ "bruit/golang/internal/engine"
 	_ "bruit/include"
 	_ "bruit/src"
 )

@@ -1,7 +1,5 @@
 package core
 
-// The parts of the C drivers that need no libuv.
-
 // #include "driver/disk/batch.c"
 // #include "driver/disk/folder.c"
 // #include "driver/disk/load.c"
