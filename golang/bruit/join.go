@@ -148,7 +148,7 @@ func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures 
 
 func contactError(addr netip.AddrPort, code Code, detail string) error {
 	switch {
-	case code == ErrFormat && detail != "": // the engine's own sentence, for example about keys
+	case (code == ErrFormat || code == ErrKey) && detail != "": // the engine's own sentence
 		return fail(code, "%v: %s", addr, detail)
 	case detail != "":
 		return fail(code, "%v: %s: %q", addr, code.text(), detail)

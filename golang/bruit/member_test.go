@@ -207,5 +207,5 @@ func TestAllMembersChangeTheirKey(t *testing.T) {
 	expect(t, must(b.Keys()), [][]byte{fresh})
 	expect(t, must(b.ListKeys(ctx)), map[string][]string{base64.StdEncoding.EncodeToString(fresh): {"a", "b"}})
 	stranger := start(t, bruit.Config{Name: "c", Keys: [][]byte{key}})
-	expectError(t, stranger.Join(ctx, a.Addr().String()), bruit.ErrFormat, "another key")
+	expectError(t, stranger.Join(ctx, a.Addr().String()), bruit.ErrKey, "another key")
 }

@@ -499,7 +499,9 @@ static void refuse_stream(struct bruit_engine *engine, struct br_stream *stream)
 {
     enum bruit_drop reason = stream->reader.drop;
     if (!stream->reader.answer || stream->purpose != BR_STREAM_THEIRS) {
-        br_stream_drop(engine, stream, reason, BRUIT_EFORMAT);
+        bool is_about_keys = reason == BRUIT_DROP_UNDECRYPTABLE || reason == BRUIT_DROP_NOT_SEALED ||
+                             reason == BRUIT_DROP_SEALED_WITHOUT_KEYS;
+        br_stream_drop(engine, stream, reason, is_about_keys ? BRUIT_EKEY : BRUIT_EFORMAT);
         return;
     }
     br_engine_drop(engine, &stream->peer, true, reason);

@@ -654,6 +654,16 @@ static void test_an_unexpected_answer_is_a_failure(void **state)
     }
 }
 
+/* The answer is encrypted, and we have no key: the error names the keys, not the bytes. */
+static void test_an_encrypted_answer_without_a_key_is_an_error_of_keys(void **state)
+{
+    struct joining j = join_answered(92, (struct bruit_bytes){(const uint8_t *)"\x0a\0\0\0\x01!", 6});
+    (void)state;
+    assert_non_null(j.done);
+    assert_int_equal(j.done->error, BRUIT_EKEY);
+    end(&j.s);
+}
+
 /* conformance: memberlist 26 */
 /* An answer whose versions do not fit, as a bare memberlist gives: a failure that says so, and nothing is merged. */
 static void test_an_answer_of_other_versions_is_a_failure(void **state)
@@ -823,6 +833,7 @@ int main(void)
         cmocka_unit_test(test_our_join_merges_the_answer),
         cmocka_unit_test(test_an_err_answer_is_a_failure),
         cmocka_unit_test(test_an_unexpected_answer_is_a_failure),
+        cmocka_unit_test(test_an_encrypted_answer_without_a_key_is_an_error_of_keys),
         cmocka_unit_test(test_an_answer_of_other_versions_is_a_failure),
         cmocka_unit_test(test_a_join_that_goes_wrong_says_how),
         cmocka_unit_test(test_a_large_state_goes_out_in_pieces),
