@@ -35,8 +35,14 @@ func (m *Member) setState(state []byte) error {
 // may arrive several times or never, and reaches a large cluster only if each program broadcasts what is new to it.
 // Broadcasts of others come through [Member.Receive].
 func (m *Member) Broadcast(ctx context.Context, message []byte) error {
+	return m.BroadcastNamed(ctx, "", message)
+}
+
+// BroadcastNamed is [Member.Broadcast] for a message that replaces a waiting one with the same name, as
+// memberlist's Invalidates does. The name is not sent.
+func (m *Member) BroadcastNamed(ctx context.Context, name string, message []byte) error {
 	return inOp("broadcast", m.call(ctx, func(now C.bruit_time) error {
-		return check(C.bruit_delegate_broadcast(m.engine, borrow(message), now), whys{
+		return check(C.bruit_delegate_broadcast(m.engine, borrow(name), borrow(message), now), whys{
 			ErrInvalid:  "the message is empty",
 			ErrTooBig:   fmt.Sprintf("%d bytes do not fit into a datagram: use SendTo", len(message)),
 			ErrFull:     "4,096 broadcasts wait for gossip: try again later",

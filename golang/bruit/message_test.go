@@ -86,3 +86,12 @@ func TestAMemberlistClusterCarriesBareBytes(t *testing.T) {
 	expect(t, b.Leave(ctx), nil)
 	nextChange(ctx, t, a, "b", bruit.Left)
 }
+
+func TestABroadcastReplacesTheWaitingOneOfItsName(t *testing.T) {
+	ctx, config := begin(t), bruit.Config{Memberlist: true, Inbox: true}
+	a, b := cluster(ctx, t, config, "a")[0], cluster(ctx, t, config, "b")[0]
+	expect(t, b.BroadcastNamed(ctx, "color", []byte("outdated")), nil)
+	expect(t, b.BroadcastNamed(ctx, "color", []byte("red")), nil)
+	expect(t, b.Join(ctx, a.Addr().String()), nil)
+	expect(t, string(must(a.Receive(ctx)).Payload), "red")
+}

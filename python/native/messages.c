@@ -168,7 +168,7 @@ static int fail_direct(struct br_py_context *c)
 
 static int broadcast_plain(struct br_py_context *c)
 {
-    int error = bruit_delegate_broadcast(c->engine, c->call->value, c->now);
+    int error = bruit_delegate_broadcast(c->engine, c->call->name, c->call->value, c->now);
     if (error == BRUIT_EINVAL || error == BRUIT_ETOOBIG)
         (void)snprintf(c->why, sizeof c->why,
                        "a broadcast has 1 to some 1,300 bytes: direct.send() takes more");

@@ -40,6 +40,15 @@ async def test_state_crosses_with_the_join_and_broadcasts_reach_the_inbox():
             assert await anext(inbox) == bruit.DirectMessage(b"news", source="")
 
 
+async def test_a_broadcast_replaces_the_waiting_one_of_its_name():
+    async with member("a", memberlist=True) as a, member("b", memberlist=True) as b:
+        inbox = a.direct.listen()
+        b.broadcast("outdated", name="color")
+        b.broadcast("red", name="color")
+        await b.join(a.addr)
+        assert (await anext(inbox)).payload == b"red"
+
+
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("go") is None, reason="needs go")
 def test_a_program_on_memberlist_sees_us_and_echoes_our_messages(tmp_path):

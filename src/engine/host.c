@@ -356,6 +356,12 @@ bruit_handle bruit_host_broadcast(struct bruit_host *host, struct bruit_bytes me
     return handle;
 }
 
+void bruit_host_withdraw(struct bruit_host *host, bruit_handle handle)
+{
+    br_broadcast_withdraw(&host->engine->broadcast, handle);
+    br_hosts_wake(host->engine, false);
+}
+
 void bruit_host_heard(struct bruit_host *host, bruit_handle handle)
 {
     struct bruit_engine *engine = host->engine;

@@ -308,6 +308,17 @@ void br_broadcast_heard(struct br_broadcast *b, uint64_t handle)
     }
 }
 
+void br_broadcast_withdraw(struct br_broadcast *b, uint64_t handle)
+{
+    uint32_t index = handle & ((1u << INDEX_BITS) - 1);
+    for (unsigned i = 0; i < BR_BROADCAST_QUEUES && index != 0; i++) {
+        struct br_broadcast_order *order = &b->orders[i];
+        if (index < order->used && order->items[index].handle == handle &&
+            br_queue_remove(&order->queue, index))
+            end_broadcast(&b->core->alloc, order, index);
+    }
+}
+
 void br_broadcast_cancel(struct br_broadcast *b, uint32_t order_index, uint64_t last)
 {
     BR_ASSERT(order_index < BR_BROADCAST_QUEUES);

@@ -102,6 +102,9 @@ size_t br_broadcast_fill(struct br_broadcast *b, struct br_packet_builder *build
  */
 void br_broadcast_heard(struct br_broadcast *b, uint64_t handle);
 
+/* Ends the message with this handle, if it still waits. */
+void br_broadcast_withdraw(struct br_broadcast *b, uint64_t handle);
+
 /* Ends the messages of one queue that were added no later than the one with the handle `last`. */
 void br_broadcast_cancel(struct br_broadcast *b, uint32_t order, uint64_t last);
 

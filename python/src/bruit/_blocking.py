@@ -210,8 +210,8 @@ class BlockingMember(LocalMember):
     def topics(self) -> list[TopicInfo]:
         return self._member.topics
 
-    def broadcast(self, payload: Data) -> None:
-        self._member.broadcast(payload)
+    def broadcast(self, payload: Data, *, name: str = "") -> None:
+        self._member.broadcast(payload, name=name)
 
     def set_state(self, state: Data) -> None:
         self._member.set_state(state)

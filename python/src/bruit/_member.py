@@ -266,9 +266,12 @@ class Member(LocalMember):
         """The topics with a message in the last hour, by name."""
         return [TopicInfo(*fields) for fields in sorted(self._engine.call("topics"))]
 
-    def broadcast(self, payload: Data) -> None:
-        """Gossips to a few members of a plain memberlist cluster. It may arrive several times, or never."""
-        self._engine.call("broadcast", value=payload)
+    def broadcast(self, payload: Data, *, name: str = "") -> None:
+        """Gossips to a few members of a plain memberlist cluster. It may arrive several times, or never.
+
+        It replaces a waiting broadcast with the same `name`, which is not sent.
+        """
+        self._engine.call("broadcast", name, payload)
 
     def set_state(self, state: Data) -> None:
         """Sets memberlist's LocalState, which others get as RemoteState. Call it before start() for the join."""
