@@ -94,7 +94,9 @@ def test_an_open_api_admits_programs_but_no_foreign_page_script_or_key(lab: Any,
     node = Node(lab, address=address, namespace=network.sides[0],
                 flags=["-http-open", "-http-allow-host=ui.test", "-enable-script-checks", "-http-addr=:8500"])
     assert node.log_since(0, "WARN.*Every host that reaches " + address)
-    same([finding["id"] for finding in node.read("bruit/doctor")["findings"]], ["open-http"])
+    doctor = node.read("bruit/doctor")
+    same([(finding["id"], finding["warning"]) for finding in doctor["findings"]], [("open-http", True)])
+    same(doctor["healthy"], True)
     for status, headers in ((200, {"Host": "consul:8500"}),
                             (200, {"Host": "consul", "Accept-Language": "*", "Sec-Fetch-Mode": "cors"}),   # Node.js
                             (200, {"Host": "ui.test", "Accept-Language": "en"}), (200, {"User-Agent": "Mozilla/5.0"}),

@@ -72,7 +72,7 @@ unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis)
 {
     unsigned count = 0;
     for (int i = 0; i < BR_FAULT_COUNT; i++)
-        count += diagnosis->findings[i].count > 0;
+        count += diagnosis->findings[i].count > 0 && !br_fault_is_warning(i);
     return count;
 }
 
@@ -149,6 +149,8 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
         br_json_string(json, "what", br_faults[i].what);
         br_json_string(json, "means", br_faults[i].means);
         br_json_string(json, "do", br_faults[i].advice);
+        if (br_fault_is_warning(i))
+            br_json_bool(json, "warning", true);
         br_json_close(json);
     }
     br_json_close(json);

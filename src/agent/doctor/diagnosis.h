@@ -50,6 +50,12 @@ struct br_fault_text {
 };
 extern const struct br_fault_text br_faults[BR_FAULT_COUNT];
 
+/* The operator may have chosen this state, so the agent counts as healthy. */
+static inline bool br_fault_is_warning(int fault)
+{
+    return fault == BR_FAULT_OPEN_HTTP;
+}
+
 /* A member, and what the checks have learnt about it. */
 struct br_doctor_peer {
     struct bruit_bytes name, status; /* borrowed */
@@ -89,7 +95,7 @@ void br_diagnosis_add(struct br_diagnosis *diagnosis, enum br_fault fault, const
     __attribute__((format(printf, 3, 4)));
 void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_doctor_peer *peer);
 
-/* The number of different faults found so far. */
+/* The number of different faults found so far, without warnings. */
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis);
 
 /* These evaluate the answers to `stats` (the first three), to `why` for all members, and to `kv-stat`. */

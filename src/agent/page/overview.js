@@ -7,7 +7,7 @@ import { badge, card, heading, legend, link, note, number, plural, roundTrip, se
   from "./parts.js";
 
 /** @import {Member} from "./cluster.js" */
-/** @typedef {{id: string, who: string, what: string, means: string, do: string}} Finding */
+/** @typedef {{id: string, who: string, what: string, means: string, do: string, warning?: true}} Finding */
 
 const SHOWN = 6;
 
@@ -33,7 +33,7 @@ export function verdict() {
   if (urgent.length) return ["failed", urgent.join(", and ")];
   if (suspect.length) return ["suspect", `${subject(suspect, "member")} under suspicion`];
   if (degraded.length) return ["warning", `${subject(degraded, "service")} degraded`];
-  if (found.length) return ["warning", "The doctor has found a fault"];
+  if (found.some(({ warning }) => !warning)) return ["warning", "The doctor has found a fault"];
   return alive.length > 1 ? ["alive", `All ${number(alive.length)} members are well`] : ["note", "This agent is alone"];
 }
 

@@ -37,7 +37,8 @@ void br_doctor_report_findings(struct br_doctor *doctor)
     for (int i = 0; i < BR_FAULT_COUNT; i++) {
         struct br_doctor_finding *finding = &doctor->diagnosis->findings[i];
         if (finding->count > 0)
-            br_cli_line(cli, "\n%s: %s\n  means  %s\n  do     %s", br_blob_string(&finding->subjects),
+            br_cli_line(cli, "\n%s%s: %s\n  means  %s\n  do     %s",
+                        br_fault_is_warning(i) ? "Warning: " : "", br_blob_string(&finding->subjects),
                         br_faults[i].what, br_faults[i].means, br_faults[i].advice);
     }
 }
