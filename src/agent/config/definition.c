@@ -65,13 +65,16 @@ static void set_default(struct br_schema_reader *reader, json_t *object, const c
         br_schema_set(reader, object, key, value);
 }
 
-/* Refuses a taken ID. In Consul the last definition wins, and two instances silently become one. */
+/* Refuses or reports a taken ID. In Consul the last definition wins, and two instances silently become one. */
 static void keep_definition(json_t *set, struct br_schema_reader *reader, const char *group,
                             json_t *definition)
 {
     const char *id = br_schema_text(definition, "id");
     const json_t *other = json_object_get(json_object_get(set, group), id);
-    if (other != NULL && !json_equal(other, definition))
+    bool is_taken = other != NULL && !json_equal(other, definition);
+    if (is_taken && reader->may_replace)
+        reader->replaced_line = reader->line;
+    else if (is_taken)
         br_schema_fail(reader,
                        "another %.*s has the ID \"%.100s\": give each service and check its own \"id\"",
                        (int)strlen(group) - 1, group, id);

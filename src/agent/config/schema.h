@@ -25,6 +25,8 @@ struct br_schema_reader {
     int line;         /* of the value that is being read */
     int error;
     char *why;
+    bool may_replace;  /* a definition may take the ID of an earlier one, as in Consul */
+    int replaced_line; /* of the last that did, or 0 */
 };
 
 /* Returns the canonical form of `object`, or NULL after an error. "check" and "checks" of a service stay unread. */

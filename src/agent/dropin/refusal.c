@@ -90,7 +90,6 @@ static int refuse_settings(const struct br_options *options, char *why)
 
 static void note_needless_settings(const struct br_options *options)
 {
-    char sentence[BR_WHY_MAX];
     struct br_blob line = BR_BLOB_EMPTY;
     const char *name;
     json_t *setting;
@@ -99,11 +98,8 @@ static void note_needless_settings(const struct br_options *options)
         const struct br_consul_key *row = br_setting_row(name);
         if (row->answer == BR_CONSUL_NEEDLESS || row->answer == BR_CONSUL_MISSED)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
-        if (row->answer != BR_CONSUL_MISSED || !asks_for_something(json_object_get(setting, "value")))
-            continue;
-        (void)br_setting_fail(options->consul, name, sentence, " has no effect: %s", row->text);
-        (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
-        options->files.warn(options->files.context, sentence);
+        if (row->answer == BR_CONSUL_MISSED && asks_for_something(json_object_get(setting, "value")))
+            br_setting_warn_no_effect(options, name, row->text);
     }
     if (line.size > 0)
         options->files.warn(options->files.context, br_blob_string(&line));

@@ -76,6 +76,14 @@ int br_setting_fail(const json_t *settings, const char *name, char why[BR_WHY_MA
     return BRUIT_EINVAL;
 }
 
+void br_setting_warn_no_effect(const struct br_options *options, const char *name, const char *reason)
+{
+    char sentence[BR_WHY_MAX];
+    (void)br_setting_fail(options->consul, name, sentence, " has no effect: %s", reason);
+    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
+    options->files.warn(options->files.context, sentence);
+}
+
 /* ------------------------------------------------------------------ values */
 
 static bool is_setting_text(const json_t *value)
@@ -241,6 +249,14 @@ int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, co
 
 /* ------------------------------------------------------------------ files */
 
+void br_settings_warn(const struct br_settings_reader *reader, int line, const char *problem)
+{
+    char sentence[BR_WHY_MAX];
+    (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
+    if (line != 0)
+        reader->files->warn(reader->files->context, sentence);
+}
+
 static int refuse_unknown_key(struct br_settings_reader *reader, const char *key, int line)
 {
     char name[BR_CONSUL_NAME_MAX], nearest[BR_CONSUL_NAME_MAX] = "";
@@ -271,9 +287,12 @@ static int refuse_unknown_key(struct br_settings_reader *reader, const char *key
 static int add_blocks(struct br_settings_reader *reader, const char *name, json_t *value, int line)
 {
     struct br_schema_reader schema = {
-        .file = reader->file, .path = reader->path, .line = line, .why = reader->why};
+        .file = reader->file, .path = reader->path, .line = line, .why = reader->why, .may_replace = true};
     if (br_definitions_have_key(name)) {
         br_definitions_add(&reader->files->definitions, &schema, name, value);
+        br_settings_warn(
+            reader, schema.replaced_line,
+            "repeats the ID of a service or check: only the last counts. Give each its own \"id\"");
         return schema.error;
     }
     json_t *old = br_setting(reader->settings, name),

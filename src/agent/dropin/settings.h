@@ -31,6 +31,9 @@ int br_settings_add_defaults(struct br_settings_reader *reader);
 int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, const char *text);
 int br_settings_add_file(struct br_settings_reader *reader); /* reader->file, which is parsed */
 
+/* Warns of a line of the reader's file. Does nothing for line 0. */
+void br_settings_warn(const struct br_settings_reader *reader, int line, const char *problem);
+
 /* An absent value is NULL, "", 0 or false. */
 json_t *br_setting(const json_t *settings, const char *name);
 const char *br_setting_text(const json_t *settings, const char *name);
@@ -47,6 +50,9 @@ const struct br_consul_key *br_setting_row(const char *name);
 /* Writes "'name' in line 3 of 'file'" or "-flag" into `why`, and then the formatted text. Returns BRUIT_EINVAL. */
 int br_setting_fail(const json_t *settings, const char *name, char why[BR_WHY_MAX], const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* Warns "... has no effect", followed by `reason`. */
+void br_setting_warn_no_effect(const struct br_options *options, const char *name, const char *reason);
 
 /* ------------------------------------------------------------------ sources.c */
 

@@ -141,15 +141,6 @@ static bool was_read(const json_t *settings, const char *path)
 
 /* ------------------------------------------------------------------ files */
 
-static void warn_about_file(const struct br_settings_reader *reader, const char *path, int line,
-                            const char *problem)
-{
-    char sentence[BR_WHY_MAX];
-    (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, path, problem);
-    if (line != 0)
-        reader->files->warn(reader->files->context, sentence);
-}
-
 /* Parses and releases the file. */
 static int add_consul_file(const struct br_settings_reader *parent, const char *path,
                            struct br_json_file *file, bool is_json)
@@ -160,10 +151,9 @@ static int add_consul_file(const struct br_settings_reader *parent, const char *
     int error = (is_json ? br_json_file_parse : br_hcl_file_parse)(file, reader.why);
     if (error == 0)
         error = br_settings_add_file(&reader);
-    warn_about_file(&reader, path, file->replaced_line, "has an invalid character: save the file as UTF-8");
-    warn_about_file(&reader, path, file->repeated_line, "repeats a key: only the last value counts");
-    warn_about_file(&reader, path, file->trailing_line,
-                    "has text after the closing bracket, which is ignored");
+    br_settings_warn(&reader, file->replaced_line, "has an invalid character: save the file as UTF-8");
+    br_settings_warn(&reader, file->repeated_line, "repeats a key: only the last value counts");
+    br_settings_warn(&reader, file->trailing_line, "has text after the closing bracket, which is ignored");
     br_json_file_release(file);
     return error == 0 ? 0 : br_why(reader.why, error, "Error parsing %.300s: %s", path, reader.why);
 }

@@ -253,17 +253,12 @@ static bool verifies_https_clients(const json_t *settings)
 /* Without a certificate, Consul starts too, and fails each handshake. */
 static void skip_https(struct translation *t)
 {
-    char sentence[BR_WHY_MAX];
     if (br_setting_is_on(t->settings, "auto_encrypt.tls"))
         FAIL_AT(t, "ports.https",
                 " is refused: there are no servers to issue the certificate of auto_encrypt. "
                 "Give the agent a cert_file and a key_file.");
-    if (t->error != 0)
-        return;
-    (void)br_setting_fail(t->settings, "ports.https", sentence,
-                          " has no effect without cert_file and key_file");
-    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
-    t->options->files.warn(t->options->files.context, sentence);
+    if (t->error == 0)
+        br_setting_warn_no_effect(t->options, "ports.https", "HTTPS needs a cert_file and a key_file.");
 }
 
 static void translate_https(struct translation *t)
@@ -353,6 +348,18 @@ static void translate_log(struct translation *t)
                                  .kept = br_setting_number(t->settings, "log_rotate_max_files")};
 }
 
+/* Datadog's agent also listens on a Unix socket. */
+static void skip_statsd_socket(struct translation *t)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    if (t->options->statsd_addr == NULL || strncmp(t->options->statsd_addr, "unix://", 7) != 0)
+        return;
+    t->options->statsd_addr = NULL;
+    br_setting_warn_no_effect(t->options,
+                              br_setting_among(t->settings, br_setting_row("statsd_addr")->keys, name),
+                              "Metrics go to statsd only by UDP. Write host:port.");
+}
+
 /* ------------------------------------------------------------------ servers and clients */
 
 static bool switch_or(const json_t *settings, const char *name, bool fallback)
@@ -404,6 +411,7 @@ int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX])
     copy_settings(&t);
     translate_storage(&t);
     translate_log(&t);
+    skip_statsd_socket(&t);
     if (t.error == 0)
         t.error = br_dropin_judge(options, why);
     translate_addresses(&t);

@@ -186,6 +186,22 @@ static int validate_check_owner(const struct br_local *local, const struct chang
                   SHOWN(old->id), owner[0] == 0 ? "the node" : "the service ", SHOWN(owner));
 }
 
+/* Consul starts with a file whose check has a malformed target. br_local_start_check() makes that check critical. */
+static int validate_changed_check(const struct br_local *local, const struct change *change, json_t *check,
+                                  const struct br_options *options, char *why)
+{
+    int error = br_local_validate_check(check, change->origin, options, why);
+    if (error != BRUIT_EINVAL || options->consul == NULL || change->origin != BR_FROM_FILE ||
+        br_schema_has(check, "args"))
+        return error;
+    if (local->agent == NULL) { /* `consul validate`; an agent logs the mistake at the start of the check */
+        (void)br_why(why, error, "Warning: the check in %s will stay critical: %s",
+                     br_schema_text(change->places, br_schema_text(check, "id")), why);
+        options->files.warn(options->files.context, why);
+    }
+    return 0;
+}
+
 static int validate_change(const struct br_local *local, const struct change *change,
                            const struct br_options *options, char *why)
 {
@@ -197,7 +213,7 @@ static int validate_change(const struct br_local *local, const struct change *ch
         bool has_service = service[0] == 0 || br_schema_has(change->services, service) ||
                            (change->origin == BR_FROM_CLIENT && br_local_service(local, service) != NULL);
         int error = has_service
-                        ? br_local_validate_check(check, change->origin, options, why)
+                        ? validate_changed_check(local, change, check, options, why)
                         : br_why(why, BRUIT_ENOENT, "ServiceID \"%s\" does not exist", SHOWN(service));
         if (error == 0)
             error = validate_check_owner(local, change, check, why);

@@ -99,6 +99,19 @@ static void test_later_sources_override_and_lists_are_joined(void **state)
     assert_int_equal(options.rpc_use, BR_RPC_OFF);
 }
 
+static void test_mistakes_that_consul_starts_with_are_warnings(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-hcl=service { name = \"a\" port = 1 }\nservice { name = \"a\" port = 2 }",
+                             "-hcl=telemetry { dogstatsd_addr = \"unix:///run/dd.sock\" }"),
+                        "");
+    const json_t *services = json_object_get(options.files.definitions, "services");
+    assert_int_equal(br_schema_number(json_object_get(services, "a"), "port"), 2);
+    assert_has(br_blob_string(&notes), "line 2 of '-hcl' repeats the ID");
+    assert_has(br_blob_string(&notes), "'telemetry.dogstatsd_addr' in line 1 of '-hcl' has no effect");
+    assert_null(options.statsd_addr);
+}
+
 static void test_addresses_get_their_ports(void **state)
 {
     (void)state;
@@ -129,7 +142,7 @@ static void test_https_takes_the_most_specific_keys(void **state)
                "needs a ca_file");
     assert_has(READ("-https-port=1", "-hcl=auto_encrypt { tls = true }"), "no servers to issue");
     assert_string_equal(READ("-https-port=1"), "");
-    assert_has(br_blob_string(&notes), "-https-port has no effect without cert_file");
+    assert_has(br_blob_string(&notes), "-https-port has no effect: HTTPS needs a cert_file");
 }
 
 static void test_one_line_names_all_that_is_not_needed(void **state)
@@ -334,6 +347,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(test_defaults_are_consuls),
         TEST(test_later_sources_override_and_lists_are_joined),
+        TEST(test_mistakes_that_consul_starts_with_are_warnings),
         TEST(test_addresses_get_their_ports),
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),

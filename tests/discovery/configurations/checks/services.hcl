@@ -23,3 +23,13 @@ services {
     ttl = "10m"
   }
 }
+
+# The target lacks a port.
+services {
+  name = "mistaken"
+  check {
+    tcp      = "localhost"
+    interval = "1s"
+    status   = "passing"
+  }
+}
