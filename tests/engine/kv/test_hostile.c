@@ -303,9 +303,17 @@ static void test_strangers_get_no_answer(void **state)
     begin_session(&wr, buffer, sizeof buffer, BR_KV_DIGEST, 6, 0, "n0"); /* ourselves */
     br_kv_write_digest(&wr, &(struct br_kv_digest){0});
     peer_raw(p, br_writer_bytes(&wr));
+    (void)begin(&wr, buffer, sizeof buffer, BR_KV_WRITE);
+    br_kv_write_tell(&wr, &(struct br_kv_tell){.ack = 1});
+    br_kv_write_item(&wr, &(struct br_kv_write){.key = world_bytes("theirs"), .dot = {77, 1}, .hlc = 1},
+                     true);
+    br_write_u8(&wr, 1);
+    br_write_u8(&wr, 'x');
+    peer_raw(p, br_writer_bytes(&wr));
     assert_int_equal(peer_send(p), 0);
     world_settle(w, 0);
-    assert_int_equal(drops(w, 0, BRUIT_DROP_KV_STRANGER), 2);
+    assert_null(kv_get(w, 0, "theirs"));
+    assert_int_equal(drops(w, 0, BRUIT_DROP_KV_STRANGER), 3);
     assert_int_equal(kv_bytes_sent(w, 0), before);
     peer_free(p);
     world_free(w);

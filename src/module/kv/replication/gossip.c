@@ -214,6 +214,11 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
+    if (tell.ack != 0 &&
+        from == 0) { /* it may be meant for another cluster's member, whose address we have got */
+        bruit_host_drop(kv->host, BRUIT_DROP_KV_STRANGER);
+        return;
+    }
     uint64_t identity = kv_identity_of(kv, plain);
     if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
@@ -222,7 +227,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         br_kv_is_following(kv, write.dot.actor); /* the feed fills gaps and reaches the others */
     if (merged.has_gap && !is_in_burst)
         br_kv_sync_gap(kv, 0, write.dot);
-    if (tell.ack != 0 && from != 0)
+    if (tell.ack != 0)
         ack_when_durable(kv, from, tell.ack, write.dot, status);
     if (status != 0 || !merged.is_news || (is_in_burst && tell.ack != 0))
         return;
