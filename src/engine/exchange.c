@@ -124,6 +124,16 @@ static uint32_t find_next(const struct br_core *core, uint32_t *slot, bool *is_r
     return found;
 }
 
+/*
+ * memberlist leaves a suspect out of a newcomer's view, which would hide its services there while all others still
+ * list them. Without watching we do as memberlist does.
+ */
+static bool is_worth_adding(const struct bruit_engine *engine, const struct br_pushpull_header *header,
+                            const struct br_entry *entry)
+{
+    return entry->state == BR_ENTRY_SUSPECT && header->join && br_core_watches(&engine->core);
+}
+
 /* Step by step through a body that was read to its end before. */
 static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, struct bruit_bytes *state)
 {
@@ -151,7 +161,11 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
             entry.alive.life = br_load_u32(reader.header.lives.data + 4 * (size_t)index);
         index++;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
-        int status = merge_entry(engine, known, &entry);
+        int status = known == 0 && is_worth_adding(engine, &reader.header, &entry)
+                         ? br_claim_alive_of(engine, 0, &entry.alive)
+                         : 0;
+        if (status == 0)
+            status = merge_entry(engine, known, &entry);
         if (status != 0)
             return status;
     }

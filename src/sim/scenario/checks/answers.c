@@ -2,14 +2,14 @@
  * Answers: no node says "there is none" about a service that is healthy and reachable. It may say "I do not know".
  *
  * A node *owes* a service once it has listed it as passing. A new process owes it from its first instant, if it has a
- * running node to join, and all nodes of the clusters that it may join owe it and do not suspect its node: any synced
- * member may be its source.
+ * running node to join, and all nodes of the clusters that it may join owe it: any synced member may be its source.
  *
  * The debt ends with a fault, with the service's process, and with a verdict against that process, which the check
  * "accuracy" judges. A process that is not synced yet also owes nothing once another has ended or has started alone,
  * since that may have been its source.
  */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/scenario/run.h"
 
 #include <bruit/kv.h>
@@ -107,6 +107,14 @@ static bool will_contact(const struct br_run *run, uint32_t node, uint32_t other
            (run->limits.retry_interval > 0 && br_run_is_seed(run, entry->seeds, other));
 }
 
+/* Only a newcomer that watches takes suspects into its view. */
+static bool is_handed_on(const struct br_run *run, uint32_t node, uint32_t other, uint32_t subject)
+{
+    int belief = (int)bruit_sim_belief(run->sim, other, subject);
+    return belief == BRUIT_ALIVE ||
+           (belief == BRUIT_SUSPECT && br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch));
+}
+
 /* Keeps the debts that all members of the contact's cluster have. */
 static void narrow_debts(const struct br_run *run, struct debts *debts, uint32_t node, uint32_t contact)
 {
@@ -116,8 +124,7 @@ static void narrow_debts(const struct br_run *run, struct debts *debts, uint32_t
             br_run_cluster_of(run, other) != br_run_cluster_of(run, contact))
             continue;
         for (uint32_t subject = 0; subject < run->count; subject++)
-            owes[subject] &=
-                debts_of(debts, other)[subject] && bruit_sim_belief(run->sim, other, subject) == BRUIT_ALIVE;
+            owes[subject] &= debts_of(debts, other)[subject] && is_handed_on(run, node, other, subject);
     }
 }
 
