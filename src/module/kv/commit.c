@@ -211,6 +211,7 @@ int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forw
             continue;
         next++;
         see_stamp(kv, write->hlc);
+        br_kv_fork_on_news(kv, write);
         if (forward) /* a fetched value came to us alone */
             br_kv_announce_write(kv, write->dot, state->key, write->value.size);
     }

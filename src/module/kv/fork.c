@@ -6,7 +6,7 @@
  *
  *     a peer has a value under a dot that we hold, or have lately held, with another key or timestamp
  *     gossip brings a write whose timestamp is later than that of a write with a higher counter
- *     a peer has seen writes under our own actor that we have not made
+ *     a peer has seen writes under our own actor that we have not made, by their counter or their timestamp
  *     a peer knows that it is forked
  *
  * The knowledge is a dot that no actor reaches, the *mark*. As a part of the context it survives a restart, and every
@@ -210,11 +210,31 @@ static bool is_named_at(const struct br_kv_store *s, uint32_t key, struct br_kv_
 }
 
 /* The timestamps of an actor ascend with its counter. */
-static bool is_out_of_order(const struct br_kv_actor *actor, const struct br_kv_write *write)
+static bool is_out_of_order(const struct br_kv_heard *heard, struct br_kv_dot dot, uint64_t hlc)
 {
-    return write->dot.counter == actor->heard
-               ? write->hlc != actor->heard_hlc
-               : write->dot.counter < actor->heard && write->hlc > actor->heard_hlc;
+    if (dot.actor != heard->dot.actor)
+        return false;
+    return dot.counter == heard->dot.counter ? hlc != heard->hlc
+                                             : dot.counter < heard->dot.counter && hlc > heard->hlc;
+}
+
+struct br_kv_heard br_kv_fork_heard(const struct br_kv *kv, uint64_t id)
+{
+    const struct br_kv_actor *actor = id == 0 ? NULL : listed_actor(kv, id);
+    return actor == NULL ? (struct br_kv_heard){0}
+                         : (struct br_kv_heard){{id, actor->heard}, actor->heard_hlc};
+}
+
+/* A machine that was rolled back may have made as many writes as the peer has seen, so that the counters agree. */
+int br_kv_fork_on_heard(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_heard *heard)
+{
+    const struct br_kv_store *s = &kv->store;
+    uint32_t slot = heard->dot.actor == s->actor ? br_kv_store_find(s, key) : BR_KV_NONE;
+    for (uint32_t at = slot == BR_KV_NONE ? slot : br_kv_store_first(s, slot); at != BR_KV_NONE;
+         at = br_kv_store_next(s, at))
+        if (is_out_of_order(heard, br_kv_store_dot(s, at), br_kv_store_sibling(s, at)->hlc))
+            return br_kv_fork_mark(kv, s->actor);
+    return 0;
 }
 
 /* Do we hold a value with this dot at another key than `key`, or has the dot lately changed another key? */
@@ -233,19 +253,25 @@ static int note_renamed(struct br_kv *kv, const struct br_kv_write *write)
 }
 
 /*
- * Looks at a write whose dot we cover. With `searches`, it also looks for that dot at other keys, which needs an index;
- * gossip repeats too many writes for that.
+ * Looks at a write whose dot we cover. For the state of a key, it also looks for that dot at other keys, which needs an
+ * index; gossip repeats too many writes for that. A single write is compared with the newest of its actor instead. That
+ * would be wrong for old values: a writer of 0.2 keeps its actor over a restart, in which its clock may go back.
  */
-static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool searches)
+static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool is_single)
 {
+    struct br_kv_heard heard = is_single ? br_kv_fork_heard(kv, write->dot.actor) : (struct br_kv_heard){0};
+    bool is_stray = is_out_of_order(&heard, write->dot, write->hlc);
+    if (is_stray && br_kv_fork_mark(kv, write->dot.actor) != 0)
+        return BRUIT_EFULL;
     struct br_kv_store *s = &kv->store;
     uint32_t key = br_kv_store_find(s, write->key);
     uint32_t held = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
+    /* A sibling that names the dot of a stray write may have replaced its twin. */
     if (held != BR_KV_NONE ? br_kv_store_sibling(s, held)->hlc == write->hlc
-                           : is_named_at(s, key, write->dot))
+                           : !is_stray && is_named_at(s, key, write->dot))
         return 0;
     bool has_twin =
-        held != BR_KV_NONE || (searches && !write->is_delete && has_twin_elsewhere(s, key, write->dot));
+        held != BR_KV_NONE || (!is_single && !write->is_delete && has_twin_elsewhere(s, key, write->dot));
     int status = has_twin ? br_kv_fork_mark(kv, write->dot.actor) : 0;
     if (status != 0 || write->is_delete || !br_kv_is_forked(kv, write->dot.actor))
         return status;
@@ -260,13 +286,9 @@ static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool
 
 int br_kv_fork_on_write(struct br_kv *kv, const struct br_kv_write *write)
 {
-    const struct br_kv_actor *actor = listed_actor(kv, write->dot.actor);
-    bool is_covered = actor != NULL && br_kv_context_covers(&kv->store.context, write->dot);
-    int status = !is_covered                     ? note_renamed(kv, write)
-                 : is_out_of_order(actor, write) ? br_kv_fork_mark(kv, write->dot.actor)
-                                                 : 0;
-    if (status == 0 && is_covered)
-        status = check_covered(kv, write, false);
+    bool is_covered =
+        listed_actor(kv, write->dot.actor) != NULL && br_kv_context_covers(&kv->store.context, write->dot);
+    int status = is_covered ? check_covered(kv, write, true) : note_renamed(kv, write);
     if (status != 0)
         return status;
     return rename_threatened(kv, &(struct br_kv_state){.key = write->key, .writes = write, .write_count = 1});
@@ -275,8 +297,7 @@ int br_kv_fork_on_write(struct br_kv *kv, const struct br_kv_write *write)
 void br_kv_fork_on_news(struct br_kv *kv, const struct br_kv_write *write)
 {
     struct br_kv_actor *actor = listed_actor(kv, write->dot.actor);
-    BR_ASSERT(actor != NULL);
-    if (write->dot.counter <= actor->heard)
+    if (actor == NULL || write->dot.counter <= actor->heard)
         return;
     actor->heard = write->dot.counter;
     actor->heard_hlc = write->hlc;
@@ -287,7 +308,7 @@ int br_kv_fork_on_key(struct br_kv *kv, const struct br_kv_state *state)
     int status = 0;
     for (uint32_t i = 0; i < state->write_count && status == 0; i++) {
         const struct br_kv_write *write = &state->writes[i];
-        status = br_kv_context_covers(&kv->store.context, write->dot) ? check_covered(kv, write, true)
+        status = br_kv_context_covers(&kv->store.context, write->dot) ? check_covered(kv, write, false)
                                                                       : note_renamed(kv, write);
     }
     return status != 0 ? status : rename_threatened(kv, state);

@@ -21,6 +21,7 @@
 #include "base/ring.h"
 #include "base/buf.h"
 #include "module/broadcast_log.h"
+#include "module/kv/fork.h"
 #include "module/kv/store/map.h"
 
 #include <bruit/kv.h>
@@ -73,11 +74,19 @@ struct br_kv_trailer {
     uint32_t actors_max; /* that the sender can read in a context, as far as its release tells */
     bool has_archive;
     uint64_t archive;
+    uint64_t actor; /* the sender's, or 0 before its first write */
 };
 void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w);
 struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* In a BR_KV_CONTEXT to a member that has sent its sum, this byte and our sum precede the context. */
 #define BR_KV_WITH_ARCHIVE 2
+/* Then this byte and the newest write that we have received from the member's actor, if there is one. */
+#define BR_KV_WITH_HEARD 3
+void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question);
+/* Reads both into the current comparison. */
+void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r);
+/* A digest with its trailer, or with the head of a context. */
+#define BR_KV_DIGEST_MAX 96
 
 /* Sends a datagram; a longer message on a link or a stream. Returns 0, or the error of the host. */
 int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
@@ -247,6 +256,7 @@ struct br_kv_sync {
     struct br_kv_digest ours;
     bool has_archive;                    /* the peer is of release 0.3 or later */
     uint64_t their_archive, our_archive; /* their sums */
+    struct br_kv_heard heard;            /* what the peer has of our actor */
 
     /* Its remaining work. All arrays are owned. */
     struct br_kv_path *paths; /* a stack of paths that differ */

@@ -109,9 +109,22 @@ static void expect_twin(struct br_state *state, uint32_t node, uint32_t number, 
                       (unsigned)state->history.writes[number].key, (unsigned)number, (unsigned)twin);
 }
 
+/* A false alarm would let deleted values return. */
+static void check_no_fork(struct br_state *state)
+{
+    for (uint32_t i = 0; i < state->config->nodes; i++) {
+        struct bruit_engine *engine = bruit_sim_engine(state->sim, i);
+        if (engine != NULL && br_kv_of(engine)->forks > 0)
+            br_state_fail(state, "named twice", "n%u reports a cloned writer, and no machine was rolled back",
+                          (unsigned)i);
+    }
+}
+
 void br_state_check_twins(struct br_state *state, uint32_t node)
 {
     const struct br_write *writes = state->history.writes;
+    if (state->verdict->figures[BR_STATE_ROLLBACKS] == 0)
+        check_no_fork(state);
     for (const uint32_t *a = state->forked; a < state->forked + state->forked_count; a++) {
         if (!writes[*a].has_twin || !is_lasting(state, *a))
             continue;

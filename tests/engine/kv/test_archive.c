@@ -172,6 +172,46 @@ static void test_a_value_stays_although_its_twin_was_replaced(void **state)
     }
 }
 
+/* n1 has written "x" under the dot that n2 will give next, and n0 has replaced that value. */
+static struct world *cluster_with_a_replaced_twin(uint64_t seed)
+{
+    struct world *w = forked_cluster(seed);
+    kv_put(w, 1, "x", "left");
+    world_run(w, S);
+    kv_put(w, 0, "x", "later");
+    world_run(w, S);
+    return w;
+}
+
+/* Gossip brings the write of n2 to members that name its dot as replaced. It is the latest, so it must win. */
+static void test_a_write_under_a_replaced_dot_stays(void **state)
+{
+    (void)state;
+    struct world *w = cluster_with_a_replaced_twin(20);
+    world_partition(w, 2, false);
+    kv_put(w, 2, "x", "right");
+    world_run(w, 500 * MS);
+    assert_true(kv_has(w, 0, "x", "right"));
+    world_free(w);
+}
+
+/* Only n2 holds its write. The counters agree, so only the timestamp that n0 has heard shows the fork. */
+static void test_a_rolled_back_writer_keeps_its_write(void **state)
+{
+    (void)state;
+    struct world *w = cluster_with_a_replaced_twin(21);
+    world_kill(w, 1);
+    world_kill(w, 3);
+    kv_put(w, 2, "x", "right");
+    world_run(w, 60 * S);
+    world_partition(w, 2, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 60 * S);
+    assert_true(kv_has(w, 0, "x", "right"));
+    assert_true(kv_has(w, 2, "x", "right"));
+    world_free(w);
+}
+
 /* The second write of n1 names all lower counters of its actor on that key. Only n2 knows of the fork in time. */
 static void test_a_known_fork_survives_restarts_and_guards_values(void **state)
 {
@@ -257,6 +297,8 @@ int main(void)
         cmocka_unit_test(test_malformed_ranges_add_nothing),
         cmocka_unit_test(test_two_writes_with_one_dot_both_stay),
         cmocka_unit_test(test_a_value_stays_although_its_twin_was_replaced),
+        cmocka_unit_test(test_a_write_under_a_replaced_dot_stays),
+        cmocka_unit_test(test_a_rolled_back_writer_keeps_its_write),
         cmocka_unit_test(test_a_known_fork_survives_restarts_and_guards_values),
         cmocka_unit_test(test_old_disks_are_checked_once),
     };

@@ -94,6 +94,8 @@ void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w)
 {
     br_kv_write_clock(kv, w);
     br_write_u64(w, kv->store.context.archive.sum);
+    if (kv->store.counter > 0)
+        br_write_u64(w, kv->store.actor);
 }
 
 struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r)
@@ -104,7 +106,40 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
     if (!r->failed && br_reader_left(r) > 0)
         trailer =
             (struct br_kv_trailer){.actors_max = UINT32_MAX, .has_archive = true, .archive = br_read_u64(r)};
+    if (!r->failed && br_reader_left(r) > 0)
+        trailer.actor = br_read_u64(r);
     return trailer;
+}
+
+void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question)
+{
+    if (!question.has_archive)
+        return;
+    br_write_u8(w, BR_KV_WITH_ARCHIVE);
+    br_write_u64(w, kv->store.context.archive.sum);
+    struct br_kv_heard heard = br_kv_fork_heard(kv, question.actor);
+    if (heard.dot.counter == 0)
+        return;
+    br_write_u8(w, BR_KV_WITH_HEARD);
+    br_kv_write_dot(w, heard.dot);
+    br_write_u64(w, heard.hlc);
+}
+
+static bool take_context_tag(struct br_reader *r, uint8_t tag)
+{
+    return br_reader_left(r) > 0 && r->at[0] == tag && br_read_u8(r) == tag;
+}
+
+void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    sync->has_archive = take_context_tag(r, BR_KV_WITH_ARCHIVE);
+    sync->their_archive = sync->has_archive ? br_read_u64(r) : 0;
+    sync->heard = (struct br_kv_heard){0};
+    if (!take_context_tag(r, BR_KV_WITH_HEARD))
+        return;
+    br_kv_read_dot(r, &sync->heard.dot);
+    sync->heard.hlc = br_read_u64(r);
 }
 
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)

@@ -91,17 +91,14 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     if (!is_short)
         kv->sync.differed_at = br_kv_now(kv);
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_upgrade_flags(kv) | br_kv_catchup_flags(kv);
-    struct br_writer w =
-        br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + 64 + (is_short ? 0 : br_kv_context_size_max(context)));
+    size_t context_size = is_short ? 0 : br_kv_context_size_max(context);
+    struct br_writer w = br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX + context_size);
     br_kv_begin_session(kv, &w, is_short ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
     br_kv_write_digest(&w, &ours);
     if (is_short) {
         br_kv_write_trailer(kv, &w);
     } else {
-        if (trailer.has_archive) {
-            br_write_u8(&w, BR_KV_WITH_ARCHIVE);
-            br_write_u64(&w, context->archive.sum);
-        }
+        br_kv_write_context_head(kv, &w, trailer);
         write_context(kv, &w, ours.actors != theirs.actors);
     }
     send_answer(kv, from, &w);

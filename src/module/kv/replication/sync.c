@@ -133,7 +133,7 @@ static void start_sync(struct br_kv *kv)
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
     sync->our_archive = kv->store.context.archive.sum;
-    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + 64, br_kv_upgrade_flags(kv));
+    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX, br_kv_upgrade_flags(kv));
     br_kv_write_digest(&w, &sync->ours);
     br_kv_write_trailer(kv, &w);
     ask_question(kv, BR_KV_SYNC_DIGEST, &w);
@@ -254,8 +254,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     struct br_kv_sync *sync = &kv->sync;
     const struct br_kv_store *s = &kv->store;
     br_kv_read_digest(r, &sync->digest);
-    sync->has_archive = br_reader_left(r) > 0 && r->at[0] == BR_KV_WITH_ARCHIVE && br_read_u8(r) != 0;
-    sync->their_archive = sync->has_archive ? br_read_u64(r) : 0;
+    br_kv_read_context_head(kv, r);
     uint64_t actors = br_kv_context_actors_digest(&s->context);
     sync->differed_at = br_kv_now(kv);
     br_kv_context_init(&sync->theirs, kv->alloc, s->limits.actors_max, s->limits.runs_max,
@@ -473,7 +472,7 @@ void br_kv_sync_fini(struct br_kv *kv)
 static void give_turn(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    uint8_t bytes[BR_KV_BEGIN_MAX + 64];
+    uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
     struct br_writer w;
     struct br_kv_digest ours = br_kv_own_digest(kv, sync->salt);
     if (ours.root == sync->digest.root && ours.context == sync->digest.context &&

@@ -303,6 +303,8 @@ static void forget_wanted(struct br_kv *kv, uint64_t hash)
 static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool is_answer, bool forward)
 {
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX], dots[BR_KV_SIBLINGS_MAX];
+    if (is_answer && br_kv_fork_on_heard(kv, state->key, &kv->sync.heard) != 0)
+        return false;
     if (br_kv_apply_key(kv, state, forward) != 0)
         return false;
     if (!is_answer)

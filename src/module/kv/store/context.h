@@ -32,7 +32,7 @@ struct br_kv_actor {
     bool is_used;           /* else the slot is free */
     bool is_in_archive;     /* the archive has some of its dots, */
     bool is_archived;       /* or all of them; it then does not count for the digest */
-    uint64_t heard;         /* the counter of its newest write that came by gossip, */
+    uint64_t heard;         /* the counter of its newest write that a peer has sent, */
     uint64_t heard_hlc;     /* and the timestamp of that write */
     uint64_t compared;      /* the base at the last comparison with somebody, */
     uint64_t shared;        /* and at the one before */
