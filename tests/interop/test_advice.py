@@ -4,6 +4,7 @@ import re
 import resource
 import shlex
 import shutil
+import socket
 import tempfile
 from pathlib import Path
 
@@ -90,6 +91,22 @@ def test_unfinished_key_change_and_failed_member(lab):
     second.kill()
     follow(lab, first, *await_findings(lab, first, "failed"), "NAME", second.name)
     await_findings(lab, first)
+
+
+@interop(ours_only=True, needs_serf=False)
+def test_cloned_writer(lab):
+    agent = lab.agent("ours")
+    bruit(lab, agent, "kv put", "key", "original")
+    actor = bytes.fromhex(json.loads(bruit(lab, agent, "kv stat", "-format=json")[1])["actor"])
+    # What a copy of this machine would gossip: another first write of the same actor (docs/internals/wire/kv.md).
+    write = b"\x08\xb1\1\1\0" + b"\0\3key" + actor + b"\1" + (1).to_bytes(8, "big") + b"\4copy"
+    host, port = agent.gossip_address.rsplit(":", 1)
+    with socket.socket(type=socket.SOCK_DGRAM) as copy:
+        copy.sendto(write, (host, int(port)))
+    await_findings(lab, agent, "cloned-writer")
+    values = bruit(lab, agent, "kv get", "-all", "key")[1]
+    if "original" not in values or "copy" not in values:
+        raise Failure(f"a write is lost: {values}")
 
 
 @interop(ours_only=True, needs_serf=False)
