@@ -261,7 +261,7 @@ def print_table(corner: str, columns: dict[str, Column]) -> None:
 def main() -> None:
     parser = make_parser(__doc__)
     parser.add_argument("--seconds", type=float, default=60, help="of sustained writes, measured once (default 60)")
-    parser.add_argument("--runs", type=int, default=3, help="of the other rows, the programs by turns (default 3)")
+    parser.add_argument("--runs", type=int, default=3, help="of the other rows; 0 leaves them out (default 3)")
     parser.add_argument("--limit", type=float, default=10, help="seconds to wait for equal stores (default 10)")
     options = parser.parse_args()
     setups = read_setups(options.programs)
@@ -273,8 +273,9 @@ def main() -> None:
             runs[-1]["Redis"] = measure_redis()
         if shutil.which("etcd"):
             runs[-1]["etcd"] = measure_etcd(options.limit)
-    columns = {name: {row: summarise([run[name][row] for run in runs]) for row in column}
-               for name, column in runs[0].items()}
+    columns: dict[str, Column] = {name: {} for name in setups}
+    for name, column in runs[0].items() if runs else ():
+        columns[name] = {row: summarise([run[name][row] for run in runs]) for row in column}
     for name, setup in setups.items():
         common.progress(f"sustained writes: {name}")
         columns[name] |= measure_sustained(*setup, options)
