@@ -9,6 +9,7 @@ import subprocess
 import time
 from contextlib import closing
 from datetime import datetime, timezone
+from typing import Any
 
 from support import COMMIT, HERE, RELEASED, RELEASED_0_2, ROOT, Case, build_unoptimised, output_of
 
@@ -125,6 +126,32 @@ class StoredData(Case):
         peer.wait_for_values({key: entry["value"] for key, entry in self.expected.items()})
         self.assert_whole(peer)
         self.assertIn(keys[1], agent.command("keys", "-list"))
+
+
+class StoredServices(Case):
+    def get(self, path: str) -> Any:
+        with closing(http.client.HTTPConnection(address(17201))) as connection:
+            connection.request("GET", "/v1/" + path)
+            return json.load(connection.getresponse())
+
+    def assert_shown(self, kind: str, *changing: str) -> None:
+        expected = json.loads((RELEASED_0_2 / "stored" / f"expected-{kind}.json").read_bytes())
+        shown = self.get("agent/" + kind)
+        self.assertEqual(shown.keys(), expected.keys())
+        for name, fields in expected.items():
+            kept = {field: value for field, value in fields.items() if field not in changing}
+            self.assertEqual({field: shown[name][field] for field in kept}, kept)
+
+    def test_services_checks_and_flags_open_whole_and_survive_another_crash(self) -> None:
+        shutil.copytree(RELEASED_0_2 / "stored" / "data-dir", self.scratch / "data-dir")
+        for _ in range(2):
+            agent = Agent(self, self.build / "bruit", "stored-a", 17001, "-data-dir=data-dir",
+                          "-http-addr", address(17201))
+            self.assert_shown("services")
+            self.assert_shown("checks", "Status", "Output")  # release 0.2 saved no results of checks
+            self.assertEqual(self.get("agent/checks")["_service_maintenance:db"]["Status"], "critical")
+            self.assertEqual(self.get("kv/flagged")[0]["Flags"], 42)
+            agent.kill()
 
 
 class Migration(Case):

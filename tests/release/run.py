@@ -7,7 +7,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 QUICK = ["library.Interface", "library.InterfaceOf02", "library.Wrappers", "library.Programs", "agents.Commands",
-         "agents.StoredData", "agents.Migration"]
+         "agents.StoredData", "agents.StoredServices", "agents.Migration"]
 LONG = ["library.GrownStructs", "agents.MixedCluster", "rolling.RollingUpgrade"]
 CANNOT_RUN = 77
 
