@@ -149,8 +149,8 @@ static bool is_dot_listed(const struct br_kv_dot *dots, uint32_t count, struct b
 /* Could a merge of `state` remove our value with this dot and timestamp? */
 static bool threatens_value(const struct br_kv_state *state, struct br_kv_dot dot, uint64_t hlc)
 {
-    for (const struct br_kv_write *write = state->writes; write < state->writes + state->write_count;
-         write++) {
+    for (uint32_t at = 0; at < state->write_count; at++) {
+        const struct br_kv_write *write = &state->writes[at];
         if (br_kv_dot_equal(write->dot, dot) && (write->is_delete || write->hlc != hlc))
             return true;
         for (uint32_t i = 0; i < write->past_count; i++)

@@ -125,17 +125,19 @@ void br_state_check_twins(struct br_state *state, uint32_t node)
     const struct br_write *writes = state->history.writes;
     if (state->verdict->figures[BR_STATE_ROLLBACKS] == 0)
         check_no_fork(state);
-    for (const uint32_t *a = state->forked; a < state->forked + state->forked_count; a++) {
-        if (!writes[*a].has_twin || !is_lasting(state, *a))
+    for (uint32_t i = 0; i < state->forked_count; i++) {
+        uint32_t a = state->forked[i];
+        if (!writes[a].has_twin || !is_lasting(state, a))
             continue;
-        br_state_count(state, is_shown_at(state, node, *a) ? BR_STATE_KEPT : BR_STATE_UNNOTICED, 1);
-        for (const uint32_t *b = state->forked; b < a; b++) {
-            if (writes[*a].actor != writes[*b].actor || writes[*a].counter != writes[*b].counter ||
-                !is_untouched(state, *a, *b) || !is_untouched(state, *b, *a))
+        br_state_count(state, is_shown_at(state, node, a) ? BR_STATE_KEPT : BR_STATE_UNNOTICED, 1);
+        for (uint32_t j = 0; j < i; j++) {
+            uint32_t b = state->forked[j];
+            if (writes[a].actor != writes[b].actor || writes[a].counter != writes[b].counter ||
+                !is_untouched(state, a, b) || !is_untouched(state, b, a))
                 continue;
             br_state_count(state, BR_STATE_TWINS, 1);
-            expect_twin(state, node, *a, *b);
-            expect_twin(state, node, *b, *a);
+            expect_twin(state, node, a, b);
+            expect_twin(state, node, b, a);
         }
     }
 }
