@@ -7,7 +7,7 @@
  *     fault.c    faults of nodes                       preload.c  gives all nodes the full view
  *     shard.c    time, on one or several threads       look.c     counters, hashes, events
  *     clock.h    the clock of a node                   packet.c   memory of packets
- *     store.c    the disk of a node
+ *     store.c    the disk of a node                    slab.c     memory of the shared roster
  *
  * Nothing may depend on the distribution of nodes over shards. Each node has its own random stream and counts what it
  * sends. It learns of other nodes only through packets, whose order is time, sender, counter.
@@ -20,6 +20,7 @@
 #include "member/roster.h"
 #include "sim/world/poll.h"
 #include "sim/world/queue.h"
+#include "sim/world/slab.h"
 #include "sim/world/wheel.h"
 
 #include <bruit/sim.h>
@@ -216,6 +217,7 @@ struct br_sim_shard {
     struct br_alloc alloc;     /* of the shard's own things */
     struct br_sim_wheel wakes; /* by node / shards: when the node has something to do of its own accord */
     struct br_alloc roster_alloc;
+    struct br_sim_slab slab; /* of the roster */
     struct br_roster roster;
     struct br_sim_box *outbox[2]; /* by receiving shard: written in windows of this parity */
     bruit_time outbox_min[2];
@@ -444,6 +446,7 @@ void br_sim_parallel(struct bruit_sim *sim, void (*job)(struct br_sim_shard *sha
 void br_sim_kept_fini(struct br_sim_shard *shard);
 void *br_sim_node_resize(void *context, void *old, size_t old_size, size_t new_size);
 void *br_sim_shard_resize(void *context, void *old, size_t old_size, size_t new_size);
+void *br_sim_roster_resize(void *context, void *old, size_t old_size, size_t new_size);
 
 /* ---- look.c ---- */
 

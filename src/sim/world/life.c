@@ -121,6 +121,7 @@ static int init_shard(struct bruit_sim *sim, uint32_t index)
     shard->index = index;
     shard->outbox_min[0] = shard->outbox_min[1] = BRUIT_NEVER;
     br_alloc_init(&shard->alloc, &env, 0);
+    env.resize = br_sim_roster_resize;
     br_alloc_init(&shard->roster_alloc, &env, 0);
     br_sim_wheel_init(&shard->wakes, &shard->alloc);
     br_roster_init(&shard->roster, &shard->roster_alloc, sim->config.seed ^ sim->config.permute);
@@ -247,6 +248,7 @@ static void free_shard(struct br_sim_shard *shard)
     br_sim_wheel_fini(&shard->wakes);
     br_roster_fini(&shard->roster);
     br_sim_kept_fini(shard);
+    br_sim_slab_fini(&shard->slab);
     for (int parity = 0; parity < 2; parity++) {
         for (uint32_t to = 0; to < shard->sim->shard_count && shard->outbox[parity] != NULL; to++)
             free(shard->outbox[parity][to].items);

@@ -200,6 +200,44 @@ void *br_sim_shard_resize(void *context, void *old, size_t old_size, size_t new_
     return resize(context, old, old == NULL ? 0 : old_size, new_size);
 }
 
+static void *take_for_roster(struct br_sim_shard *shard, size_t size)
+{
+    if (size > BR_SIM_SLAB_BLOCK_MAX)
+        return resize(shard, NULL, 0, size);
+    void *memory = br_sim_slab_take(&shard->slab, size);
+    if (memory == NULL)
+        return NULL;
+    if (shard->sim->config.poison != 0)
+        memset(memory, shard->sim->config.poison, size);
+    shard->held += size;
+    return memory;
+}
+
+static void release_for_roster(struct br_sim_shard *shard, void *memory, size_t size)
+{
+    if (size > BR_SIM_SLAB_BLOCK_MAX) {
+        (void)resize(shard, memory, size, 0);
+        return;
+    }
+    if (shard->sim->config.poison != 0)
+        memset(memory, shard->sim->config.poison, size);
+    br_sim_slab_give(&shard->slab, memory, size);
+    shard->held -= size;
+}
+
+void *br_sim_roster_resize(void *context, void *old, size_t old_size, size_t new_size)
+{
+    if (old != NULL && old_size > BR_SIM_SLAB_BLOCK_MAX && new_size > BR_SIM_SLAB_BLOCK_MAX)
+        return resize(context, old, old_size, new_size);
+    void *memory = new_size == 0 ? NULL : take_for_roster(context, new_size);
+    if (old == NULL || (memory == NULL && new_size != 0))
+        return memory;
+    if (memory != NULL)
+        memcpy(memory, old, old_size < new_size ? old_size : new_size);
+    release_for_roster(context, old, old_size);
+    return memory;
+}
+
 void *br_sim_node_resize(void *context, void *old, size_t old_size, size_t new_size)
 {
     struct br_sim_node *node = context;

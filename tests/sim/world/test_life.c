@@ -2,6 +2,8 @@
  * The simulated world: it runs, everybody knows everybody, and the same seed is the same run whatever else
  * changes.
  */
+#include "engine/engine.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -194,6 +196,19 @@ static void test_memory_is_foretold(void **state)
     if (held > needed || held * 2 < needed)
         fail_msg("%llu were foretold, %llu are held", (unsigned long long)needed, (unsigned long long)held);
     assert_int_equal(stats_of(sim).short_of_memory, 0);
+    bruit_sim_free(sim);
+}
+
+/* A sync reads the identities of all members in order, so a page must hold many of them. */
+static void test_identities_lie_side_by_side(void **state)
+{
+    (void)state;
+    struct bruit_sim_config config = config_of(100);
+    struct bruit_sim *sim = full_view(&config);
+    const struct br_core *core = &bruit_sim_engine(sim, 0)->core;
+    uintptr_t first = (uintptr_t)br_core_fragment(core, 1);
+    for (uint32_t slot = 2; slot <= config.nodes; slot++)
+        assert_in_range((uintptr_t)br_core_fragment(core, slot) - first, 1, 1024 * config.nodes);
     bruit_sim_free(sim);
 }
 
@@ -455,6 +470,7 @@ int main(void)
         cmocka_unit_test(test_versions_and_configurations_mix),
         cmocka_unit_test(test_probes_fall_into_step_when_told_to),
         cmocka_unit_test(test_memory_is_foretold),
+        cmocka_unit_test(test_identities_lie_side_by_side),
         cmocka_unit_test(test_time_never_goes_back_for_an_act),
         cmocka_unit_test(test_the_same_seed_is_the_same_run),
         cmocka_unit_test(test_another_seed_is_another_run),
