@@ -98,7 +98,9 @@ static inline bool br_canon_bytes(struct br_reader *r, struct bruit_bytes *value
  * What an alive message and a push/pull entry have in common: Addr to Port, then State in an entry, then Vsn.
  * `name_key` is the name's key with its header, five bytes.
  */
-static inline bool br_canon_identity(struct br_reader *r, const char name_key[5], struct br_alive *out)
+__attribute__((always_inline)) static inline bool br_canon_identity(struct br_reader *r,
+                                                                    const char name_key[5],
+                                                                    struct br_alive *out)
 {
     return br_canon_literal(r, "\244Addr") && br_canon_bytes(r, &out->addr) &&
            br_canon_literal(r, "\253Incarnation") && br_canon_uint(r, &out->incarnation) &&

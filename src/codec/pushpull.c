@@ -328,6 +328,12 @@ void br_fragment_write_alive(struct br_writer *w, const struct br_fragment *frag
     }
 }
 
+/* An entry calls "Name" what an alive calls "Node": the offset of these four bytes in the body. */
+static size_t name_key_offset(const struct br_fragment *fragment)
+{
+    return (size_t)fragment->name - fragment->body - (fragment->name_size <= 31 ? 1 : 3) - 4;
+}
+
 void br_fragment_write_entry(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
                              uint8_t state)
 {
@@ -338,13 +344,55 @@ void br_fragment_write_entry(struct br_writer *w, const struct br_fragment *frag
     p = put_uint(put_head(p, fragment), incarnation);
     size_t body_size = (size_t)fragment->size - fragment->body - TAIL_SIZE;
     memcpy(p, fragment->bytes + fragment->body, body_size);
-    /* An entry calls "Name" what an alive calls "Node". */
-    size_t name_key = (size_t)fragment->name - fragment->body - (fragment->name_size <= 31 ? 1 : 3) - 4;
-    memcpy(p + name_key, "Name", 4);
+    memcpy(p + name_key_offset(fragment), "Name", 4);
     p += body_size;
     memcpy(p, "\245State", 6);
     p = put_uint(p + 6, state);
     memcpy(p, fragment->bytes + fragment->size - TAIL_SIZE, TAIL_SIZE);
+}
+
+/* For pieces of a few words, where a call of memcmp() costs more than the comparison. */
+static inline bool are_same_short(const uint8_t *a, const uint8_t *b, size_t size)
+{
+    BR_ASSERT_SLOW(size >= 4);
+    if (size < 8)
+        return memcmp(a, b, 4) == 0 && memcmp(a + size - 4, b + size - 4, 4) == 0;
+    for (size_t i = 0; i + 8 < size; i += 8)
+        if (memcmp(a + i, b + i, 8) != 0)
+            return false;
+    return memcmp(a + size - 8, b + size - 8, 8) == 0;
+}
+
+/* `p` has as many bytes as the entry of this member takes. */
+static bool is_alive_entry_of(const uint8_t *p, const struct br_fragment *fragment, uint32_t incarnation)
+{
+    const uint8_t *body = fragment->bytes + fragment->body;
+    size_t body_size = (size_t)fragment->size - fragment->body - TAIL_SIZE;
+    size_t key = name_key_offset(fragment);
+    uint8_t number[5];
+    if (*p++ != 0x87 || !are_same_short(p, fragment->bytes, fragment->body))
+        return false;
+    p += fragment->body;
+    for (const uint8_t *at = number, *end = put_uint(number, incarnation); at < end; at++)
+        if (*p++ != *at)
+            return false;
+    return are_same_short(p, body, key) && memcmp(p + key, "Name", 4) == 0 &&
+           are_same_short(p + key + 4, body + key + 4, body_size - key - 4) &&
+           memcmp(p + body_size, "\245State", 6) == 0 && p[body_size + 6] == BR_ENTRY_ALIVE &&
+           memcmp(p + body_size + 7, body + body_size, TAIL_SIZE) == 0;
+}
+
+size_t br_pushpull_skip_alive(struct br_pushpull_reader *reader, struct bruit_bytes unread,
+                              const struct br_fragment *fragment, uint32_t incarnation)
+{
+    size_t size = br_fragment_entry_size(fragment, incarnation, BR_ENTRY_ALIVE);
+    if (reader->expects != BR_PUSHPULL_ENTRY || unread.size < size ||
+        !is_alive_entry_of(unread.data, fragment, incarnation))
+        return 0;
+    br_mp_scanner_init(&reader->scanner);
+    reader->entries_left--;
+    reader->expects = next_step(reader);
+    return size;
 }
 
 struct br_alive br_fragment_alive(const struct br_fragment *fragment, uint32_t incarnation)

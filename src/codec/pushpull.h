@@ -79,6 +79,15 @@ void br_pushpull_reader_init(struct br_pushpull_reader *reader);
 int br_pushpull_read(struct br_pushpull_reader *reader, struct bruit_bytes unread, size_t *consumed,
                      struct br_entry *entry, struct bruit_bytes *state);
 
+struct br_fragment;
+
+/*
+ * Takes the next entry without decoding it, if it is exactly what br_fragment_write_entry() writes for this member
+ * when alive. Returns the bytes that it took; 0 leaves the reader as it was.
+ */
+size_t br_pushpull_skip_alive(struct br_pushpull_reader *reader, struct bruit_bytes unread,
+                              const struct br_fragment *fragment, uint32_t incarnation);
+
 /* One entry from the start of `bytes`, complete: 0 with its size in *size, or BRUIT_EFORMAT. */
 int br_entry_decode(struct br_entry *out, struct bruit_bytes bytes, size_t *size);
 

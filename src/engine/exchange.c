@@ -134,6 +134,41 @@ static bool is_worth_adding(const struct bruit_engine *engine, const struct br_p
     return entry->state == BR_ENTRY_SUSPECT && header->join && br_core_watches(&engine->core);
 }
 
+static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t index)
+{
+    return index < header->capabilities.size ? header->capabilities.data[index] : 0;
+}
+
+static uint32_t life_at(const struct br_pushpull_header *header, uint32_t index)
+{
+    return index < header->lives.size / 4 ? br_load_u32(header->lives.data + 4 * (size_t)index) : 0;
+}
+
+/*
+ * Steps over the entries that say of the members after `slot` exactly what we would say, and returns their number.
+ * Such an entry changes nothing, and nearly all entries of a cluster at rest are such.
+ */
+static uint32_t skip_agreed(const struct br_core *core, uint32_t slot, struct br_pushpull_reader *reader,
+                            struct br_reader *r)
+{
+    const struct br_view *view = &core->view;
+    const struct br_pushpull_header *header = &reader->header;
+    uint32_t count = 0;
+    while (br_view_is_listed(view, ++slot) && slot != core->self && view->state[slot] == BRUIT_ALIVE) {
+        uint32_t index = header->nodes - reader->entries_left;
+        if ((core->capabilities != 0 && capabilities_at(header, index) != view->capabilities[slot]) ||
+            (core->life != 0 && life_at(header, index) != br_core_life(core, slot)))
+            break;
+        size_t size = br_pushpull_skip_alive(reader, br_reader_rest(r), br_core_fragment(core, slot),
+                                             view->incarnation[slot]);
+        if (size == 0)
+            break;
+        (void)br_read_bytes(r, size);
+        count++;
+    }
+    return count;
+}
+
 /* Step by step through a body that was read to its end before. */
 static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, struct bruit_bytes *state)
 {
@@ -141,7 +176,6 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
     struct br_entry entry;
     struct br_reader r;
     uint32_t slot = 0;
-    uint32_t index = 0; /* of the entry */
     bool is_run = false;
     br_pushpull_reader_init(&reader);
     br_reader_init(&r, body);
@@ -155,11 +189,9 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
             break;
         if (step != BR_PUSHPULL_ENTRY)
             continue;
-        if (index < reader.header.capabilities.size)
-            entry.alive.capabilities = reader.header.capabilities.data[index];
-        if (index < reader.header.lives.size / 4)
-            entry.alive.life = br_load_u32(reader.header.lives.data + 4 * (size_t)index);
-        index++;
+        uint32_t index = reader.header.nodes - reader.entries_left - 1;
+        entry.alive.capabilities = capabilities_at(&reader.header, index);
+        entry.alive.life = life_at(&reader.header, index);
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         int status = known == 0 && is_worth_adding(engine, &reader.header, &entry)
                          ? br_claim_alive_of(engine, 0, &entry.alive)
@@ -168,6 +200,8 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
             status = merge_entry(engine, known, &entry);
         if (status != 0)
             return status;
+        if (is_run)
+            slot += skip_agreed(&engine->core, slot, &reader, &r);
     }
     return 0;
 }

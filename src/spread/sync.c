@@ -164,8 +164,10 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now)
  *
  * With 10,000 members an exchange takes a third less time than in the order of the probe round, and compresses better.
  */
-static uint32_t next_listed(const struct br_view *view, uint32_t slot)
+static inline uint32_t next_listed(const struct br_view *view, uint32_t slot)
 {
+    if (view->count + 1 == view->used) /* no slot is free */
+        return slot + 1;
     do
         slot++;
     while (slot < view->used && !br_view_is_listed(view, slot));
@@ -181,7 +183,7 @@ static size_t header_size_per_member(const struct br_core *core)
 }
 
 /* The same among the members of `part`; NULL: all. */
-static uint32_t next_carried(const struct br_view *view, const struct br_part *part, uint32_t slot)
+static inline uint32_t next_carried(const struct br_view *view, const struct br_part *part, uint32_t slot)
 {
     do
         slot = next_listed(view, slot);

@@ -311,6 +311,49 @@ static void test_fragment_writes_what_the_encoders_write(void **state)
             }
 }
 
+static size_t skip_one(struct bruit_bytes bytes, const struct br_fragment *fragment, uint32_t incarnation)
+{
+    struct br_pushpull_reader reader;
+    br_pushpull_reader_init(&reader);
+    assert_int_equal(br_pushpull_skip_alive(&reader, bytes, fragment, incarnation), 0);
+    reader.expects = BR_PUSHPULL_ENTRY;
+    reader.entries_left = 1;
+    size_t size = br_pushpull_skip_alive(&reader, bytes, fragment, incarnation);
+    assert_int_equal(reader.expects, size == 0 ? BR_PUSHPULL_ENTRY : BR_PUSHPULL_DONE);
+    return size;
+}
+
+/* One other byte or one missing byte makes it another entry, at every size at which a header changes. */
+static void test_only_the_very_entry_of_a_fragment_is_skipped(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {0, 1, 2, 9, 31, 32, 255};
+    static const uint32_t incarnations[] = {1, 128, 256, 65536};
+    static uint8_t name[255];
+    memset(name, 'n', sizeof name);
+    for (size_t n = 1; n < 7; n++)
+        for (size_t m = 0; m < 7; m++) {
+            struct br_entry entry = {.alive = member(3, sizes[m]), .state = BR_ENTRY_ALIVE};
+            uint32_t incarnation = entry.alive.incarnation = incarnations[(n + m) % 4];
+            entry.alive.node = br_bytes(name, sizes[n]);
+            entry.alive.port = (uint16_t)incarnations[m % 3];
+            if (n % 2 == 0)
+                entry.alive.addr = hex("20010db8000000000000000000000001");
+            struct br_fragment *fragment = new_fragment(&entry.alive);
+            struct br_writer w = new_writer();
+            br_entry_encode(&w, &entry);
+            size_t size = br_writer_size(&w);
+            assert_int_equal(skip_one(br_bytes(buffer, size + 1), fragment, incarnation), size);
+            for (size_t i = 0; i < size; i++) {
+                assert_int_equal(skip_one(br_bytes(buffer, i), fragment, incarnation), 0);
+                buffer[i] ^= 1;
+                assert_int_equal(skip_one(br_bytes(buffer, size), fragment, incarnation), 0);
+                buffer[i] ^= 1;
+            }
+            free(fragment);
+        }
+}
+
 /* One byte of room too little: nothing is written, and the writer says so. */
 static void test_fragment_writes_all_or_nothing(void **state)
 {
@@ -396,6 +439,7 @@ int main(void)
         cmocka_unit_test(test_reader_refuses_a_malformed_entry_at_once),
         cmocka_unit_test(test_reader_of_nothing_is_done_after_the_header),
         cmocka_unit_test(test_fragment_writes_what_the_encoders_write),
+        cmocka_unit_test(test_only_the_very_entry_of_a_fragment_is_skipped),
         cmocka_unit_test(test_fragment_writes_all_or_nothing),
         cmocka_unit_test(test_fragment_matches_its_identity_alone),
         cmocka_unit_test(test_unfit_identities_have_no_fragment),

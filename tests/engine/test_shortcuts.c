@@ -1,6 +1,7 @@
 /*
  * Shortcuts that are there for speed alone must not change what comes out: a sync's entries are looked for where the
- * last one's neighbour stands, successors on the ring are kept instead of searched.
+ * last one's neighbour stands, those that agree with the view are stepped over, and successors on the ring are kept
+ * instead of searched.
  */
 #include "engine/engine.h"
 #include "support/peer.h"
@@ -91,6 +92,62 @@ static void test_a_sync_merges_the_same_in_any_order(void **state)
     }
 }
 
+#define AGREED 8
+
+enum news { NEWS_INCARNATION, NEWS_STATE, NEWS_CAPABILITY, NEWS_LIFE, NEWS_COUNT };
+
+/* A state that lists the members as n0 knows them, but for one piece of news about the member at `place`. */
+static void sync_news(struct peer *p, enum news news, size_t place)
+{
+    static const char *const names[AGREED] = {"x00", "x01", "x02", "x03", "x04", "x05", "x06", "x07"};
+    uint8_t buffer[1024], capabilities[AGREED] = {0}, lives[4 * AGREED] = {0};
+    struct br_writer w;
+    struct peer_answer answer;
+    capabilities[place] = news == NEWS_CAPABILITY ? 4 : 0;
+    br_store_u32(lives + 4 * place, news == NEWS_LIFE ? 0x100 | BR_TRAIT_LINKS : 0);
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_pushpull_header_encode(&w, &(struct br_pushpull_header){.nodes = AGREED,
+                                                               .capabilities = br_bytes(capabilities, AGREED),
+                                                               .lives = br_bytes(lives, sizeof lives)});
+    for (size_t i = 0; i < AGREED; i++) {
+        uint32_t incarnation = i == place && news == NEWS_INCARNATION ? 2 : 1;
+        uint8_t state = i == place && news == NEWS_STATE ? BR_ENTRY_LEFT : BR_ENTRY_ALIVE;
+        struct br_entry entry = peer_entry(p, names[i], (uint8_t)i, incarnation, state);
+        br_entry_encode(&w, &entry);
+    }
+    assert_false(w.failed);
+    peer_ask(p, br_writer_bytes(&w), &answer, NULL);
+}
+
+static void hide_news(enum news news, size_t place)
+{
+    struct world *w = quiet_world(1, 1);
+    struct peer *p = peer_new(w, 0, "p", 1);
+    struct br_core *core = &w->nodes[0].engine->core;
+    core->capabilities = 4; /* an engine without these two ignores those of others */
+    core->life = BR_TRAIT_LINKS;
+    for (uint32_t i = 0; i < AGREED; i++)
+        tell(p, i, 1);
+    sync_news(p, news, place);
+    for (size_t i = 0; i < AGREED; i++) {
+        size_t slot = core->self + 1 + i;
+        assert_int_equal(core->view.incarnation[slot] == 2, i == place && news == NEWS_INCARNATION);
+        assert_int_equal(core->view.state[slot] == BRUIT_LEFT, i == place && news == NEWS_STATE);
+        assert_int_equal(core->view.capabilities[slot] != 0, i == place && news == NEWS_CAPABILITY);
+        assert_int_equal(core->view.life[slot] != 0, i == place && news == NEWS_LIFE);
+    }
+    peer_free(p);
+    world_free(w);
+}
+
+static void test_news_among_agreed_entries_is_merged(void **state)
+{
+    (void)state;
+    for (enum news news = 0; news < NEWS_COUNT; news++)
+        for (size_t place = 0; place < AGREED; place++)
+            hide_news(news, place);
+}
+
 /* The successors found anew, by looking at everybody. */
 static void assert_successors(struct br_successors *s, uint64_t seed, uint32_t step)
 {
@@ -137,6 +194,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_sync_merges_the_same_in_any_order),
+        cmocka_unit_test(test_news_among_agreed_entries_is_merged),
         cmocka_unit_test(test_successors_follow_every_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
