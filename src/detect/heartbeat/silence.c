@@ -9,7 +9,9 @@
 void br_heartbeat_init(struct br_heartbeat *hb, struct br_core *core)
 {
     *hb = (struct br_heartbeat){.core = core};
-    br_accrual_rule_init(&hb->rule, &core->config.heartbeat);
+    /* The rule's quantile is a large part of the start of an engine, and SWIM never reads it. */
+    if (core->config.detector == BRUIT_DETECTOR_HEARTBEAT)
+        br_accrual_rule_init(&hb->rule, &core->config.heartbeat);
     br_table_init(&hb->grave_by_id, &core->alloc);
 }
 
