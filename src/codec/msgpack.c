@@ -223,6 +223,17 @@ void br_mp_skip(struct br_reader *r)
     (void)br_mp_read_raw(r);
 }
 
+size_t br_mp_skip_nils(struct br_reader *r, uint64_t most)
+{
+    struct bruit_bytes rest = br_reader_rest(r);
+    size_t end = most < rest.size ? (size_t)most : rest.size;
+    size_t count = 0;
+    while (count < end && rest.data[count] == NIL)
+        count++;
+    (void)br_read_bytes(r, count);
+    return count;
+}
+
 struct bruit_bytes br_mp_read_raw(struct br_reader *r)
 {
     size_t size;
@@ -563,6 +574,11 @@ int br_mp_scanner_feed(struct br_mp_scanner *scanner, struct bruit_bytes bytes, 
             *size = scanner->offset;
             return 0;
         }
+        /* Serf's ring of events is hundreds of nils. The last value is left to the code above. */
+        uint64_t *pending = &scanner->pending[scanner->depth - 1];
+        size_t nils = br_mp_skip_nils(&r, *pending - 1);
+        *pending -= nils;
+        scanner->offset += nils;
     }
 }
 

@@ -81,6 +81,9 @@ uint32_t br_mp_read_map_claim(struct br_reader *r);
 /* Any one value, nested ones included. Fails the reader beyond BR_MP_DEPTH_MAX. */
 void br_mp_skip(struct br_reader *r);
 
+/* The nils that come next, `most` at most; returns their number. */
+size_t br_mp_skip_nils(struct br_reader *r, uint64_t most);
+
 /* Any one value, returned as its encoded bytes. */
 struct bruit_bytes br_mp_read_raw(struct br_reader *r);
 

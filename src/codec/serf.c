@@ -242,15 +242,14 @@ bool br_serf_next_name(struct br_mp_list *names, struct bruit_bytes *name)
 bool br_serf_next_slot(struct br_mp_list *events, struct br_serf_slot *slot)
 {
     struct br_reader r;
-    while (begin_element(events, &r)) {
-        bool is_nil = br_mp_peek(&r) == BR_MP_NIL;
-        br_mp_read_struct(&r, slot_fields, BR_MP_COUNT(slot_fields), slot);
-        if (!end_element(events, &r))
-            return false;
-        if (!is_nil)
-            return true;
-    }
-    return false;
+    if (!begin_element(events, &r))
+        return false;
+    events->count -= (uint32_t)br_mp_skip_nils(&r, events->count);
+    events->items = br_reader_rest(&r);
+    if (events->count == 0)
+        return false;
+    br_mp_read_struct(&r, slot_fields, BR_MP_COUNT(slot_fields), slot);
+    return end_element(events, &r);
 }
 
 bool br_serf_next_slot_event(struct br_mp_list *events, struct bruit_bytes *name, struct bruit_bytes *payload)

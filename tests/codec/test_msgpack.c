@@ -400,6 +400,21 @@ static void test_scanner_says_more_until_the_last_byte(void **state)
         assert_int_equal(br_mp_scan(br_bytes(whole.data, n), &size), BR_MP_MORE);
 }
 
+/* A run of nils belongs to several containers, and its last two to none. */
+static void test_scanner_counts_runs_of_nils(void **state)
+{
+    (void)state;
+    struct bruit_bytes bytes = hex("94 c0 93 c0c0c0 82 c0c0c0c0 c0 c0c0");
+    struct br_mp_scanner scanner;
+    size_t size = 0;
+    for (size_t cut = 0; cut < bytes.size - 2; cut++) {
+        br_mp_scanner_init(&scanner);
+        assert_int_equal(br_mp_scanner_feed(&scanner, br_bytes(bytes.data, cut), &size), BR_MP_MORE);
+        assert_int_equal(br_mp_scanner_feed(&scanner, bytes, &size), 0);
+        assert_int_equal(size, bytes.size - 2);
+    }
+}
+
 static void test_scanner_stops_at_the_end_of_the_first_value(void **state)
 {
     (void)state;
@@ -526,6 +541,7 @@ int main(void)
         cmocka_unit_test(test_skips_one_value_of_any_kind),
         cmocka_unit_test(test_refuses_nesting_beyond_the_limit),
         cmocka_unit_test(test_scanner_says_more_until_the_last_byte),
+        cmocka_unit_test(test_scanner_counts_runs_of_nils),
         cmocka_unit_test(test_scanner_stops_at_the_end_of_the_first_value),
         cmocka_unit_test(test_reads_a_struct_given_as_an_array),
         cmocka_unit_test(test_reads_a_struct_with_keys_in_any_order),
