@@ -4,10 +4,12 @@
     bench/detect.py crash --n 5,50           kill -9: the victim's kernel still answers
     bench/detect.py silent --n 5,50          the victim's host answers nothing
     bench/detect.py stall --kinds bruit,serf SIGSTOP
+    bench/detect.py cut --n 80               an eighth is cut off: when do these know it, and when the others?
+    bench/detect.py mass --n 60              all but three are killed
     bench/detect.py rest --n 50              CPU and memory at rest, and the kernel's packets, with and without watching
     bench/detect.py load --n 20              50 busy loops for ten minutes: what is said of healthy agents?
 
-Each run has a cluster of its own. The program runs itself again in a network namespace; member n1, the victim, has
+Each run has a cluster of its own. The program runs itself again in a network namespace; the victims, from n1 on, have
 another one behind a cable. It needs ip and, for Erlang, erl (Debian: erlang-base).
 """
 import argparse
@@ -28,9 +30,11 @@ BRUIT_FLAGS = {"bruit": [], "window-1s": ["-watch-window=1s"], "fast": ["-watch=
 KINDS = [*BRUIT_FLAGS, "serf", "erlang"]
 PATIENCE = 120
 SETTLE = 3
-VICTIM, VICTIM_MAC = 1, "02:00:00:00:00:02"
+VICTIM = 1
+NEAR_MAC, FAR_MAC, WRONG_MAC = "02:00:00:00:00:01", "02:00:00:00:00:02", "02:00:00:00:00:03"
 JOINED = re.compile(r"EventMemberJoin: n(\d+)")
 FAILED = re.compile(r"EventMemberFailed: n(\d+)")
+CUT_OFF = "This member is cut off"
 CAUSE = re.compile(r"has failed: (\w+), says")
 # The node joins n0, which makes a full mesh, and prints the lines that Serf would.
 ERLANG = """net_kernel:monitor_nodes(true),
@@ -40,8 +44,8 @@ ERLANG = """net_kernel:monitor_nodes(true),
                        {nodedown, Down} -> io:format("EventMemberFailed: ~s~n", [Down]) end, Loop() end)()."""
 
 
-def address(number: int) -> str:
-    return "10.79.0.2" if number == VICTIM else f"10.79.{16 + number // 250}.{number % 250 + 1}"
+def address(number: int, is_far: bool = False) -> str:
+    return f"10.79.0.{number + 1}" if is_far else f"10.79.{16 + number // 250}.{number % 250 + 1}"
 
 
 def ip(*commands: str) -> None:
@@ -50,20 +54,27 @@ def ip(*commands: str) -> None:
 
 
 def build_network() -> None:
-    """The permanent neighbour keeps a failed ARP request from telling that the host is gone."""
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
-    ip("netns add victim", f"link add cable type veth peer name cable address {VICTIM_MAC} netns victim",
+    ip("netns add victim",
+       f"link add cable address {NEAR_MAC} type veth peer name cable address {FAR_MAC} netns victim",
        "link set lo up", "link set cable up", "-n victim link set lo up", "-n victim link set cable up",
-       "addr add 10.79.16.1/20 dev lo", "addr add 10.79.0.1/24 dev cable",
-       f"neigh add {address(VICTIM)} lladdr {VICTIM_MAC} dev cable nud permanent")
+       "addr add 10.79.16.1/20 dev lo", "addr add 10.79.0.1/24 dev cable")
 
 
-def plug_in_victim() -> None:
-    ip(f"-n victim addr replace {address(VICTIM)}/24 dev cable", "-n victim route replace default via 10.79.0.1")
+def point(victims: range, near: str, far: str) -> None:
+    """Permanent neighbours keep a failed ARP request from telling that the other side is gone. Wrong ones cut."""
+    entries = "".join(f"neigh replace {address(n, True)} lladdr {far} dev cable nud permanent\n" for n in victims)
+    subprocess.run(["ip", "-batch", "-"], input=entries, text=True, check=True)
+    ip(f"-n victim neigh replace 10.79.0.1 lladdr {near} dev cable nud permanent")
 
 
-def command(kind: str, number: int, bruit: str) -> list[str]:
-    host = address(number)
+def plug_in(victims: range) -> None:
+    ip(*(f"-n victim addr replace {address(number, True)}/24 dev cable" for number in victims))
+    ip("-n victim route replace default via 10.79.0.1")
+    point(victims, NEAR_MAC, FAR_MAC)
+
+
+def command(kind: str, number: int, host: str, bruit: str) -> list[str]:
     if kind == "erlang":
         return ["erl", "-noshell", "-name", f"n{number}@{host}", "-setcookie", "bench", "+S", "1", "+sbwt", "none",
                 "-start_epmd", "false", "-erl_epmd_port", "7946", "-kernel", "inet_dist_use_interface",
@@ -74,14 +85,16 @@ def command(kind: str, number: int, bruit: str) -> list[str]:
 
 
 class Cluster:
-    def __init__(self, kind: str, count: int, bruit: str) -> None:
+    def __init__(self, kind: str, count: int, bruit: str, victims: int = 1) -> None:
+        self.victims = range(VICTIM, VICTIM + victims)
         self.selector = selectors.DefaultSelector()
         self.unread = [b""] * count
         self.processes: list[subprocess.Popen[bytes]] = []
-        plug_in_victim()
+        plug_in(self.victims)
         for number in range(count):
-            place = ["ip", "netns", "exec", "victim"] if number == VICTIM else []
-            process = common.spawn(place + command(kind, number, bruit), stdin=subprocess.DEVNULL,
+            place = ["ip", "netns", "exec", "victim"] if number in self.victims else []
+            host = address(number, number in self.victims)
+            process = common.spawn(place + command(kind, number, host, bruit), stdin=subprocess.DEVNULL,
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             assert process.stdout is not None
             self.selector.register(process.stdout, selectors.EVENT_READ, number)
@@ -124,7 +137,7 @@ def time_verdict(cluster: Cluster, fault: str) -> float:
     waiting = set(range(len(cluster.processes))) - {VICTIM}
     cluster.pass_time(SETTLE + random.random())
     if fault == "silent":
-        ip(f"-n victim addr del {address(VICTIM)}/24 dev cable")
+        ip(f"-n victim addr del {address(VICTIM, True)}/24 dev cable")
     start = time.monotonic()
     if fault != "silent":
         cluster.processes[VICTIM].send_signal(signal.SIGKILL if fault == "crash" else signal.SIGSTOP)
@@ -137,6 +150,23 @@ def time_verdict(cluster: Cluster, fault: str) -> float:
         if not waiting:
             return now - start
     return float("inf")
+
+
+def time_news(cluster: Cluster, start: float, gone: range, cut_off: range) -> tuple[float, float]:
+    """When all others have failed the members `gone`, and when the members `cut_off` know that they are."""
+    pairs = {(seer, other) for seer in range(len(cluster.processes)) if seer not in gone for other in gone}
+    unaware = set(cut_off)
+    failed_at = aware_at = float("inf")
+    for now, seer, line in cluster.lines(PATIENCE):
+        if match := FAILED.search(line):
+            pairs.discard((seer, int(match[1])))
+        if CUT_OFF in line:
+            unaware.discard(seer)
+        failed_at = failed_at if pairs else min(failed_at, now - start)
+        aware_at = aware_at if unaware else min(aware_at, now - start)
+        if not pairs and not unaware:
+            break
+    return failed_at, aware_at
 
 
 def show(name: str, values: list[float], unit: str) -> None:
@@ -153,6 +183,28 @@ def compare_verdicts(options: argparse.Namespace, count: int) -> None:
                 times[kind].append(time_verdict(cluster, options.what))
     for kind, values in times.items():
         show(f"{options.what}, {count} of {kind}", values, "s")
+
+
+def compare_groups(options: argparse.Namespace, count: int) -> None:
+    is_cut = options.what == "cut"
+    times: dict[str, list[float]] = collections.defaultdict(list)
+    for _ in range(options.runs):
+        for kind in options.kinds:
+            with Cluster(kind, count, options.bruit, count // 8 if is_cut else 1) as cluster:
+                cluster.pass_time(SETTLE + random.random())
+                gone = cluster.victims if is_cut else range(3, count)
+                start = time.monotonic()
+                if is_cut:
+                    point(gone, WRONG_MAC, WRONG_MAC)
+                else:
+                    for number in gone:
+                        cluster.processes[number].kill()
+                failed_at, aware_at = time_news(cluster, start, gone, gone if is_cut else range(0))
+            times[f"{len(gone)} of {count} {kind}: the others"].append(failed_at)
+            if is_cut:
+                times[f"{len(gone)} of {count} {kind}: they"].append(aware_at)
+    for name, values in times.items():
+        show(name, values, "s")
 
 
 def loopback_packets() -> int:
@@ -194,15 +246,15 @@ def count_under_load(options: argparse.Namespace, count: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=["crash", "silent", "stall", "rest", "load"])
+    parser.add_argument("what", choices=["crash", "silent", "stall", "cut", "mass", "rest", "load"])
     parser.add_argument("--n", default="5", help="sizes of the clusters, with commas")
     parser.add_argument("--kinds", help="some of " + ",".join(KINDS))
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=int, help="of rest (30) or load (600)")
     parser.add_argument("--bruit", default=os.path.join(common.HERE, "..", "build", "release", "bruit"))
     options = parser.parse_args()
-    usual = {"rest": "bruit,off", "load": "bruit"}.get(options.what, "bruit,serf,erlang")
-    options.kinds = (options.kinds or usual).split(",")
+    usual = {"rest": "bruit,off", "load": "bruit", "cut": "bruit", "mass": "bruit"}
+    options.kinds = (options.kinds or usual.get(options.what, "bruit,serf,erlang")).split(",")
     options.seconds = options.seconds or (600 if options.what == "load" else 30)
     if not set(options.kinds) <= set(KINDS):
         parser.error("--kinds takes some of " + ",".join(KINDS))
@@ -211,7 +263,8 @@ def main() -> None:
         os.execvp("unshare", ["unshare", "-rnm", sys.executable, *sys.argv])
     build_network()
     common.allow_files(8192)
-    measure = {"rest": compare_rest, "load": count_under_load}.get(options.what, compare_verdicts)
+    measures = {"rest": compare_rest, "load": count_under_load, "cut": compare_groups, "mass": compare_groups}
+    measure = measures.get(options.what, compare_verdicts)
     for count in options.n.split(","):
         measure(options, int(count))
 
