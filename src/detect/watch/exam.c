@@ -288,8 +288,10 @@ static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time now = w->core->now;
+    /* Without a witness, the silence of a roll call alone is too little: our own network may be slow. */
+    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
     return exam->has_dialled && br_time_since(exam->silent_since, now) >= exam_window(w, exam->slot) &&
-           br_time_since(exam->started, now) >= w->window / 4 && is_in_majority(w, exam) &&
+           br_time_since(exam->started, now) >= least && is_in_majority(w, exam) &&
            do_most_confirm(exam, BR_FOUND_SILENT, w->window / 4);
 }
 
@@ -371,14 +373,24 @@ static void add_asker(struct br_exam *exam, struct br_asker asker)
     exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
 }
 
+/* We leave a live member that takes no part to SWIM. The asker may have missed a verdict, and needs our voice. */
+static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t subject)
+{
+    const struct br_view *view = &w->core->view;
+    if (br_view_is_live(view, subject))
+        send_report(w, asker, subject, BR_FOUND_HELD, 0);
+    else if (view->state[subject] == BRUIT_DEAD && br_cause_is_examined(view->cause[subject]))
+        send_report(w, asker, subject, BR_FOUND_SILENT, w->window);
+    else
+        send_report(w, asker, subject, BR_FOUND_NOTHING_YET, 0);
+}
+
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     const struct br_core *core = w->core;
     struct br_asker asker = {from, note->number};
-    if (!br_watch_takes_part(w,
-                             subject)) { /* the asker will hear of its death, or leave it to SWIM as we do */
-        bool is_live = br_view_is_live(&core->view, subject);
-        send_report(w, asker, subject, is_live ? BR_FOUND_HELD : BR_FOUND_NOTHING_YET, 0);
+    if (!br_watch_takes_part(w, subject)) {
+        report_from_view(w, asker, subject);
         return;
     }
     struct br_exam *exam = find_exam(w, subject);

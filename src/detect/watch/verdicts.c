@@ -5,6 +5,7 @@
  * time. And gossip fails when half of its targets are unreachable. So each member that takes such a verdict sends it at
  * once to both successors and one random member, and repeats it at each step until they send a receipt. The verdicts of
  * a partition travel as one list. They expire after the window, so that they do not cross a partition that has healed.
+ * That of a crash stays true, and waits longer: in a mass crash, all targets may be dead until the roll call has ended.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -14,6 +15,7 @@
 #define RANDOM_TRIES_MAX 2
 #define RANDOM_TARGET 2
 #define VERDICT_LIFE_MIN BRUIT_SECOND
+#define CRASH_LIFE_FACTOR 3
 
 struct logged_verdict {
     bruit_time expires;
@@ -102,12 +104,13 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
         return;
     if (br_ring_count(&log->entries) == 0)
         memset(log->targets, 0, sizeof log->targets);
+    bool is_crash = br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED;
+    bruit_time life = br_time_mul(br_time_max(w->window, VERDICT_LIFE_MIN), is_crash ? CRASH_LIFE_FACTOR : 1);
     struct logged_verdict *verdict = br_ring_push(&log->entries);
-    *verdict =
-        (struct logged_verdict){.expires = br_time_add(core->now, br_time_max(w->window, VERDICT_LIFE_MIN)),
-                                .subject = br_roster_name_of(core->roster, core->view.record[slot]),
-                                .accuser = name,
-                                .incarnation = core->view.incarnation[slot]};
+    *verdict = (struct logged_verdict){.expires = br_time_add(core->now, life),
+                                       .subject = br_roster_name_of(core->roster, core->view.record[slot]),
+                                       .accuser = name,
+                                       .incarnation = core->view.incarnation[slot]};
     br_roster_name_hold(core->roster, verdict->subject);
     br_verdicts_retarget(w);
     for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++)
@@ -146,7 +149,7 @@ bool br_verdicts_next_send(struct br_watch *w, struct br_send *out)
     return false;
 }
 
-/* The number of the note is that of the first verdict that it leaves out. A refuted verdict is skipped. */
+/* The number of the note is that of the first verdict that it leaves out. It skips refuted and expired ones. */
 void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *writer, size_t room)
 {
     const struct br_core *core = w->core;
@@ -157,7 +160,7 @@ void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *wri
          place++) {
         uint32_t slot = br_view_find(&core->view, v->subject);
         size_t size = br_writer_size(writer);
-        if (slot == 0 || core->view.state[slot] != BRUIT_DEAD ||
+        if (slot == 0 || v->expires <= core->now || core->view.state[slot] != BRUIT_DEAD ||
             core->view.incarnation[slot] != v->incarnation)
             continue;
         br_verdict_write(writer, &(struct br_dead){.incarnation = v->incarnation,

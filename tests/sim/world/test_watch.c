@@ -246,12 +246,16 @@ static void test_the_absent_fail_together_and_the_cut_ends_after_its_time(void *
 static void test_a_mass_crash_is_no_cut(void **state)
 {
     (void)state;
-    begin(60);
-    for (uint32_t node = 3; node < nodes; node++)
-        bruit_sim_kill(sim, node);
-    bruit_sim_run(sim, 5 * S);
-    assert_int_equal(told_any(0, 3), 3 * 57);
-    assert_int_equal(cut_off_count(0, 3), 0);
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        begin_with(60, seed, BRUIT_WATCH_ON);
+        for (uint32_t node = 3; node < nodes; node++) {
+            bruit_sim_kill(sim, node);
+            bruit_sim_run(sim, (seed - 1) * MS / 10); /* early verdicts go to members that die next */
+        }
+        bruit_sim_run(sim, 5 * S);
+        assert_int_equal(told_any(0, 3), 3 * 57);
+        assert_int_equal(cut_off_count(0, 3), 0);
+    }
 }
 
 static bool does_anybody_know(struct bruit_sim *world, void *context)
