@@ -13,8 +13,8 @@
 #define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
 /* A member without feeds keeps its sessions this long, to pass a notice on. */
 #define SESSION_NOTICE_TIME (10 * BR_TOPIC_SECOND)
-/* After this time we greet a member again that had no room. */
-#define SESSION_FULL_PAUSE (5 * BR_TOPIC_SECOND)
+/* After this time we greet a member again that had no room, or has not answered. */
+#define SESSION_GREETING_PAUSE (5 * BR_TOPIC_SECOND)
 
 struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node node)
 {
@@ -63,6 +63,7 @@ static void open_session(struct br_topic *t, struct br_topic_peer *peer)
 {
     uint8_t index = (uint8_t)(peer - t->peers);
     peer->is_open = true;
+    peer->greet_at = 0;
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         BR_ASSERT(!feed->edges[index].is_named);
@@ -144,7 +145,7 @@ static struct br_topic_peer *admit_guest(struct br_topic *t, bruit_node node)
     if (peer != NULL)
         return peer;
     bruit_host_drop(t->host, BRUIT_DROP_LINK_REFUSED);
-    /* If the refusal is lost too, the member still has its other neighbours. */
+    /* If the refusal is lost too, the member greets us again. */
     (void)br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello.is_full = true});
     return NULL;
 }
@@ -154,7 +155,7 @@ static void take_session_refusal(struct br_topic *t, struct br_topic_peer *peer)
     br_topic_peer_reset(t, peer);
     peer->owes_hello = false;
     peer->has_failed = true;
-    peer->greet_at = br_topic_now(t) + SESSION_FULL_PAUSE;
+    peer->greet_at = br_topic_now(t) + SESSION_GREETING_PAUSE;
     br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
 }
 
@@ -201,6 +202,10 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
         return status;
     peer->has_greeted = true;
     peer->owes_hello = false;
+    if (peer->we_want && !peer->is_open) {
+        peer->greet_at = now + SESSION_GREETING_PAUSE;
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, peer->greet_at);
+    }
     if (!peer->we_want && !peer->they_want)
         br_topic_peer_reset(t, peer);
     return 0;

@@ -141,7 +141,7 @@ struct br_topic_peer {
     bruit_node node;      /* 0: the slot is free */
     struct br_list turns; /* of edges */
     int64_t piece_at;     /* when a piece of any feed last came */
-    int64_t greet_at;     /* when we try again after it had no room; 0: never */
+    int64_t greet_at;     /* when we greet again, unless its hello has come; 0: never */
     bool we_want;
     bool they_want;
     bool is_up;       /* the link */
