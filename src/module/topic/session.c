@@ -189,7 +189,7 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
 {
     int64_t now = br_topic_now(t);
     struct br_topic_frame frame = {.type = BR_TOPIC_HELLO,
-                                   .hello = {.is_first = !peer->has_greeted,
+                                   .hello = {.is_first = !peer->has_greeted || !peer->is_open,
                                              .wants = peer->we_want,
                                              .has_forgotten = t->has_horizon,
                                              .forgotten_age = now - t->horizon,
