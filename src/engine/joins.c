@@ -21,6 +21,7 @@ enum br_join_kind br_joins_classify(struct bruit_engine *engine, const struct br
         return BR_JOIN_PLAIN;
     if (!is_storm)
         return BR_JOIN_CALM;
+    br_gossip_slow_down(&engine->gossip, core->now);
     return engine->gossip.join_count < STORM_QUEUE_MAX ? BR_JOIN_STORM : BR_JOIN_DROPPED;
 }
 
@@ -54,6 +55,11 @@ void br_host_member_returned(struct bruit_host *host)
     if (engine->is_join_partial)
         br_sync_heard_join(&engine->sync, engine->is_repairing, engine->core.now);
     br_sync_want_document(&engine->sync);
+}
+
+uint32_t br_host_slowness(const struct bruit_host *host)
+{
+    return br_gossip_slowness(&host->engine->gossip, host->engine->core.now);
 }
 
 void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message)

@@ -52,6 +52,8 @@ void br_host_doubt(struct bruit_host *host);
 
 /* Broadcasts with order 0 what goes with the join of a new member. In a storm of joins it is sent less often. */
 void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message);
+/* The factor by which a storm of joins lengthens the rounds of gossip: 1 without one. */
+uint32_t br_host_slowness(const struct bruit_host *host);
 /* During on_member() with BRUIT_CHANGE_JOINED: the member was here before, so one of us may have missed events. */
 void br_host_member_returned(struct bruit_host *host);
 

@@ -193,10 +193,24 @@ static bool has_rumours(const struct br_gossip *g)
     return others_wait(g) || g->peers_wait != 0;
 }
 
-/* The next time on the grid. */
-static bruit_time next_on_grid(const struct br_gossip *g, bruit_time now)
+void br_gossip_slow_down(struct br_gossip *g, bruit_time now)
 {
-    bruit_time interval = g->core->config.gossip_interval;
+    g->slow_until = br_time_add(now, BR_GOSSIP_SLOW_FOR);
+}
+
+uint32_t br_gossip_slowness(const struct br_gossip *g, bruit_time now)
+{
+    uint32_t slowness = g->core->view.count / BR_GOSSIP_SLOW_MEMBERS;
+    if (now >= g->slow_until || slowness == 0)
+        return 1;
+    return slowness < BR_GOSSIP_SLOWNESS_MAX ? slowness : BR_GOSSIP_SLOWNESS_MAX;
+}
+
+/* The next time on the grid, which a storm widens unless `is_urgent`. */
+static bruit_time next_on_grid(const struct br_gossip *g, bool is_urgent, bruit_time now)
+{
+    uint32_t slowness = is_urgent ? 1 : br_gossip_slowness(g, now);
+    bruit_time interval = br_time_mul(g->core->config.gossip_interval, slowness);
     BR_ASSERT_SLOW(interval > 0);
     if (now < g->phase)
         return g->phase;
@@ -223,7 +237,7 @@ static void want_round(struct br_gossip *g, bool was_waiting, bool fresh, bruit_
         g->next_eager = false;
         g->told[0].count = g->told[1].count = 0;
     }
-    g->next_round = br_time_min(g->next_round, next_on_grid(g, now));
+    g->next_round = br_time_min(g->next_round, next_on_grid(g, fresh, now));
     if (!fresh || g->next_round <= br_time_add(now, jitter) || !can_be_eager(g, now))
         return;
     g->next_round = br_time_add(now, br_rng_time_below(&g->rng, jitter));
@@ -586,7 +600,8 @@ void br_gossip_tick(struct br_gossip *g, bruit_time now)
     if (g->round_peers && others_wait(g))
         return; /* the round for all follows at once: it is still due */
     g->next_eager = g->has_news = false;
-    g->next_round = has_company(core) ? next_on_grid(g, now) : BRUIT_NEVER;
+    bool is_urgent = br_gossip_count(g) > g->join_count || g->peers_wait != 0;
+    g->next_round = has_company(core) ? next_on_grid(g, is_urgent, now) : BRUIT_NEVER;
 }
 
 bool br_gossip_next(struct br_gossip *g, struct br_send *send)

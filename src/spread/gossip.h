@@ -48,6 +48,10 @@
 /* Joins are a *storm* once so many have come beyond the rate, and until they have kept below it for two seconds. */
 #define BR_GOSSIP_CALM_JOINS 16
 #define BR_GOSSIP_CALM_JOINS_RATE 2
+/* A storm widens the grid by one interval for each so many members: a packet costs more than the joins in it. */
+#define BR_GOSSIP_SLOW_MEMBERS 100
+#define BR_GOSSIP_SLOWNESS_MAX 10
+#define BR_GOSSIP_SLOW_FOR (2 * BRUIT_SECOND)
 
 enum br_rumour_kind {
     BR_RUMOUR_FREE,
@@ -75,6 +79,7 @@ struct br_gossip {
     struct br_ring done;                 /* uint32_t: watches that have ended */
     bruit_time phase;                    /* of the grid */
     bruit_time next_round;               /* BRUIT_NEVER: there is nothing to tell, or nobody */
+    bruit_time slow_until;               /* br_gossip_slow_down() */
     struct br_token_bucket eager_budget; /* bytes that eager rounds may cost */
     struct br_token_bucket calm_joins;
     uint64_t saved_bytes;                /* what dropped joins would still have cost; the engine takes it */
@@ -129,6 +134,10 @@ int br_gossip_refute(struct br_gossip *g, uint32_t record, uint32_t incarnation,
 /* Is there a storm of joins? The first function counts a join before it answers. */
 bool br_gossip_count_join(struct br_gossip *g, bruit_time now);
 bool br_gossip_is_storm(struct br_gossip *g, bruit_time now);
+/* Widens the grid for BR_GOSSIP_SLOW_FOR. Eager news, other rumours and broadcasts to peers keep their pace. */
+void br_gossip_slow_down(struct br_gossip *g, bruit_time now);
+/* How many intervals the grid is wide. */
+uint32_t br_gossip_slowness(const struct br_gossip *g, bruit_time now);
 
 /* The next of these calls needs no more memory, unless the accuser's name is new: 0, or BRUIT_ENOMEM. */
 int br_gossip_reserve(struct br_gossip *g);

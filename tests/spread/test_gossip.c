@@ -947,6 +947,34 @@ static void test_a_storm_of_joins_is_bounded(void **state)
     finish(&f);
 }
 
+/* The time between two rounds that follow a join, `after` the last join of a storm. */
+static bruit_time grid_after_a_storm(uint32_t members, bruit_time after, bool has_verdict)
+{
+    static struct fixture f;
+    uint32_t slots[BR_PICK_MAX];
+    bruit_time now;
+    start(&f, members);
+    f.g.eager = false;
+    br_gossip_slow_down(&f.g, f.g.phase - after);
+    assert_int_equal(br_gossip_join_once(&f.g, record_of(&f, 2), 1, NOW), 0);
+    if (has_verdict)
+        assert_int_equal(br_gossip_dead(&f.g, name_of(&f, 3), 1, br_bytes_string("x"), NOW), 0);
+    assert_int_equal(round_targets(&f, slots, &now), 3);
+    bruit_time grid = br_gossip_deadline(&f.g) - now;
+    finish(&f);
+    return grid;
+}
+
+static void test_a_storm_widens_the_grid_of_a_large_cluster(void **state)
+{
+    (void)state;
+    assert_int_equal(grid_after_a_storm(50, 0, false), GRID);
+    assert_int_equal(grid_after_a_storm(500, 0, false), 5 * GRID);
+    assert_int_equal(grid_after_a_storm(2000, 0, false), BR_GOSSIP_SLOWNESS_MAX * GRID);
+    assert_int_equal(grid_after_a_storm(500, BR_GOSSIP_SLOW_FOR, false), GRID);
+    assert_int_equal(grid_after_a_storm(500, 0, true), GRID);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -979,6 +1007,7 @@ int main(void)
         cmocka_unit_test(test_the_last_target_is_random),
         cmocka_unit_test(test_news_does_not_wait_for_the_grid),
         cmocka_unit_test(test_a_storm_falls_back_to_the_grid),
+        cmocka_unit_test(test_a_storm_widens_the_grid_of_a_large_cluster),
         cmocka_unit_test(test_eagerness_tells_nothing_more_often),
         cmocka_unit_test(test_an_interval_of_zero_holds_no_rounds),
         cmocka_unit_test(test_survives_failing_memory),

@@ -28,6 +28,7 @@
 #include "module/aggregate/state.h"
 
 #include "base/time.h"
+#include "module/host.h"
 
 #include <bruit/error.h>
 
@@ -93,7 +94,8 @@ void br_aggregate_tell_soon(struct br_aggregate *a)
     if (t->tell_at != BRUIT_NEVER || a->store.news_count == 0 || t->compare_at == BRUIT_NEVER)
         return;
     /* At once, unless the last round was less than an interval ago. */
-    bruit_time next = t->told_at == 0 ? now : br_time_add(t->told_at, a->options.tell_interval);
+    bruit_time interval = br_time_mul(a->options.tell_interval, br_host_slowness(a->host));
+    bruit_time next = t->told_at == 0 ? now : br_time_add(t->told_at, interval);
     t->tell_at = br_time_max(now, next);
 }
 
@@ -193,7 +195,7 @@ static bruit_time next_compare_interval(struct br_aggregate *a)
 static void compare_round(struct br_aggregate *a)
 {
     bruit_node to = br_aggregate_draw(a, 0);
-    bruit_time interval = next_compare_interval(a);
+    bruit_time interval = br_time_mul(next_compare_interval(a), br_host_slowness(a->host));
     a->telling.compare_at = br_time_add(bruit_host_now(a->host), around(a, interval));
     if (to != 0)
         send_summary(a, to);
