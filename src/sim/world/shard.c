@@ -288,27 +288,32 @@ void br_sim_shards_fini(struct bruit_sim *sim)
 
 #else
 
+#include <sched.h>
+
 /*
- * A window is often done sooner than a thread wakes up, so waiting begins with looking again and again, for
- * some 10 microseconds; where cores are few or busy, more would take them from those who are waited for.
+ * A window is often done sooner than a thread wakes up. So a thread spins for some 10 microseconds, and then yields for
+ * about as long as a full sync takes, before it sleeps. Yielding leaves a busy core to those who are waited for.
  */
 #define SPINS 300
+#define YIELDS 10000
 
-static void pause_a_little(void)
+/* Returns false when the thread should sleep instead. */
+static bool pause_a_little(int turn)
 {
+    if (turn >= SPINS)
+        return turn < SPINS + YIELDS && sched_yield() == 0;
 #if defined(__x86_64__) || defined(__i386__)
     __builtin_ia32_pause();
 #endif
+    return true;
 }
 
 static bool has_changed(atomic_uint *number, unsigned from)
 {
-    for (int i = 0; i < SPINS; i++) {
-        if (atomic_load_explicit(number, memory_order_acquire) != from)
-            return true;
-        pause_a_little();
-    }
-    return false;
+    for (int turn = 0; atomic_load_explicit(number, memory_order_acquire) == from; turn++)
+        if (!pause_a_little(turn))
+            return false;
+    return true;
 }
 
 static unsigned wait_for_job(struct bruit_sim *sim, unsigned last)
@@ -349,11 +354,11 @@ static void publish(struct bruit_sim *sim)
 
 static void wait_for_all(struct bruit_sim *sim)
 {
-    for (int i = 0; i < SPINS; i++) {
+    int turn = 0;
+    do {
         if (atomic_load_explicit(&sim->job_pending, memory_order_acquire) == 0)
             return;
-        pause_a_little();
-    }
+    } while (pause_a_little(turn++));
     pthread_mutex_lock(&sim->mutex);
     while (atomic_load(&sim->job_pending) != 0)
         pthread_cond_wait(&sim->done, &sim->mutex);
