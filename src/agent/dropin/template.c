@@ -1,331 +1,135 @@
-/* Address templates; see template.h. Each step of a pipeline narrows or sorts a list, and the last makes a text. */
+/* The text of an address template, and its blocks; see template.h. */
 #include "agent/dropin/template.h"
 
-#include "base/check.h"
-#include "base/pattern.h"
+#include "agent/dropin/pipeline.h"
 
-#include <ctype.h>
 #include <stdlib.h>
-#include <strings.h>
 
-#define TEMPLATE_BLANKS " \t\r\n"
 #define TEMPLATE_SIZE_MAX 4096
-#define STEP_WORDS_MAX 3
-#define STEP_WORD_MAX 256
+#define BLOCK_DEPTH_MAX 4
+/* Nested ranges multiply. */
+#define PIPELINES_MAX 10000
 
-struct template_step {
-    char words[STEP_WORDS_MAX][STEP_WORD_MAX]; /* the function and its arguments */
-    size_t count;
-};
-
-struct pipeline {
+struct expansion {
     const struct br_interfaces *host;
-    struct br_interfaces list;
-    enum { PIPELINE_EMPTY, PIPELINE_LIST, PIPELINE_TEXT } state;
-    struct br_blob *out;
+    const char *at;
+    unsigned depth, pipeline_count;
     char *why;
 };
 
-static int run_pipeline(struct pipeline *pipeline, const char **at);
+static int expand_body(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out);
 
-/* ------------------------------------------------------------------ include and exclude */
-
-static int matches_pattern(const char *text, const char *expression)
+static void skip_template_blanks(struct expansion *e)
 {
-    struct br_alloc alloc;
-    struct br_pattern *pattern;
-    br_alloc_init(&alloc, NULL, 0);
-    if (br_pattern_new(&pattern, &alloc, br_bytes_string(expression)) != 0)
-        return BRUIT_EINVAL;
-    bool is_match = br_pattern_matches(pattern, br_bytes_string(text));
-    br_pattern_free(pattern);
-    return is_match;
+    e->at += strspn(e->at, BR_PIPELINE_BLANKS);
 }
 
-static int matches_choice(const struct br_interface *interface, const char *selector, const char *choice)
+static bool take_keyword(struct expansion *e, const char *word)
 {
-    char *end;
-    if (br_word_is_one_of(selector, "flag|flags"))
-        return br_interface_has_flag(interface, choice);
-    if (br_word_is_one_of(selector, "rfc|rfcs"))
-        return br_interface_is_of_rfc(interface, choice);
-    if (strcmp(selector, "network") == 0)
-        return br_interface_is_in(interface, choice);
-    if (strcmp(selector, "size") == 0) {
-        unsigned long bits = strtoul(choice, &end, 10);
-        return end == choice || *end != 0 ? BRUIT_EINVAL : bits == interface->prefix;
+    size_t size = strcspn(e->at, BR_PIPELINE_BLANKS "-}");
+    if (!br_bytes_equal(br_bytes(e->at, size), br_bytes_string(word)))
+        return false;
+    e->at += size;
+    skip_template_blanks(e);
+    return true;
+}
+
+/* Takes "$name :=" if it comes next, and returns the name. */
+static struct bruit_bytes take_declaration(struct expansion *e)
+{
+    struct bruit_bytes name = br_bytes(e->at, strcspn(e->at, BR_PIPELINE_BLANKS ":|}"));
+    const char *after = e->at + name.size + strspn(e->at + name.size, BR_PIPELINE_BLANKS);
+    if (*e->at != '$' || strncmp(after, ":=", 2) != 0)
+        return br_bytes(NULL, 0);
+    e->at = after + 2;
+    return name;
+}
+
+/* Copies the text up to the next {{, and steps into that. Returns false at the end of the template. */
+static bool open_action(struct expansion *e, struct br_blob *out)
+{
+    const char *open = strstr(e->at, "{{");
+    size_t size = open == NULL ? strlen(e->at) : (size_t)(open - e->at);
+    bool trims = open != NULL && open[2] == '-';
+    while (trims && size > 0 && strchr(BR_PIPELINE_BLANKS, e->at[size - 1]) != NULL)
+        size--;
+    br_blob_add(out, br_bytes(e->at, size));
+    if (open == NULL)
+        return false;
+    e->at = open + 2 + trims;
+    skip_template_blanks(e);
+    return true;
+}
+
+static void close_action(struct expansion *e)
+{
+    bool trims = *e->at == '-';
+    e->at += 2 + trims;
+    if (trims)
+        skip_template_blanks(e);
+}
+
+/* The body runs once for `with`, and once for each item for `range`. Without items it is only checked. */
+static int expand_block(struct expansion *e, struct br_pipeline_variable variable, bool is_range,
+                        struct br_blob *out)
+{
+    const struct br_interfaces list = variable.list;
+    const char *body = e->at;
+    struct br_blob unused = BR_BLOB_EMPTY;
+    int error = 0;
+    if (e->depth == BLOCK_DEPTH_MAX)
+        return br_why(e->why, BRUIT_EINVAL, "with and range nest at most %d deep", BLOCK_DEPTH_MAX);
+    e->depth++;
+    if (!is_range || list.count == 0)
+        error = expand_body(e, &variable, list.count == 0 ? &unused : out);
+    for (size_t i = 0; is_range && error == 0 && i < list.count; i++) {
+        variable.list = (struct br_interfaces){&list.items[i], 1};
+        e->at = body;
+        error = expand_body(e, &variable, out);
     }
-    if (strcmp(selector, "type") != 0 || !br_word_is_one_of(choice, "ip|ipv4|ipv6|unix"))
-        return BRUIT_EINVAL;
-    return strcmp(choice, "ip") == 0 || strcmp(choice, interface->addr.size == 4 ? "ipv4" : "ipv6") == 0;
+    e->depth--;
+    br_blob_release(&unused);
+    return error;
 }
 
-/* Returns 1, 0 or BRUIT_EINVAL. Of several flags all must hold, and of other choices one. */
-static int matches_selector(const struct br_interface *interface, const char *selector, const char *value)
+static int expand_action(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out)
 {
-    char text[STEP_WORD_MAX];
-    if (strcmp(selector, "name") == 0)
-        return matches_pattern(interface->name, value);
-    if (strcmp(selector, "address") == 0) {
-        (void)br_addr_format_ip(&interface->addr, text);
-        return matches_pattern(text, value);
-    }
-    bool has_any = false, has_all = true;
-    for (size_t i = 0; i == 0 || value[i - 1] != 0; i++)
-        text[i] = (char)tolower((unsigned char)value[i]);
-    for (char *rest = text; rest != NULL;) {
-        int result = matches_choice(interface, selector, strsep(&rest, "|"));
-        if (result < 0)
-            return result;
-        has_any |= result == 1;
-        has_all &= result == 1;
-    }
-    return br_word_is_one_of(selector, "flag|flags") ? has_all : has_any;
+    if (++e->pipeline_count > PIPELINES_MAX)
+        return br_why(e->why, BRUIT_EINVAL, "a template runs at most %d pipelines", PIPELINES_MAX);
+    bool is_range = take_keyword(e, "range"), is_block = is_range || take_keyword(e, "with");
+    struct bruit_bytes name = is_block ? take_declaration(e) : br_bytes(NULL, 0);
+    struct br_pipeline pipeline = {.host = e->host, .variables = variables, .out = out, .why = e->why};
+    pipeline.list.items = calloc(e->host->count + 1, sizeof *e->host->items);
+    if (pipeline.list.items == NULL)
+        return br_why(e->why, BRUIT_ENOMEM, "out of memory");
+    int error = br_pipeline_run(&pipeline, &e->at);
+    if (error == 0 && is_block && pipeline.state != BR_PIPELINE_LIST)
+        error = br_why(e->why, BRUIT_EINVAL, "with and range take a list of interfaces");
+    if (error == 0 && !is_block && pipeline.state != BR_PIPELINE_TEXT)
+        error = br_why(e->why, BRUIT_EINVAL, "end the pipeline with | attr \"address\"");
+    if (error == 0)
+        close_action(e);
+    if (error == 0 && is_block)
+        error = expand_block(e, (struct br_pipeline_variable){variables, name, pipeline.list}, is_range, out);
+    free(pipeline.list.items);
+    return error;
 }
 
-static int filter_list(struct pipeline *pipeline, const struct template_step *step)
+/* Expands up to the {{ end }} of the current block, or the whole template if there is none. */
+static int expand_body(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out)
 {
-    static const struct br_interface sample = {.addr.size = 4};
-    struct br_interfaces *list = &pipeline->list;
-    int wanted = strcmp(step->words[0], "include") == 0;
-    size_t kept = 0;
-    if (matches_selector(&sample, step->words[1], step->words[2]) < 0)
-        return br_why(pipeline->why, BRUIT_EINVAL,
-                      "cannot %s \"%s\" \"%s\": choose by name, address, network, type, flags, rfc or size",
-                      step->words[0], step->words[1], step->words[2]);
-    for (size_t i = 0; i < list->count; i++)
-        if (matches_selector(&list->items[i], step->words[1], step->words[2]) == wanted)
-            list->items[kept++] = list->items[i];
-    list->count = kept;
-    return 0;
-}
-
-/* ------------------------------------------------------------------ order */
-
-#define NO_ORDER INT32_MIN
-
-static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key)
-{
-    if (strcmp(key, "default") == 0)
-        return b->is_default - a->is_default;
-    if (strcmp(key, "type") == 0)
-        return a->addr.size - b->addr.size;
-    if (strcmp(key, "size") == 0) /* the larger network first */
-        return a->addr.size != b->addr.size ? 0 : (int)a->prefix - (int)b->prefix;
-    if (strcmp(key, "private") == 0)
-        return br_interface_is_of_rfc(b, "6890") - br_interface_is_of_rfc(a, "6890");
-    if (strcmp(key, "address") == 0)
-        return a->addr.size != b->addr.size ? 0 : memcmp(a->addr.ip, b->addr.ip, a->addr.size);
-    return strcmp(key, "name") == 0 ? strcmp(a->name, b->name) : NO_ORDER;
-}
-
-/* `keys` is like "default,-size". Returns NO_ORDER if any of them is unknown. */
-static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys)
-{
-    char text[STEP_WORD_MAX];
-    int first = 0;
-    (void)snprintf(text, sizeof text, "%s", keys);
-    for (char *rest = text; rest != NULL;) {
-        char *key = strsep(&rest, ",");
-        key += strspn(key, " ");
-        int order = compare_by(a, b, key + (*key == '-' || *key == '+'));
-        if (order == NO_ORDER)
-            return order;
-        first = first != 0 ? first : *key == '-' ? -order : order;
-    }
-    return first;
-}
-
-/* By insertion, which keeps the order of equal addresses. */
-static int sort_list(struct pipeline *pipeline, const struct template_step *step)
-{
-    static const struct br_interface sample = {.addr.size = 4};
-    struct br_interface *items = pipeline->list.items;
-    if (compare_interfaces(&sample, &sample, step->words[1]) == NO_ORDER)
-        return br_why(pipeline->why, BRUIT_EINVAL,
-                      "cannot sort by \"%s\": write default, type, size, private, address or name",
-                      step->words[1]);
-    for (size_t i = 1; i < pipeline->list.count; i++) {
-        struct br_interface moved = items[i];
-        size_t place = i;
-        for (; place > 0 && compare_interfaces(&items[place - 1], &moved, step->words[1]) > 0; place--)
-            items[place] = items[place - 1];
-        items[place] = moved;
-    }
-    return 0;
-}
-
-static int drop_repeats(struct pipeline *pipeline, const struct template_step *step)
-{
-    struct br_interfaces *list = &pipeline->list;
-    bool is_by_name = strcmp(step->words[1], "name") == 0;
-    size_t kept = 0;
-    if (!is_by_name && strcmp(step->words[1], "address") != 0)
-        return br_why(pipeline->why, BRUIT_EINVAL, "unique takes \"name\" or \"address\"");
-    for (size_t i = 0; i < list->count; i++)
-        if (kept == 0 || (is_by_name ? strcmp(list->items[kept - 1].name, list->items[i].name) != 0
-                                     : !br_addr_equal(&list->items[kept - 1].addr, &list->items[i].addr)))
-            list->items[kept++] = list->items[i];
-    list->count = kept;
-    return 0;
-}
-
-/* limit keeps the first addresses. offset drops them, or keeps the last ones if it is negative. */
-static int cut_list(struct pipeline *pipeline, const struct template_step *step)
-{
-    struct br_interfaces *list = &pipeline->list;
-    char *end;
-    bool is_limit = strcmp(step->words[0], "limit") == 0;
-    long number = strtol(step->words[1], &end, 10), count = (long)list->count;
-    if (end == step->words[1] || *end != 0 || (is_limit && number < 0))
-        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes a whole number", step->words[0]);
-    number = number > count ? count : number < -count ? 0 : number < 0 ? count + number : number;
-    list->count = (size_t)(is_limit ? number : count - number);
-    memmove(list->items, list->items + (is_limit ? 0 : number), list->count * sizeof *list->items);
-    return 0;
-}
-
-/* ------------------------------------------------------------------ the first and the last step */
-
-static int write_attributes(struct pipeline *pipeline, const struct template_step *step)
-{
-    char address[BRUIT_ADDR_TEXT_MAX];
-    bool is_name = strcmp(step->words[1], "name") == 0, is_join = strcmp(step->words[0], "join") == 0;
-    if (!is_name && strcmp(step->words[1], "address") != 0)
-        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes \"address\" or \"name\"", step->words[0]);
-    for (size_t i = 0; i < pipeline->list.count && (is_join || i == 0); i++) {
-        (void)br_addr_format_ip(&pipeline->list.items[i].addr, address);
-        br_blob_printf(pipeline->out, "%s%s", i == 0 ? "" : step->words[2],
-                       is_name ? pipeline->list.items[i].name : address);
-    }
-    pipeline->state = PIPELINE_TEXT;
-    return 0;
-}
-
-static int list_interfaces(struct pipeline *pipeline, const struct template_step *step)
-{
-    bool only_default = strcmp(step->words[0], "GetDefaultInterfaces") == 0;
-    pipeline->list.count = 0;
-    for (size_t i = 0; i < pipeline->host->count; i++)
-        if (!only_default || pipeline->host->items[i].is_default)
-            pipeline->list.items[pipeline->list.count++] = pipeline->host->items[i];
-    pipeline->state = PIPELINE_LIST;
-    return 0;
-}
-
-#define USABLE "GetAllInterfaces | include `flags` `forwardable|up` | sort `default,type,size` | "
-#define FIRST " | attr `address` }}"
-#define EVERY " | join `address` ` ` }}"
-
-static const char *const shorthands[][2] = {
-    {"GetPrivateInterfaces", USABLE "include `rfc` `6890` }}"},
-    {"GetPublicInterfaces", USABLE "exclude `rfc` `6890` }}"},
-    {"GetPrivateIP", "GetPrivateInterfaces" FIRST},
-    {"GetPublicIP", "GetPublicInterfaces" FIRST},
-    {"GetPrivateIPs", "GetPrivateInterfaces" EVERY},
-    {"GetPublicIPs", "GetPublicInterfaces" EVERY},
-    {"GetInterfaceIP", "include `flags` `forwardable` | sort `type,size`" FIRST},
-    {"GetInterfaceIPs", "sort `type,size`" EVERY},
-};
-
-static int run_shorthand(struct pipeline *pipeline, const struct template_step *step)
-{
-    size_t i = 0;
-    while (strcmp(shorthands[i][0], step->words[0]) != 0)
-        i++;
-    const char *text = shorthands[i][1];
-    if (step->count == 2) {
-        struct template_step by_name = {{"include", "name"}, 3};
-        memcpy(by_name.words[2], step->words[1], STEP_WORD_MAX);
-        (void)list_interfaces(pipeline, step);
-        int error = filter_list(pipeline, &by_name);
+    while (open_action(e, out)) {
+        if (take_keyword(e, "end")) {
+            if (e->depth == 0 || !br_pipeline_is_end(e->at))
+                return br_why(e->why, BRUIT_EINVAL, "end stands alone, and closes a with or range");
+            close_action(e);
+            return 0;
+        }
+        int error = expand_action(e, variables, out);
         if (error != 0)
             return error;
     }
-    return run_pipeline(pipeline, &text);
-}
-
-static const struct {
-    const char *names;
-    size_t argument_count;
-    bool is_first;
-    int (*run)(struct pipeline *pipeline, const struct template_step *step);
-} template_functions[] = {
-    {"GetAllInterfaces|GetDefaultInterfaces", 0, true, list_interfaces},
-    {"GetPrivateInterfaces|GetPublicInterfaces|GetPrivateIP|GetPublicIP|GetPrivateIPs|GetPublicIPs", 0, true,
-     run_shorthand},
-    {"GetInterfaceIP|GetInterfaceIPs", 1, true, run_shorthand},
-    {"include|exclude", 2, false, filter_list},
-    {"sort", 1, false, sort_list},
-    {"unique", 1, false, drop_repeats},
-    {"limit|offset", 1, false, cut_list},
-    {"attr", 1, false, write_attributes},
-    {"join", 2, false, write_attributes},
-};
-
-/* ------------------------------------------------------------------ syntax */
-
-static int run_step(struct pipeline *pipeline, struct template_step *step)
-{
-    const char *name = step->words[0];
-    for (size_t i = 0; i < sizeof template_functions / sizeof template_functions[0]; i++) {
-        if (!br_word_is_one_of(name, template_functions[i].names))
-            continue;
-        if (step->count != template_functions[i].argument_count + 1)
-            return br_why(pipeline->why, BRUIT_EINVAL, "%s takes %zu argument(s)", name,
-                          template_functions[i].argument_count);
-        if (pipeline->state != (template_functions[i].is_first ? PIPELINE_EMPTY : PIPELINE_LIST))
-            return br_why(pipeline->why, BRUIT_EINVAL, "%s must %s", name,
-                          template_functions[i].is_first ? "stand first" : "follow a list of interfaces");
-        for (char *at = step->words[1]; !template_functions[i].is_first && *at != 0; at++)
-            *at = (char)tolower((unsigned char)*at);
-        return template_functions[i].run(pipeline, step);
-    }
-    return br_why(pipeline->why, BRUIT_EINVAL,
-                  "the function \"%s\" is not known: write GetPrivateIP, GetInterfaceIP \"eth0\", or another "
-                  "that docs/operating/from-consul.md lists",
-                  name);
-}
-
-/* Reads a bare word, a "text" with backslashes, or a `text` without. Returns false if it is cut or too long. */
-static bool take_template_word(const char **at, char out[STEP_WORD_MAX])
-{
-    const char quote = **at;
-    bool is_quoted = quote == '"' || quote == '`';
-    size_t size = 0;
-    *at += is_quoted;
-    for (; **at != 0 && size + 1 < STEP_WORD_MAX; (*at)++) {
-        if (is_quoted ? **at == quote : strchr(TEMPLATE_BLANKS "|}\"`", **at) != NULL)
-            break;
-        *at += quote == '"' && **at == '\\' && (*at)[1] != 0;
-        out[size++] = **at;
-    }
-    out[size] = 0;
-    if (!is_quoted)
-        return size > 0 && size + 1 < STEP_WORD_MAX;
-    return **at == quote && *(*at)++ != 0;
-}
-
-static bool is_pipeline_end(const char *at)
-{
-    return strncmp(at + (*at == '-'), "}}", 2) == 0;
-}
-
-/* Runs the steps up to }}, and stops before it. */
-static int run_pipeline(struct pipeline *pipeline, const char **at)
-{
-    for (;; (*at)++) {
-        struct template_step step = {.count = 0};
-        while (*(*at += strspn(*at, TEMPLATE_BLANKS)) != '|' && !is_pipeline_end(*at)) {
-            char surplus[STEP_WORD_MAX];
-            if (!take_template_word(at, step.count < STEP_WORDS_MAX ? step.words[step.count] : surplus))
-                return br_why(pipeline->why, BRUIT_EINVAL, "close each quote, and each {{ with }}");
-            step.count++;
-        }
-        int error = run_step(pipeline, &step);
-        if (error != 0 || **at != '|')
-            return error;
-    }
+    return e->depth == 0 ? 0 : br_why(e->why, BRUIT_EINVAL, "close each with and range with {{ end }}");
 }
 
 int br_template_expand(const char *text, const struct br_interfaces *host, struct br_blob *out,
@@ -333,21 +137,5 @@ int br_template_expand(const char *text, const struct br_interfaces *host, struc
 {
     if (strlen(text) > TEMPLATE_SIZE_MAX)
         return br_why(why, BRUIT_EINVAL, "a template has at most %d bytes", TEMPLATE_SIZE_MAX);
-    struct pipeline pipeline = {.host = host, .out = out, .why = why};
-    pipeline.list.items = calloc(host->count + 1, sizeof *host->items);
-    int error = pipeline.list.items == NULL ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
-    for (const char *open; error == 0 && (open = strstr(text, "{{")) != NULL;) {
-        br_blob_add(out, br_bytes(text, (size_t)(open - text)));
-        text = open + 2 + (open[2] == '-');
-        pipeline.state = PIPELINE_EMPTY;
-        error = run_pipeline(&pipeline, &text);
-        if (error == 0 && pipeline.state != PIPELINE_TEXT)
-            error = br_why(why, BRUIT_EINVAL, "end the pipeline with | attr \"address\"");
-        if (error == 0)
-            text += 2 + (*text == '-');
-    }
-    if (error == 0)
-        br_blob_text(out, text);
-    free(pipeline.list.items);
-    return error;
+    return expand_body(&(struct expansion){.host = host, .at = text, .why = why}, NULL, out);
 }

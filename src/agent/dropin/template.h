@@ -3,8 +3,9 @@
  *
  *     {{ GetInterfaceIP "eth0" }}
  *     {{ GetPrivateInterfaces | include "network" "10.0.0.0/8" | attr "address" }}
+ *     {{ with $all := GetPrivateInterfaces }}{{ range $all }}{{ attr "address" . }} {{ end }}{{ end }}
  *
- * docs/operating/from-consul.md lists the functions. There are no variables, conditions or loops.
+ * docs/operating/from-consul.md lists the functions. There are no conditions.
  */
 #ifndef BR_AGENT_DROPIN_TEMPLATE_H
 #define BR_AGENT_DROPIN_TEMPLATE_H

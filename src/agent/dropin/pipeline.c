@@ -1,0 +1,339 @@
+/* See pipeline.h. Each step narrows or sorts a list, and the last may make a text. */
+#include "agent/dropin/pipeline.h"
+
+#include "base/check.h"
+#include "base/pattern.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define STEP_WORDS_MAX 4
+#define STEP_WORD_MAX 256
+
+struct template_step {
+    char words[STEP_WORDS_MAX][STEP_WORD_MAX]; /* the function and its arguments */
+    size_t count;
+    bool ends_with_variable;
+};
+
+/* ------------------------------------------------------------------ include and exclude */
+
+static int matches_pattern(const char *text, const char *expression)
+{
+    struct br_alloc alloc;
+    struct br_pattern *pattern;
+    br_alloc_init(&alloc, NULL, 0);
+    if (br_pattern_new(&pattern, &alloc, br_bytes_string(expression)) != 0)
+        return BRUIT_EINVAL;
+    bool is_match = br_pattern_matches(pattern, br_bytes_string(text));
+    br_pattern_free(pattern);
+    return is_match;
+}
+
+static int matches_choice(const struct br_interface *interface, const char *selector, const char *choice)
+{
+    char *end;
+    if (br_word_is_one_of(selector, "flag|flags"))
+        return br_interface_has_flag(interface, choice);
+    if (br_word_is_one_of(selector, "rfc|rfcs"))
+        return br_interface_is_of_rfc(interface, choice);
+    if (strcmp(selector, "network") == 0)
+        return br_interface_is_in(interface, choice);
+    if (strcmp(selector, "size") == 0) {
+        unsigned long bits = strtoul(choice, &end, 10);
+        return end == choice || *end != 0 ? BRUIT_EINVAL : bits == interface->prefix;
+    }
+    if (strcmp(selector, "type") != 0 || !br_word_is_one_of(choice, "ip|ipv4|ipv6|unix"))
+        return BRUIT_EINVAL;
+    return strcmp(choice, "ip") == 0 || strcmp(choice, interface->addr.size == 4 ? "ipv4" : "ipv6") == 0;
+}
+
+/* Returns 1, 0 or BRUIT_EINVAL. Of several flags all must hold, and of other choices one. */
+static int matches_selector(const struct br_interface *interface, const char *selector, const char *value)
+{
+    char text[STEP_WORD_MAX];
+    if (strcmp(selector, "name") == 0)
+        return matches_pattern(interface->name, value);
+    if (strcmp(selector, "address") == 0) {
+        (void)br_addr_format_ip(&interface->addr, text);
+        return matches_pattern(text, value);
+    }
+    bool has_any = false, has_all = true;
+    for (size_t i = 0; i == 0 || value[i - 1] != 0; i++)
+        text[i] = (char)tolower((unsigned char)value[i]);
+    for (char *rest = text; rest != NULL;) {
+        int result = matches_choice(interface, selector, strsep(&rest, "|"));
+        if (result < 0)
+            return result;
+        has_any |= result == 1;
+        has_all &= result == 1;
+    }
+    return br_word_is_one_of(selector, "flag|flags") ? has_all : has_any;
+}
+
+static int filter_list(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    static const struct br_interface sample = {.addr.size = 4};
+    struct br_interfaces *list = &pipeline->list;
+    int wanted = strcmp(step->words[0], "include") == 0;
+    size_t kept = 0;
+    if (matches_selector(&sample, step->words[1], step->words[2]) < 0)
+        return br_why(pipeline->why, BRUIT_EINVAL,
+                      "cannot %s \"%s\" \"%s\": choose by name, address, network, type, flags, rfc or size",
+                      step->words[0], step->words[1], step->words[2]);
+    for (size_t i = 0; i < list->count; i++)
+        if (matches_selector(&list->items[i], step->words[1], step->words[2]) == wanted)
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+    return 0;
+}
+
+/* ------------------------------------------------------------------ order */
+
+#define NO_ORDER INT32_MIN
+
+static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key)
+{
+    if (strcmp(key, "default") == 0)
+        return b->is_default - a->is_default;
+    if (strcmp(key, "type") == 0)
+        return a->addr.size - b->addr.size;
+    if (strcmp(key, "size") == 0) /* the larger network first */
+        return a->addr.size != b->addr.size ? 0 : (int)a->prefix - (int)b->prefix;
+    if (strcmp(key, "private") == 0)
+        return br_interface_is_of_rfc(b, "6890") - br_interface_is_of_rfc(a, "6890");
+    if (strcmp(key, "address") == 0)
+        return a->addr.size != b->addr.size ? 0 : memcmp(a->addr.ip, b->addr.ip, a->addr.size);
+    return strcmp(key, "name") == 0 ? strcmp(a->name, b->name) : NO_ORDER;
+}
+
+/* `keys` is like "default,-size". Returns NO_ORDER if any of them is unknown. */
+static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys)
+{
+    char text[STEP_WORD_MAX];
+    int first = 0;
+    (void)snprintf(text, sizeof text, "%s", keys);
+    for (char *rest = text; rest != NULL;) {
+        char *key = strsep(&rest, ",");
+        key += strspn(key, " ");
+        int order = compare_by(a, b, key + (*key == '-' || *key == '+'));
+        if (order == NO_ORDER)
+            return order;
+        first = first != 0 ? first : *key == '-' ? -order : order;
+    }
+    return first;
+}
+
+/* By insertion, which keeps the order of equal addresses. */
+static int sort_list(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    static const struct br_interface sample = {.addr.size = 4};
+    struct br_interface *items = pipeline->list.items;
+    if (compare_interfaces(&sample, &sample, step->words[1]) == NO_ORDER)
+        return br_why(pipeline->why, BRUIT_EINVAL,
+                      "cannot sort by \"%s\": write default, type, size, private, address or name",
+                      step->words[1]);
+    for (size_t i = 1; i < pipeline->list.count; i++) {
+        struct br_interface moved = items[i];
+        size_t place = i;
+        for (; place > 0 && compare_interfaces(&items[place - 1], &moved, step->words[1]) > 0; place--)
+            items[place] = items[place - 1];
+        items[place] = moved;
+    }
+    return 0;
+}
+
+static int drop_repeats(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    struct br_interfaces *list = &pipeline->list;
+    bool is_by_name = strcmp(step->words[1], "name") == 0;
+    size_t kept = 0;
+    if (!is_by_name && strcmp(step->words[1], "address") != 0)
+        return br_why(pipeline->why, BRUIT_EINVAL, "unique takes \"name\" or \"address\"");
+    for (size_t i = 0; i < list->count; i++)
+        if (kept == 0 || (is_by_name ? strcmp(list->items[kept - 1].name, list->items[i].name) != 0
+                                     : !br_addr_equal(&list->items[kept - 1].addr, &list->items[i].addr)))
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+    return 0;
+}
+
+/* limit keeps the first addresses. offset drops them, or keeps the last ones if it is negative. */
+static int cut_list(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    struct br_interfaces *list = &pipeline->list;
+    char *end;
+    bool is_limit = strcmp(step->words[0], "limit") == 0;
+    long number = strtol(step->words[1], &end, 10), count = (long)list->count;
+    if (end == step->words[1] || *end != 0 || (is_limit && number < 0))
+        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes a whole number", step->words[0]);
+    number = number > count ? count : number < -count ? 0 : number < 0 ? count + number : number;
+    list->count = (size_t)(is_limit ? number : count - number);
+    memmove(list->items, list->items + (is_limit ? 0 : number), list->count * sizeof *list->items);
+    return 0;
+}
+
+/* ------------------------------------------------------------------ the first and the last step */
+
+static int write_attributes(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    char address[BRUIT_ADDR_TEXT_MAX];
+    bool is_name = strcmp(step->words[1], "name") == 0, is_join = strcmp(step->words[0], "join") == 0;
+    if (!is_name && strcmp(step->words[1], "address") != 0)
+        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes \"address\" or \"name\"", step->words[0]);
+    for (size_t i = 0; i < pipeline->list.count && (is_join || i == 0); i++) {
+        (void)br_addr_format_ip(&pipeline->list.items[i].addr, address);
+        br_blob_printf(pipeline->out, "%s%s", i == 0 ? "" : step->words[2],
+                       is_name ? pipeline->list.items[i].name : address);
+    }
+    pipeline->state = BR_PIPELINE_TEXT;
+    return 0;
+}
+
+static int list_interfaces(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    bool only_default = strcmp(step->words[0], "GetDefaultInterfaces") == 0;
+    pipeline->list.count = 0;
+    for (size_t i = 0; i < pipeline->host->count; i++)
+        if (!only_default || pipeline->host->items[i].is_default)
+            pipeline->list.items[pipeline->list.count++] = pipeline->host->items[i];
+    pipeline->state = BR_PIPELINE_LIST;
+    return 0;
+}
+
+#define USABLE "GetAllInterfaces | include `flags` `forwardable|up` | sort `default,type,size` | "
+#define FIRST " | attr `address` }}"
+#define EVERY " | join `address` ` ` }}"
+
+static const char *const shorthands[][2] = {
+    {"GetPrivateInterfaces", USABLE "include `rfc` `6890` }}"},
+    {"GetPublicInterfaces", USABLE "exclude `rfc` `6890` }}"},
+    {"GetPrivateIP", "GetPrivateInterfaces" FIRST},
+    {"GetPublicIP", "GetPublicInterfaces" FIRST},
+    {"GetPrivateIPs", "GetPrivateInterfaces" EVERY},
+    {"GetPublicIPs", "GetPublicInterfaces" EVERY},
+    {"GetInterfaceIP", "include `flags` `forwardable` | sort `type,size`" FIRST},
+    {"GetInterfaceIPs", "sort `type,size`" EVERY},
+};
+
+static int run_shorthand(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    size_t i = 0;
+    while (strcmp(shorthands[i][0], step->words[0]) != 0)
+        i++;
+    const char *text = shorthands[i][1];
+    if (step->count == 2) {
+        struct template_step by_name = {.words = {"include", "name"}, .count = 3};
+        memcpy(by_name.words[2], step->words[1], STEP_WORD_MAX);
+        (void)list_interfaces(pipeline, step);
+        int error = filter_list(pipeline, &by_name);
+        if (error != 0)
+            return error;
+    }
+    return br_pipeline_run(pipeline, &text);
+}
+
+static const struct {
+    const char *names;
+    size_t argument_count;
+    bool is_first;
+    int (*run)(struct br_pipeline *pipeline, const struct template_step *step);
+} template_functions[] = {
+    {"GetAllInterfaces|GetDefaultInterfaces", 0, true, list_interfaces},
+    {"GetPrivateInterfaces|GetPublicInterfaces|GetPrivateIP|GetPublicIP|GetPrivateIPs|GetPublicIPs", 0, true,
+     run_shorthand},
+    {"GetInterfaceIP|GetInterfaceIPs", 1, true, run_shorthand},
+    {"include|exclude", 2, false, filter_list},
+    {"sort", 1, false, sort_list},
+    {"unique", 1, false, drop_repeats},
+    {"limit|offset", 1, false, cut_list},
+    {"attr", 1, false, write_attributes},
+    {"join", 2, false, write_attributes},
+};
+
+/* ------------------------------------------------------------------ syntax */
+
+/* The dot is the innermost variable, whatever its name. */
+static int load_variable(struct br_pipeline *pipeline, const char *name)
+{
+    const struct br_pipeline_variable *variable = pipeline->variables;
+    while (variable != NULL && strcmp(name, ".") != 0 && !br_bytes_equal(variable->name, br_bytes_string(name)))
+        variable = variable->outer;
+    if (variable == NULL)
+        return br_why(pipeline->why, BRUIT_EINVAL, "no with or range sets %s", name);
+    if (pipeline->state != BR_PIPELINE_EMPTY)
+        return br_why(pipeline->why, BRUIT_EINVAL, "%s must be in the first step", name);
+    memcpy(pipeline->list.items, variable->list.items, variable->list.count * sizeof *variable->list.items);
+    pipeline->list.count = variable->list.count;
+    pipeline->state = BR_PIPELINE_LIST;
+    return 0;
+}
+
+static int run_step(struct br_pipeline *pipeline, struct template_step *step)
+{
+    const char *name = step->words[0];
+    if (step->ends_with_variable && step->count <= STEP_WORDS_MAX) {
+        int error = load_variable(pipeline, step->words[--step->count]);
+        if (error != 0 || step->count == 0)
+            return error;
+    }
+    for (size_t i = 0; i < sizeof template_functions / sizeof template_functions[0]; i++) {
+        if (!br_word_is_one_of(name, template_functions[i].names))
+            continue;
+        if (step->count != template_functions[i].argument_count + 1)
+            return br_why(pipeline->why, BRUIT_EINVAL, "%s takes %zu argument(s)", name,
+                          template_functions[i].argument_count);
+        if (pipeline->state != (template_functions[i].is_first ? BR_PIPELINE_EMPTY : BR_PIPELINE_LIST))
+            return br_why(pipeline->why, BRUIT_EINVAL, "%s must %s", name,
+                          template_functions[i].is_first ? "stand first" : "follow a list of interfaces");
+        for (char *at = step->words[1]; !template_functions[i].is_first && *at != 0; at++)
+            *at = (char)tolower((unsigned char)*at);
+        return template_functions[i].run(pipeline, step);
+    }
+    return br_why(pipeline->why, BRUIT_EINVAL,
+                  "the function \"%s\" is not known: write GetPrivateIP, GetInterfaceIP \"eth0\", or another "
+                  "that docs/operating/from-consul.md lists",
+                  name);
+}
+
+/* Reads a bare word, a "text" with backslashes, or a `text` without. Returns false if it is cut or too long. */
+static bool take_template_word(const char **at, char out[STEP_WORD_MAX])
+{
+    const char quote = **at;
+    bool is_quoted = quote == '"' || quote == '`';
+    size_t size = 0;
+    *at += is_quoted;
+    for (; **at != 0 && size + 1 < STEP_WORD_MAX; (*at)++) {
+        if (is_quoted ? **at == quote : strchr(BR_PIPELINE_BLANKS "|}\"`", **at) != NULL)
+            break;
+        *at += quote == '"' && **at == '\\' && (*at)[1] != 0;
+        out[size++] = **at;
+    }
+    out[size] = 0;
+    if (!is_quoted)
+        return size > 0 && size + 1 < STEP_WORD_MAX;
+    return **at == quote && *(*at)++ != 0;
+}
+
+bool br_pipeline_is_end(const char *at)
+{
+    return strncmp(at + (*at == '-'), "}}", 2) == 0;
+}
+
+int br_pipeline_run(struct br_pipeline *pipeline, const char **at)
+{
+    for (;; (*at)++) {
+        struct template_step step = {.count = 0};
+        while (*(*at += strspn(*at, BR_PIPELINE_BLANKS)) != '|' && !br_pipeline_is_end(*at)) {
+            char surplus[STEP_WORD_MAX];
+            step.ends_with_variable = **at == '.' || **at == '$';
+            if (!take_template_word(at, step.count < STEP_WORDS_MAX ? step.words[step.count] : surplus))
+                return br_why(pipeline->why, BRUIT_EINVAL, "close each quote, and each {{ with }}");
+            step.count++;
+        }
+        int error = run_step(pipeline, &step);
+        if (error != 0 || **at != '|')
+            return error;
+    }
+}
