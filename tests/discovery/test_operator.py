@@ -118,6 +118,17 @@ def test_an_open_api_admits_programs_but_no_foreign_page_script_or_key(lab: Any,
 
 
 @discovery()
+def test_only_the_given_networks_write(lab: Any, network: Any) -> None:
+    node = Node(lab, address=network.add_address(1, 1), namespace=network.sides[0],
+                flags=["-http-open", "-http-addr=:8500", "-http-writer=::1", "-http-writer=127.0.0.0/8"])
+    for method in ("PUT", "DELETE"):
+        node.request(method, "kv/a", "1").expect(403, "takes no writes from your address")
+    node.request("GET", "kv/a").expect(404)
+    node.http_address = ("127.0.0.1", 8500)
+    node.request("PUT", "kv/a", "1").expect(200)
+
+
+@discovery()
 def test_an_http_check_of_another_host_reaches_no_script_or_key(lab: Any, network: Any) -> None:
     node = Node(lab, address=network.add_address(1, 1), namespace=network.sides[0],
                 flags=["-http-open", "-enable-script-checks", "-http-addr=:8500", "-encrypt=" + random_key(16)])

@@ -7,6 +7,7 @@
 #include "agent/config/options.h"
 
 #include "agent/config/heartbeat.h"
+#include "agent/config/network.h"
 #include "agent/config/repeats.h"
 #include "agent/config/why.h"
 #include "agent/log/syslog.h"
@@ -63,6 +64,16 @@ static int check_interface_names(const struct br_options *options, char *why)
     if (options->discover != NULL && options->mdns_disable_ipv4 && options->mdns_disable_ipv6)
         return br_why(why, BRUIT_EINVAL,
                       "Invalid mDNS configuration: both IPv4 and IPv6 are disabled: leave one of them on");
+    return 0;
+}
+
+static int check_http_writers(const struct br_options *options, char *why)
+{
+    for (size_t i = 0; i < options->http_writers.count; i++) {
+        const char *network = options->http_writers.items[i];
+        if (br_network_has(br_bytes_string(network), &(struct bruit_addr){.size = 4}) < 0)
+            return REFUSE(network, BRUIT_EINVAL, "Invalid network '%.60s': write it like 10.0.0.0/8", network);
+    }
     return 0;
 }
 
@@ -202,6 +213,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = check_interface_names(options, why);
     if (error == 0)
         error = check_discovery(options, why);
+    if (error == 0)
+        error = check_http_writers(options, why);
     if (error != 0)
         return error;
     lower_datacenter(options);

@@ -106,6 +106,9 @@ static const struct br_option table[] = {
          "keyring stay with loopback, and browsers need an address or -http-allow-host."),
     FLAG("http-token-file", BR_FLAG_TEXT, http_token_file, "path", NULL, "http_token_file",
          "With -http-addr or -https-addr: a file with the tokens that allow reading and writing."),
+    FLAG("http-writer", BR_FLAG_LIST, http_writers, "network", NULL, "http_writers",
+         "Refuse writes over HTTP from outside this network, such as 10.0.0.0/8, even with a token or on "
+         "loopback; may be repeated. Default: no limit."),
     FLAG("https-addr", BR_FLAG_TEXT, https_addr, "[addr]:port", NULL, "https_addr",
          "Like -http-addr, but with TLS; both may be given. Needs -https-cert-file and -https-key-file. "
          "May be repeated. Default: off."),

@@ -70,7 +70,7 @@ struct br_options {
     const char *http_addr, *http_token_file, *dns_addr, *datacenter, *domain, *alt_domain;
     const char *https_addr, *https_cert_file, *https_key_file, *https_client_ca_file;
     bool http_open;
-    struct br_values http_allow_hosts, recursors;
+    struct br_values http_allow_hosts, http_writers, recursors;
     struct br_values node_meta, dns_service_ttl; /* name=value */
     int64_t dns_a_record_limit, dns_srv_record_limit, dns_udp_answer_limit, dns_soa_min_ttl;
     const char *service_grace; /* a duration, or NULL */

@@ -1,6 +1,7 @@
 /* The host's interfaces; see interfaces.h. */
 #include "agent/dropin/interfaces.h"
 
+#include "agent/config/network.h"
 #include "base/check.h"
 #include "driver/uv/sock.h"
 
@@ -72,37 +73,16 @@ int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX])
     return out->items == NULL ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
 }
 
-static int is_in_network(const struct bruit_addr *addr, struct bruit_bytes text)
-{
-    char ip[BRUIT_ADDR_TEXT_MAX + 5], *end = NULL;
-    struct bruit_addr network;
-    (void)snprintf(ip, sizeof ip, "%.*s", BR_PRINT_BYTES(text));
-    char *slash = strchr(ip, '/');
-    if (slash != NULL)
-        *slash = 0;
-    if (br_addr_parse_ip(&network, ip) != 0)
-        return BRUIT_EINVAL;
-    unsigned long bits = slash == NULL ? 8u * network.size : strtoul(slash + 1, &end, 10);
-    if (bits > 8ul * network.size || (slash != NULL && (end == slash + 1 || *end != 0)))
-        return BRUIT_EINVAL;
-    if (network.size != addr->size)
-        return 0;
-    for (unsigned i = 0; i < bits; i++)
-        if (((network.ip[i / 8] ^ addr->ip[i / 8]) & 0x80u >> i % 8) != 0)
-            return 0;
-    return 1;
-}
-
 int br_interface_is_in(const struct br_interface *interface, const char *network)
 {
-    return is_in_network(&interface->addr, br_bytes_string(network));
+    return br_network_has(br_bytes_string(network), &interface->addr);
 }
 
 static bool is_in_any(const struct br_interface *interface, const char *networks)
 {
     for (const char *at = networks; *at != 0; at += strspn(at, " ")) {
         size_t size = strcspn(at, " ");
-        if (is_in_network(&interface->addr, br_bytes(at, size)) == 1)
+        if (br_network_has(br_bytes(at, size), &interface->addr) == 1)
             return true;
         at += size;
     }

@@ -290,7 +290,8 @@ static void translate_rpc(struct translation *t)
     struct br_options *options = t->options;
     if (br_setting_text(t->settings, "rpc_addr")[0] != 0)
         return;
-    bool is_http_open = options->http_addr != NULL && options->http_token_file == NULL;
+    bool is_http_open =
+        options->http_addr != NULL && options->http_token_file == NULL && options->http_writers.count == 0;
     options->rpc_use = is_http_open || options->rpc_auth != NULL ? BR_RPC_ANY_PORT : BR_RPC_OFF;
 }
 

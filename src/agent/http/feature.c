@@ -49,6 +49,8 @@ static int open_http(struct br_agent *agent)
     struct br_blob tokens = BR_BLOB_EMPTY;
     struct br_http_options options = {.hosts = given->http_allow_hosts.items,
                                       .host_count = given->http_allow_hosts.count,
+                                      .writers = given->http_writers.items,
+                                      .writer_count = given->http_writers.count,
                                       .adopts = given->http_socket != NULL,
                                       .needs_tls13 = given->https_needs_tls13,
                                       .is_open = given->http_open,

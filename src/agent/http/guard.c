@@ -1,6 +1,7 @@
 /* Tokens, protection from foreign web pages, and rates; see guard.h. */
 #include "agent/http/guard.h"
 
+#include "agent/config/network.h"
 #include "agent/config/why.h"
 #include "base/check.h"
 #include "codec/addr.h"
@@ -208,6 +209,15 @@ bool br_http_is_loopback(const struct bruit_addr *addr)
     return ip.size == 4 ? ip.data[0] == 127 : br_bytes_equal(ip, br_bytes(loopback6, sizeof loopback6));
 }
 
+static bool may_write_from(const struct br_http_guard *guard, const struct bruit_addr *peer)
+{
+    struct bruit_addr addr = br_addr_unmapped(peer);
+    for (size_t i = 0; i < guard->writer_count; i++)
+        if (br_network_has(br_bytes_string(guard->writers[i]), &addr) == 1)
+            return true;
+    return guard->writer_count == 0;
+}
+
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
                                            const struct br_http_attempt *attempt)
 {
@@ -215,6 +225,8 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
     BR_ASSERT(!attempt->is_public || (attempt->method & WRITES) == 0);
     if (!attempt->is_public && is_from_foreign_page(attempt))
         reason = "Permission denied: the request comes from a page of another origin";
+    else if ((attempt->method & WRITES) != 0 && !may_write_from(guard, &attempt->peer))
+        reason = "Access is restricted: this agent takes no writes from your address";
     else if (guard->tokens.size > 0)
         reason = attempt->is_public ? NULL : check_token(&guard->tokens, attempt);
     else if (!br_http_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)

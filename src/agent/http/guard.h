@@ -16,6 +16,8 @@ struct br_http_guard {
     struct br_blob tokens;    /* from br_http_tokens_parse() */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
+    const char *const *writers; /* networks of -http-writer; borrowed */
+    size_t writer_count;
     bool is_open; /* -http-open: without tokens it admits other hosts too */
     struct br_http_peer {
         struct bruit_addr addr;

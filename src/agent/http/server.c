@@ -191,6 +191,8 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     http->guard.is_open = options->is_open;
     http->guard.hosts = options->hosts;
     http->guard.host_count = options->host_count;
+    http->guard.writers = options->writers;
+    http->guard.writer_count = options->writer_count;
     http->connections_max = connection_limit();
     br_list_init(&http->connections);
     br_list_init(&http->surplus);

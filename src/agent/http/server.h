@@ -27,6 +27,8 @@ struct br_http_options {
     bool is_open;             /* -http-open */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
+    const char *const *writers; /* of -http-writer; borrowed */
+    size_t writer_count;
     struct br_agent *agent;
     void (*after_write)(struct br_agent *agent); /* may close the server */
     struct br_http_group groups[BR_HTTP_GROUPS_MAX];

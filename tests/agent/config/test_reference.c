@@ -30,7 +30,7 @@ static const char examples[] =
     "|recursors ['10.0.0.53']|retry_interval '10s'|retry_join ['10.0.0.2']|retry_max_attempts 10|role 'web'"
     "|rpc_addr '127.0.0.1:7374'|rpc_auth 'TOKEN'|snapshot_path 'snapshot'|tags {'role': 'web'}|tags_file 'tags'"
     "|https_addr ':8501'|https_cert_file 'agent.pem'|https_client_ca_file 'ca.pem'|https_key_file 'agent.key'"
-    "|cut_off_timeout '1h'|dns_config.srv_record_limit 100"
+    "|http_writers ['10.0.0.0/8']|cut_off_timeout '1h'|dns_config.srv_record_limit 100"
     "|topic_feeds 10000|topic_keep '10m'|topic_memory '256MiB'"
     "|check_deregister_interval_min '10s'|check_update_interval '30s'|dns_config.a_record_limit 8"
     "|dns_config.node_ttl '1m'|dns_config.recursor_timeout '1s'|dns_config.service_ttl {'*': '5s'}"

@@ -183,6 +183,8 @@ static void test_each_refusal_names_its_cause(void **state)
         {"\nbind_adr = \"a\"", "line 2: invalid config key bind_adr: did you mean 'bind_addr'?"},
         {"port { dns = 1 }", "did you mean 'ports'?"},
         {"ports { dsn = 1 }", "did you mean 'ports.dns'?"},
+        {"http_config { allow_write_http_from = [\"10.0.0.0/8\", \"::1/128\"] }", ""},
+        {"http_config { allow_write_http_from = [\"10.0.0.0/33\"] }", "Invalid network '10.0.0.0/33'"},
         {"ports = 1", "for 'ports', write an object"},
         {"ports { dns = 70000 }", "at most 65535"},
         {"server { enabled = true }", "for 'server', write true or false"},
