@@ -65,6 +65,7 @@ type Config struct {
 
 	// All members of a cluster should have the same timing. Zero takes the value of the profile.
 	Profile        Profile
+	Heartbeats     bool // detects failures by heartbeats instead of SWIM, as the agent's -detector=heartbeat
 	Watching       Watching
 	WatchWindow    time.Duration // the silence after which a host is unreachable
 	ProbeInterval  time.Duration
@@ -124,6 +125,8 @@ func (c *Config) complete() (err error) {
 		return fail(ErrInvalid, "Tags and Meta fill the same field: set one of them")
 	case !c.Memberlist && c.State != nil:
 		return fail(ErrInvalid, "State is for a memberlist cluster: set Memberlist, or use Put")
+	case c.Memberlist && c.Heartbeats:
+		return fail(ErrInvalid, "a memberlist cluster uses SWIM: leave Heartbeats off")
 	case c.Memberlist && c.DataDir != "":
 		return fail(ErrInvalid, "a memberlist cluster has no replicated state: leave DataDir empty")
 	case strings.ContainsRune(c.DataDir, 0):
@@ -203,6 +206,9 @@ func (c *Config) setTiming(out *C.struct_bruit_config) {
 		C.bruit_config_wan_sized(out, C.sizeof_struct_bruit_config)
 	case Local:
 		C.bruit_config_local_sized(out, C.sizeof_struct_bruit_config)
+	}
+	if c.Heartbeats {
+		out.detector = C.BRUIT_DETECTOR_HEARTBEAT
 	}
 	out.watch = [...]C.enum_bruit_watch{
 		WatchOn: C.BRUIT_WATCH_ON, WatchOff: C.BRUIT_WATCH_OFF, WatchFast: C.BRUIT_WATCH_FAST}[c.Watching]

@@ -47,6 +47,17 @@ func TestACrashComesWithItsEvidence(t *testing.T) {
 	nextChange(ctx, t, members[1], "c", bruit.Left)
 }
 
+func TestHeartbeatsFindACrashAndKeepSwimOut(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{Heartbeats: true}, "a", "b")
+	err := start(t, bruit.Config{Name: "c"}).Join(ctx, members[0].Addr().String())
+	if err == nil || !strings.Contains(err.Error(), "detector") {
+		t.Fatalf("a member with SWIM joins with %v", err)
+	}
+	members[1].Close()
+	nextChange(ctx, t, members[0], "b", bruit.Failed)
+}
+
 func TestAMinorityKnowsThatItIsCutOff(t *testing.T) {
 	ctx := begin(t)
 	// Without watching, members that stop are silent, as they are behind a cut.
