@@ -75,7 +75,7 @@ const struct br_link_listener br_engine_link_listener = {
 static void learn_from_hello(struct bruit_engine *engine, const struct br_link_hello *hello)
 {
     struct br_core *core = &engine->core;
-    uint32_t slot = br_view_find_text(&core->view, hello->from);
+    uint32_t slot = br_link_dialler(core, hello);
     struct br_alive known = br_fragment_alive(br_core_fragment(core, core->self), hello->known_incarnation);
     if (!br_bytes_equal(hello->to, known.node))
         return;

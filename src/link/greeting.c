@@ -1,5 +1,6 @@
 /* The hellos with which a link begins; see link.h. */
 #include "base/check.h"
+#include "codec/addr.h"
 #include "link/parts.h"
 
 /* An answer with its envelope, or an error message. Whoever sends more is not answering our hello. */
@@ -41,6 +42,11 @@ static int write_hello(struct br_links *links, struct br_link *link, enum br_lin
                                   .life = core->life,
                                   .purpose = link->purpose,
                                   .refusal = (uint8_t)refusal};
+    struct bruit_addr home = br_core_addr(core, core->self);
+    if (link->is_dialled) {
+        hello.addr = br_addr_ip(&home);
+        hello.port = home.port;
+    }
     if (refusal == BR_LINK_WELCOME) {
         hello.to = br_core_name(core, link->slot);
         hello.known_life = core->view.life[link->slot];
@@ -137,6 +143,16 @@ void br_link_read_answer(struct br_links *links, struct br_link *link, struct br
 
 /* ---- they dial ---- */
 
+uint32_t br_link_dialler(const struct br_core *core, const struct br_link_hello *hello)
+{
+    struct bruit_addr claimed;
+    uint32_t slot = br_view_find_text(&core->view, hello->from);
+    if (slot == 0 || br_addr_make(&claimed, hello->addr, hello->port) != 0)
+        return slot;
+    struct bruit_addr home = br_core_addr(core, slot);
+    return br_addr_same_host(&home, &claimed) && home.port == claimed.port ? slot : 0;
+}
+
 static bool is_unfinished(const struct br_link *link, uint32_t slot, unsigned purpose)
 {
     return link->slot == slot && link->purpose == purpose && link->stage < BR_LINK_UP;
@@ -172,7 +188,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
                     const struct br_link_hello *hello)
 {
     BR_ASSERT(number != 0);
-    uint32_t slot = br_view_find_text(&links->core->view, hello->from);
+    uint32_t slot = br_link_dialler(links->core, hello);
     enum br_link_refusal refusal = judge_hello(links, slot, hello);
     if (refusal == BR_LINK_FULL && hello->purpose == BR_LINK_DATA && br_links_close_idle(links, false))
         refusal = BR_LINK_WELCOME;

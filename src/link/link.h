@@ -182,6 +182,9 @@ void br_links_verify(const struct br_links *links);
 
 /* ---- greeting.c ---- */
 
+/* The member that has sent this hello; 0 for a stranger, or for a second holder of a member's name. */
+uint32_t br_link_dialler(const struct br_core *core, const struct br_link_hello *hello);
+
 /*
  * A stream has brought a hello. Returns 0: the stream now belongs to the links, which answer. After BRUIT_EFULL or
  * BRUIT_ENOMEM the caller closes it.

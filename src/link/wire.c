@@ -10,12 +10,14 @@
     BR_MP_FIELD(struct br_link_hello, member, key, kind, BR_MP_NO_PLACE, true)
 
 static const struct br_mp_field hello_fields[] = {
+    HELLO_FIELD(addr, "Addr", BR_MP_BYTES),
     HELLO_FIELD(channels, "Channels", BR_MP_BYTES),
     HELLO_FIELD(from, "From", BR_MP_TEXT),
     HELLO_FIELD(known_incarnation, "KnownIncarnation", BR_MP_U32),
     HELLO_FIELD(known_life, "KnownLife", BR_MP_U32),
     HELLO_FIELD(life, "Life", BR_MP_U32),
     HELLO_FIELD(nonce, "Nonce", BR_MP_BYTES),
+    HELLO_FIELD(port, "Port", BR_MP_U16),
     HELLO_FIELD(purpose, "Purpose", BR_MP_U8),
     HELLO_FIELD(refusal, "Refusal", BR_MP_U8),
     HELLO_FIELD(to, "To", BR_MP_TEXT),

@@ -18,8 +18,8 @@
 #define BR_LINK_CHANNELS_MAX 16
 #define BR_LINK_CHANNEL_NAME_MAX 64
 #define BR_LINK_CHANNELS_SIZE_MAX (BR_LINK_CHANNELS_MAX * (2 + BR_LINK_CHANNEL_NAME_MAX))
-/* Two names, the channels, and 160 bytes for keys and numbers. */
-#define BR_LINK_HELLO_SIZE_MAX (2 * BRUIT_NAME_MAX + BR_LINK_CHANNELS_SIZE_MAX + 160)
+/* Two names, the channels, and 192 bytes for keys and numbers. */
+#define BR_LINK_HELLO_SIZE_MAX (2 * BRUIT_NAME_MAX + BR_LINK_CHANNELS_SIZE_MAX + 192)
 
 #define BR_LINK_HEAD_SIZE 4 /* of a record, and of a frame */
 #define BR_LINK_RECORD_MAX 65536
@@ -31,7 +31,7 @@ enum br_link_purpose { BR_LINK_WATCH, BR_LINK_DATA };
 enum br_link_refusal {
     BR_LINK_WELCOME,
     BR_LINK_NOT_ME,   /* the hello is meant for another member */
-    BR_LINK_UNKNOWN,  /* the dialler is no live member here */
+    BR_LINK_UNKNOWN,  /* the dialler is no live member here, or its name has another address */
     BR_LINK_UNWANTED, /* the member takes no links of this purpose */
     BR_LINK_CROSSED,  /* the member is dialling too, and its link wins */
     BR_LINK_FULL,
@@ -42,9 +42,11 @@ struct br_link_hello {
     struct bruit_bytes to;
     struct bruit_bytes nonce;
     struct bruit_bytes channels; /* number:u8 size:u8 name[size], for each */
+    struct bruit_bytes addr;     /* that the dialler advertises, with `port`; may be empty */
     uint32_t life;               /* of `from` */
     uint32_t known_life;         /* of `to`, as `from` knows it */
     uint32_t known_incarnation;
+    uint16_t port;
     uint8_t purpose;
     uint8_t refusal;
 };

@@ -219,6 +219,23 @@ static void test_a_wanted_link_comes_back_after_a_restart(void **state)
     world_free(w);
 }
 
+static void test_a_second_holder_of_a_name_gets_no_link(void **state)
+{
+    struct world *w = cluster(0);
+    (void)state;
+    world_add(w);
+    memcpy(w->nodes[4].name, w->nodes[1].name, sizeof w->nodes[4].name);
+    w->nodes[4].config.modules = w->nodes[1].config.modules;
+    w->nodes[4].config.module_count = 1;
+    assert_int_equal(world_start(w, 4), 0);
+    assert_int_equal(world_join(w, 4, 0), 0);
+    world_run(w, S / 10);
+    assert_int_equal(open_link(w, 4, 0), 0);
+    world_run(w, S);
+    assert_int_equal(talk_of(w, 0)->ups + talk_of(w, 4)->ups, 0);
+    world_free(w);
+}
+
 static void test_a_broadcast_of_order_3_is_finished(void **state)
 {
     struct world *w = cluster(0);
@@ -248,6 +265,7 @@ int main(void)
         cmocka_unit_test(test_two_who_dial_at_once_get_one_link_until_neither_wants_it),
         cmocka_unit_test(test_members_without_the_module_or_without_links_are_named),
         cmocka_unit_test(test_a_wanted_link_comes_back_after_a_restart),
+        cmocka_unit_test(test_a_second_holder_of_a_name_gets_no_link),
         cmocka_unit_test(test_a_broadcast_of_order_3_is_finished),
         cmocka_unit_test(test_a_module_with_the_capability_of_services_is_warned),
     };
