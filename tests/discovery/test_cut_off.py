@@ -105,6 +105,7 @@ def crash_the_agent_of_db(lab: Any, grace: str) -> tuple[Node, Node]:
     other = Node(lab, "beta", ["-watch=on", "-data-dir=" + folder(lab)], join=node)
     other.register("db")
     becomes(lambda: node.instances("db?passing"), ["db"])
+    until(lambda: node.log_since(0, "The watch link with beta is up"), 30, "the link, whose end proves a crash")
     other.kill()
     becomes(lambda: node.members()["beta"].status, "failed")
     return node, other

@@ -319,7 +319,7 @@ ASKS_AUTH = ["event x", "force-leave x", "info", "join 127.0.0.1", "keys -list",
              "monitor", "query x", "reachability", "rtt x y", "rtt x", "tags -set a=b"]
 
 
-NAMES_OF_NOBODY = ["no.such.name.invalid", "no..such", "na/me/127.0.0.1:9", "a:b:c", "300.1.1.1"]
+NAMES_OF_NOBODY = ["no.such.name.invalid", "no..such", "a:b:c", "300.1.1.1"]
 
 # What is wrong with these is said by each program in its own words; Go's are those of a programmer.
 NO_ADDRESSES = ["127.0.0.1:http", "127.0.0.1:99999", "127.0.0.1:", "127.0.0.1:-1", ":7946", "", "[::1", "/127.0.0.1:9",

@@ -177,8 +177,9 @@ def test_replacement_bound_to_every_address_is_no_conflict(lab, network, first, 
 # conformance: memberlist 39
 def test_four_byte_form_of_a_sixteen_byte_address_is_a_conflict(lab, network, first, second):
     bystanders = [agent_on(lab, network, 2, 1, "real")]
-    bystanders += [agent_on(lab, network, 2, host, kind, join=bystanders[0])
-                   for host, kind in ((2, "ours"), (3, "real"))]
+    # With watching, ours would know of the crash, which frees the name.
+    bystanders += [agent_on(lab, network, 2, host, kind, join=bystanders[0], flags=flags)
+                   for host, kind, flags in ((2, "ours", ["-watch=off"]), (3, "real", []))]
     old = agent_on(lab, network, 1, 1, first, name="everywhere", bind="0.0.0.0:7946", join=bystanders[0])
     lab.agree(what="the first is in")
     since = now()

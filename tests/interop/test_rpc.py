@@ -511,8 +511,8 @@ def test_nonsense_harms_nobody(lab, seconds):
 
 # ------------------------------------------------------------------------------------------------------------- queues
 
-# Who: an agent that is given more events than gossip may carry to its one peer. Every 30 s it warns of what waits, if
-# that is 128 or more, and says how many; `info` says it, too. Before the flood it has nothing to warn of.
+# Who: an agent that is given more queries than gossip may carry to its one peer (events would make their sender wait).
+# Every 30 s it warns of what waits, if that is 128 or more; `info` says it, too. Before, it has nothing to warn of.
 # conformance: serf 62
 @interop(needs_serf=False, long=True)
 def test_deep_queue_is_warned_of(lab):
@@ -522,10 +522,18 @@ def test_deep_queue_is_warned_of(lab):
     hold(32, lambda: None)
     if agent.log_since(0, "queue depth"):
         raise Failure("nothing waits, and it warns: %s" % agent.log_since(0, "queue depth"))
-    source, warning = Source(agent, 1000, 400), r"\[WARN\] serf: Event queue depth: (\d+)$"
-    until(lambda: source.send_due(10 ** 6) or agent.log_since(0, warning), 35, "the warning")
+    warning = r"\[WARN\] serf: Query queue depth: (\d+)$"
+
+    def ask_more():
+        rpc = Rpc(agent.rpc_address)
+        for _ in range(500):
+            rpc.send("query", {"Name": "load", "Payload": b"." * 800, "Timeout": 1000000})
+        for _ in range(500):
+            rpc.read()
+        rpc.close()
+    until(lambda: ask_more() or agent.log_since(0, warning), 35, "the warning")
     depths = [int(re.search(warning, line).group(1)) for line in agent.log_since(0, warning)]
-    depth = int(agent.rpc().call("stats", has_answer=True)["serf"]["event_queue"])
+    depth = int(agent.rpc().call("stats", has_answer=True)["serf"]["query_queue"])
     if min(depths) < 128 or depth == 0:
         raise Failure("it warns of %s, and says that %d wait" % (depths, depth))
 

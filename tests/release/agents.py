@@ -268,5 +268,7 @@ class MixedCluster(Case):
         wait_until(lambda: reader.json("service", "list")["services"])
         self.assertEqual(reader.entries(), {})
         owner.kill()
+        for path in (self.scratch / "owner").glob("state.db*"):  # a rollback: the release refuses format 2
+            path.unlink()
         self.start(released, "owner", 17005, "-join", address(17004))
         wait_until(lambda: not reader.json("service", "list")["services"])
