@@ -161,7 +161,7 @@ static void tick_sync(struct bruit_engine *engine)
             continue;
         struct bruit_addr to = br_core_addr(&engine->core, slot);
         BR_TRACE(&engine->core.tracer, syncing, .name = br_core_name(&engine->core, slot), .addr = to);
-        (void)br_stream_sync(engine, &to); /* without memory: there is a next time */
+        (void)br_stream_sync_with(engine, slot); /* without memory: there is a next time */
     }
 }
 
@@ -175,7 +175,7 @@ static void tick_partial(struct bruit_engine *engine)
         if (br_release_is_current(&engine->core, slot))
             (void)br_stream_partial(engine, slot, sum_count, br_bytes(NULL, 0)); /* periodic syncs remain */
         else
-            (void)br_stream_sync(engine, &to);
+            (void)br_stream_sync_with(engine, slot);
     }
 }
 

@@ -100,8 +100,7 @@ void br_name_tick(struct bruit_engine *engine)
         stop_waiting(wait);
         return;
     }
-    struct bruit_addr to = br_core_addr(core, slot);
-    (void)br_stream_sync(engine, &to); /* without memory: there is a next time */
+    (void)br_stream_sync_with(engine, slot); /* without memory: there is a next time */
     arm_retry(wait, core->now);
 }
 

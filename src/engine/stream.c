@@ -325,6 +325,16 @@ int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to)
     return stream_new(engine, &plain, BR_STREAM_SYNC) == NULL ? BRUIT_ENOMEM : 0;
 }
 
+int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot)
+{
+    struct bruit_addr to = br_core_addr(&engine->core, slot);
+    struct br_stream *stream = stream_new(engine, &to, BR_STREAM_SYNC);
+    if (stream == NULL)
+        return BRUIT_ENOMEM;
+    stream->index = br_view_is_live(&engine->core.view, slot) ? slot : 0;
+    return 0;
+}
+
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
                       struct bruit_bytes theirs)
 {

@@ -62,7 +62,7 @@ struct br_stream {
     size_t out_sent;
     uint32_t number;  /* 0: it has become a link */
     uint32_t request; /* JOIN: the request and the target's place in it */
-    uint32_t index;   /* PING: the target's slot */
+    uint32_t index;   /* PING, and SYNC with a live member: the target's slot */
     uint32_t seq;     /* PING */
     uint8_t purpose;  /* enum br_stream_purpose */
     uint8_t stage;    /* enum br_stream_stage */
@@ -91,6 +91,7 @@ uint32_t br_streams_next_number(struct bruit_engine *engine);
 
 /* Streams that we open: 0, or BRUIT_ENOMEM. br_requests_joined() is called for the target of a join that returned 0. */
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);
+int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot);
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
                       struct bruit_bytes theirs);
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request,

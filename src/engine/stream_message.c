@@ -5,6 +5,7 @@
 #include "engine/stream.h"
 
 #include "base/check.h"
+#include "codec/addr.h"
 #include "engine/engine.h"
 #include "engine/veto.h"
 
@@ -113,10 +114,26 @@ static void send_error(struct bruit_engine *engine, struct br_stream *stream, en
         br_stream_end(engine, stream, BRUIT_ENOMEM);
 }
 
+/*
+ * The member has failed or moved while we dialled. Our state would not show whom it is meant for, so another cluster's
+ * member at that address would merge it (look.c).
+ */
+static bool has_lost_addressee(const struct br_core *core, const struct br_stream *stream)
+{
+    if (stream->purpose != BR_STREAM_SYNC || stream->index == 0)
+        return false;
+    if (!br_view_is_listed(&core->view, stream->index) || !br_view_is_live(&core->view, stream->index))
+        return true;
+    struct bruit_addr addr = br_core_addr(core, stream->index);
+    return !br_addr_equal(&addr, &stream->peer);
+}
+
 int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream)
 {
     BR_ASSERT(stream->purpose != BR_STREAM_THEIRS);
     BR_ASSERT_SLOW(stream->stage == BR_STREAM_ASKING);
+    if (has_lost_addressee(&engine->core, stream))
+        return BRUIT_EUNREACHABLE;
     if (stream->sum_count != 0)
         return send_state_part(engine, stream, stream->sum_count, br_buf_bytes(stream->sums));
     switch (stream->purpose) {

@@ -34,7 +34,6 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
 {
     const struct br_core *core = &engine->core;
     bool is_listed = br_view_is_listed(&core->view, act->slot);
-    struct bruit_addr addr = is_listed ? br_core_addr(core, act->slot) : (struct bruit_addr){0};
     switch ((enum br_watch_act_kind)act->kind) {
     case BR_WATCH_DIAL:
         if (!is_listed || br_stream_examine(engine, act->slot, act->number, act->until) != 0)
@@ -46,7 +45,7 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         break;
     case BR_WATCH_SYNC:
         if (is_listed)
-            (void)br_stream_sync(engine, &addr);
+            (void)br_stream_sync_with(engine, act->slot);
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
     case BR_WATCH_FAIL_ABSENT: fail_absent(engine); break;
