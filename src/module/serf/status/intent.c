@@ -157,8 +157,11 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         br_status_announce(s);
         return false;
     }
-    if (!is_new_leave(e, time, prune_too, route))
+    if (!is_new_leave(e, time, prune_too, route)) {
+        /* The leave is still its last intent, so an alive of a former life may have revived it. */
+        e->may_be_ghost |= route == BY_MESSAGE && time == e->status_time && !is_self;
         return false;
+    }
     if (is_self && route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING) {
         br_status_announce(s); /* the leave of our former life has a later time than this one */
         return false;
