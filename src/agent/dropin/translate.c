@@ -4,6 +4,7 @@
 #include "agent/config/definition.h"
 #include "agent/dropin/template.h"
 #include "base/check.h"
+#include "text/libc.h"
 
 #include <ctype.h>
 #include <stdlib.h>

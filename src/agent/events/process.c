@@ -15,8 +15,10 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <unistd.h>
+#ifdef __linux__
+#include <sys/syscall.h>
+#endif
 
 enum trigger { SHELL_EXITED, OUTPUT_ENDED, TIMED_OUT, GIVEN_UP };
 

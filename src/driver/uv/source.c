@@ -23,7 +23,9 @@
 
 #define SEPARATORS " \t\r\n,"
 
-#ifndef __GLIBC__
+#if defined(__FreeBSD__)
+extern char **environ __attribute__((weak)); /* the program defines it, so a shared library cannot link to it */
+#elif !defined(__GLIBC__)
 extern char **environ;
 #endif
 
