@@ -17,12 +17,12 @@ fuzz_all() {
 determinism() {
     rm -f "$logs"/hash-*
     for compiler in gcc clang; do
-        for level in 0 3; do
-            folder=build/determinism-$compiler-O$level
+        for optimum in 0 3; do
+            folder=build/determinism-$compiler-O$optimum
             cmake -S . -B "$folder" -G Ninja -DCMAKE_C_COMPILER=$compiler -DCMAKE_BUILD_TYPE=None \
-                -DCMAKE_C_FLAGS=-O$level -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF &&
+                -DCMAKE_C_FLAGS=-O$optimum -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF &&
                 cmake --build "$folder" --target determinism --parallel "$jobs" &&
-                "$folder/determinism" >"$logs/hash-$compiler-O$level" || return 1
+                "$folder/determinism" >"$logs/hash-$compiler-O$optimum" || return 1
         done
     done
     [ -s "$logs/hash-gcc-O0" ] || { echo "it printed nothing"; return 1; }
@@ -46,8 +46,8 @@ foreign_hash() {
         cmake --build "$folder" --target br-sim br-cipher --parallel "$jobs" || return 1
     (cd "$folder" && $compiler -std=c17 -O1 -static -D_GNU_SOURCE= -I../../include -I../../src -I../../tests \
         -o determinism ../../tests/determinism/*.c ../../tests/support/world.c ../../tests/support/memory.c \
-        libbr-sim.a libbr-engine.a libbr-detect.a libbr-spread.a libbr-module.a libbr-member.a libbr-codec.a \
-        libbr-cipher.a libbr-base.a) || return 1
+        libbr-sim.a libbr-engine.a libbr-detect.a libbr-spread.a libbr-module.a libbr-link.a libbr-member.a \
+        libbr-codec.a libbr-cipher.a libbr-base.a) || return 1
     set -- compressed "heartbeats and state"
     build/dev/determinism "$@" >"$logs/hash-short" &&
         $emulator "$folder/determinism" "$@" >"$logs/hash-$cpu" &&
