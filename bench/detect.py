@@ -36,6 +36,7 @@ JOINED = re.compile(r"EventMemberJoin: n(\d+)")
 FAILED = re.compile(r"EventMemberFailed: n(\d+)")
 CUT_OFF = "This member is cut off"
 CAUSE = re.compile(r"has failed: (\w+), says")
+FIGURES: dict[str, dict[str, float]] = {}
 # The node joins n0, which makes a full mesh, and prints the lines that Serf would.
 ERLANG = """net_kernel:monitor_nodes(true),
 (fun Join() -> case net_adm:ping('n0@10.79.16.1') of pong -> ok; pang -> timer:sleep(200), Join() end end)(),
@@ -170,7 +171,7 @@ def time_news(cluster: Cluster, start: float, gone: range, cut_off: range) -> tu
 
 
 def show(name: str, values: list[float], unit: str) -> None:
-    figure = common.figure(values)
+    figure = FIGURES[name] = common.figure(values)
     spread = f"{figure['min']:.3f} to {figure['max']:.3f}, {len(values)} runs"
     print(f"{name:32} {figure['median']:9.3f} {unit:4} ({spread})", flush=True)
 
@@ -251,6 +252,7 @@ def main() -> None:
     parser.add_argument("--kinds", help="some of " + ",".join(KINDS))
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=int, help="of rest (30) or load (600)")
+    parser.add_argument("--out", default=os.path.join(common.HERE, "..", "build", "bench"), help="where results go")
     parser.add_argument("--bruit", default=os.path.join(common.HERE, "..", "build", "release", "bruit"))
     options = parser.parse_args()
     usual = {"rest": "bruit,off", "load": "bruit", "cut": "bruit", "mass": "bruit"}
@@ -267,6 +269,8 @@ def main() -> None:
     measure = measures.get(options.what, compare_verdicts)
     for count in options.n.split(","):
         measure(options, int(count))
+    words = " ".join(["bench/detect.py", *sys.argv[1:]])
+    common.save(options.out, f"detect-{options.what}", {"figures": FIGURES}, words)
 
 
 if __name__ == "__main__":

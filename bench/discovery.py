@@ -30,9 +30,6 @@ import render
 from discovery_agents import (CONSUL_SERVERS, DNS_PORT, HTTP_PORT, RPC_PORT, Agent, Kind, Watchers, clusters,
                               read_answer, wait_for)
 
-# The targets, as bruit's figure divided by Consul's.
-MEMORY_TARGET, TIME_TARGET, RATE_TARGET = 1 / 20, 1 / 10, 2
-
 SETTLING_S = 8      # until the gossip about a start has ended
 
 Clusters = dict[str, list[Agent]]
@@ -46,11 +43,9 @@ class Part:
         self.bruit = Kind("bruit", os.path.join(options.build, "bruit"), 66)
         self.kinds = [Kind("consul", options.consul, 65), self.bruit]
         self.samples: dict[str, dict[str, list[Any]]] = {}
-        self.targets: dict[str, float | None] = {}
 
-    def add(self, what: str, kind: str, value: float | str, target: float | None = None) -> None:
+    def add(self, what: str, kind: str, value: float | str) -> None:
         self.samples.setdefault(what, collections.defaultdict(list))[kind].append(value)
-        self.targets[what] = target
 
     def runs(self, count: int) -> range:
         return range(1 if self.is_quick else count)
@@ -65,7 +60,7 @@ class Part:
                 for agent, (cpu, start) in before.items()}
 
     def rows(self) -> list[dict[str, Any]]:
-        return [{"what": what, "target": self.targets[what],
+        return [{"what": what,
                  **{kind: each[0] if isinstance(each[0], str) else common.share(each) for kind, each in kinds.items()}}
                 for what, kinds in self.samples.items()]
 
@@ -76,7 +71,7 @@ class Part:
 def measure_at_rest(part: Part, agents: list[Agent], label: str, seconds: float) -> None:
     for agent, percent in part.cpu_percent(agents, seconds).items():
         memory = common.memory(agent.process.pid)
-        part.add(label + "RSS minus shared, MiB", agent.kind.name, memory["private"] / 1024, MEMORY_TARGET)
+        part.add(label + "RSS minus shared, MiB", agent.kind.name, memory["private"] / 1024)
         part.add(label + "RSS, MiB", agent.kind.name, memory["rss"] / 1024)
         part.add(label + "CPU, % of a core", agent.kind.name, percent)
 
@@ -112,7 +107,7 @@ def measure_kills(part: Part, made: Clusters, label: str) -> None:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             results = list(pool.map(time_kill, living, ["victim%d" % run] * len(living)))
         for agents, (victim, seconds) in zip(living, results, strict=True):
-            part.add(label + "kill -9 to the last client, s", victim.kind.name, seconds, TIME_TARGET)
+            part.add(label + "kill -9 to the last client, s", victim.kind.name, seconds)
             common.end(victim.process)
             if len(agents) > CONSUL_SERVERS:
                 agents.remove(victim)
@@ -140,7 +135,7 @@ def measure_cluster(part: Part, made: Clusters) -> None:
             owner.register("single")
             owner.put("agent/check/pass/service:single")
             seconds = time_failing_check(owner, Watchers(agents, "single", 1), "service:single")
-            part.add(label + "failing check to the last client, ms", kind, 1e3 * seconds, TIME_TARGET)
+            part.add(label + "failing check to the last client, ms", kind, 1e3 * seconds)
     measure_kills(part, made, label)
 
 
@@ -229,8 +224,7 @@ def measure_blocking(part: Part, agent: Agent) -> None:
     label, kind = "1,000 blocking queries: ", agent.kind.name
     watchers = Watchers([agent] * 1000, "web", 3)
     part.add(label + "RSS while they wait, MiB", kind, common.memory(agent.process.pid)["rss"] / 1024)
-    part.add(label + "change to the last answer, ms", kind, 1e3 * time_failing_check(agent, watchers, "service:web1"),
-             TIME_TARGET)
+    part.add(label + "change to the last answer, ms", kind, 1e3 * time_failing_check(agent, watchers, "service:web1"))
     agent.put("agent/check/pass/service:web1")
 
 
@@ -248,7 +242,7 @@ def measure_rate(part: Part) -> None:
             for agent in agents * len(part.runs(3)):
                 before = agent.cpu_seconds()
                 count, rate = load(agent)
-                part.add(what + ": requests a second", agent.kind.name, rate, RATE_TARGET)
+                part.add(what + ": requests a second", agent.kind.name, rate)
                 part.add(what + ": CPU a request, µs", agent.kind.name, 1e6 * (agent.cpu_seconds() - before) / count)
         for agent in agents * len(part.runs(3)):
             measure_blocking(part, agent)

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """What it costs real agents to form a cluster: time, bytes and CPU, and when they are at rest again.
 
-    unshare -rn sh -c 'ip link set lo up && bench/forming.py --n 500'
+    bench/forming.py --n 500
 
 All agents start as fast as one process can start them, and join the first one. Bytes are those of the loopback
-interface, with the headers of IP, UDP and TCP, so the run needs a network namespace of its own.
+interface, with the headers of IP, UDP and TCP, so the program runs itself again in a network namespace.
 """
 import argparse
 import os
@@ -18,7 +18,7 @@ import agents
 import common
 
 WINDOW = 5  # seconds of each sample after the views are complete
-WINDOWS = 12
+WINDOWS = 6
 RESTING = 2  # a window is at rest with at most this many times the bytes of the quietest one
 PATIENCE = 180
 
@@ -83,6 +83,10 @@ def measure(program: str, count: int, windows: int) -> dict[str, float]:
     for _ in range(windows):
         time.sleep(WINDOW)
         samples.append(sample(processes))
+    for process in processes:
+        process.kill()  # all at once, or the survivors would spend minutes on verdicts
+    for process in processes:
+        common.end(process)
     rates = [(after.sent - before.sent) / (after.at - before.at) for before, after in pairwise(samples)]
     quiet = next(index for index, rate in enumerate(rates) if rate <= RESTING * min(rates))
     common.progress("B/s each in the windows: " + " ".join(f"{rate / count:.0f}" for rate in rates))
@@ -100,6 +104,10 @@ def main() -> None:
                                                   formatter_class=argparse.RawDescriptionHelpFormatter))
     parser.add_argument("--n", type=int, default=500, help="agents (default 500)")
     options = parser.parse_args()
+    if "BRUIT_BENCH_INSIDE" not in os.environ:
+        os.environ.update(BRUIT_BENCH_INSIDE="1", PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
+        os.execvp("unshare", ["unshare", "-rn", sys.executable, *sys.argv])
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     common.allow_files(4 * options.n + 100)
     result = measure(os.path.join(options.build, "bruit"), options.n, 3 if options.quick else WINDOWS)
     for name, value in result.items():

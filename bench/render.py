@@ -64,14 +64,19 @@ def table(head, rows):
     return "\n".join(lines + ["| " + " | ".join(str(cell) for cell in row) + " |" for row in rows])
 
 
+def newest_machine(results):
+    return max((r["machine"] for r in results.values()), key=lambda m: m["when"])
+
+
 def source(results, *names):
-    """Under each table: how to do it again, when it was done, and what else the machine did meanwhile."""
+    """Under each table: how to do it again, and what else the machine did meanwhile."""
     parts = []
     for name in names:
         if name in results:
             r = results[name]
-            parts.append("`%s` (%s, %d s; other processes used %s cores)" % (
-                r["command"], r["machine"]["when"], r["seconds"], number(r["neighbours"], 2)))
+            processor = r["machine"]["processor"]
+            other = "" if processor == newest_machine(results)["processor"] else "on an %s; " % processor
+            parts.append("`%s` (%sother processes used %s cores)" % (r["command"], other, number(r["neighbours"], 2)))
     return "\n\n" + "; ".join(parts) + "." if parts else ""
 
 
@@ -181,7 +186,7 @@ def converge(results):
 
 def events(results):
     rows = []
-    for name in ("events-50", "events-100"):
+    for name in ("events-50",):
         for kind, of in kinds_of(results, name):
             cost = of["packets"]
             rows.append([results[name]["n"], {"mixed": "half Serf, half bruit"}.get(kind, kind),
@@ -192,7 +197,7 @@ def events(results):
                          number(cost.get("udp"), 3), number(cost.get("udp_bytes"), 3), of["events"]])
     return table(["agents", "of", "half have it, ms", "all have it, ms", "of Serf's", "99 %, ms", "later than 250 ms",
                   "later than 5 s", "later than 45 s", "packets an event", "bytes an event", "n"], rows) \
-        + source(results, "events-50", "events-100")
+        + source(results, "events-50")
 
 
 def idle(results):
@@ -214,22 +219,59 @@ def idle(results):
                   "TCP bytes/s", "measured"], rows) + source(results, "idle-50")
 
 
-def kill(results):
+def failures(results):
+    kinds = {"bruit": "bruit", "fast": "bruit, `-watch=fast`", "serf": "Serf", "erlang": "Erlang"}
     rows = []
-    kinds = results.get("rest-50", {}).get("kinds", {})
-    for kind, of in kinds_of(results, "rest-50"):
-        if not of["kill"]:
-            continue
-        rows.append([kind])
-        for key in ("suspect_s", "first_s", "median_s", "all_s", "back_s"):
-            figure = common.figure([r[key] for r in of["kill"]])
-            rows[-1].append(spread(figure))
-            if key in ("all_s", "back_s"):
-                rows[-1].append(of_serfs(kind, figure, kinds, lambda serf, key=key: common.figure(
-                    [r[key] for r in serf["kill"]])))
-        rows[-1] += [sum(r["wrong"] for r in of["kill"]), len(of["kill"])]
-    return table(["agents", "first suspicion, s", "first report, s", "half of all, s", "last report, s", "of Serf's",
-                  "back: seen by all, s", "of Serf's", "false reports", "n"], rows) + source(results, "rest-50")
+    for fault, text in (("crash", "`kill -9`"), ("silent", "dead host"), ("stall", "stopped process")):
+        figures = results.get("detect-" + fault, {}).get("figures", {})
+        for count in sorted({int(name.split()[1]) for name in figures}):
+            rows.append([text, count] + [spread(figures.get("%s, %d of %s" % (fault, count, kind)), digits=2)
+                                         for kind in kinds])
+    return table(["seconds", "agents", *kinds.values()], rows) \
+        + source(results, "detect-crash", "detect-silent", "detect-stall")
+
+
+def groups(results):
+    texts = (("detect-cut", "the others", "%s are cut off: the others have failed them"),
+             ("detect-cut", "they", "%s are cut off: they know it"),
+             ("detect-mass", "the others", "%s are killed: the others have failed them"))
+    rows = [[text % name.split(" bruit")[0], spread(figure, digits=2), figure["n"]] for result, who, text in texts
+            for name, figure in results.get(result, {}).get("figures", {}).items() if name.endswith(": " + who)]
+    return table(["what", "seconds", "n"], rows) + source(results, "detect-cut", "detect-mass")
+
+
+def watching(results):
+    figures = results.get("detect-rest", {}).get("figures", {})
+    texts = {"CPU": "CPU, % of a core", "CPU with the kernel": "the same with the kernel's timers",
+             "packets": "packets a second, with keepalives", "private memory": "RSS minus shared, MiB"}
+    rows = [[text] + [spread(figures.get("%s: %s" % (kind, name))) for kind in ("bruit", "off")]
+            for name, text in texts.items()]
+    return table(["one agent of 50", "watching", "`-watch=off`"], rows) + source(results, "detect-rest")
+
+
+def forming(results):
+    names = [name for name in ("forming-500", "forming-1000") if name in results]
+    columns = {"agents": "agents", "starting_s": "starting them, s",
+               "complete_after_last_start_s": "then until all views are complete, s",
+               "at_rest_after_complete_s": "then until rest, s", "kb_each_until_rest": "kB each",
+               "cpu_ms_each_until_rest": "ms of CPU each"}
+    rows = [[number(results[name][key]) for key in columns] for name in names]
+    return table(list(columns.values()), rows) + source(results, *names)
+
+
+def topics(results):
+    kinds = {"bruit": "bruit", "bruit-sealed": "bruit, sealed", "tree": "TCP tree", "nats": "NATS",
+             "gossipsub": "gossipsub"}
+    systems = results.get("topics", {}).get("systems", {})
+
+    def cell(values):
+        if not values or math.inf in values:
+            return "-"
+        return spread(common.figure(values)) if len(set(values)) > 1 else number(values[0], 3)
+
+    names = results.get("topics", {}).get("rows", [])
+    rows = [[name] + [cell(systems.get(kind, {}).get(name)) for kind in kinds] for name in names]
+    return table(["", *kinds.values()], rows) + source(results, "topics")
 
 
 def stopped(results):
@@ -289,15 +331,10 @@ def crowds(results):
 
 
 def _discovery_row(row):
-    theirs, ours, target = row["consul"], row["bruit"], row["target"]
+    theirs, ours = row["consul"], row["bruit"]
     if isinstance(ours, str):
-        return [row["what"], theirs, ours, "", "", 1]
-    verdict = ""
-    if target is not None:
-        share = ours["median"] / theirs["median"]
-        is_reached = share >= target if target > 1 else share <= target
-        verdict = "%s: %s" % (ratio(target, 1), "reached" if is_reached else "**missed**")
-    return [row["what"], spread(theirs), spread(ours), ratio(ours["median"], theirs["median"]), verdict, ours["n"]]
+        return [row["what"], theirs, ours, "", 1]
+    return [row["what"], spread(theirs), spread(ours), ratio(ours["median"], theirs["median"]), ours["n"]]
 
 
 def discovery(results):
@@ -306,26 +343,25 @@ def discovery(results):
     if not names:
         return "The comparison with Consul was not measured."
     rows = [_discovery_row(row) for name in names for row in results[name]["rows"]]
-    return table(["what", "Consul 1.7.3", "bruit", "ratio", "target", "n"], rows) + source(results, *names) \
-        + " Machine: %(processor)s, %(cores)d cores." % results[names[0]]["machine"]
+    return table(["what", "Consul 1.7.3", "bruit", "ratio", "n"], rows) + source(results, *names)
 
 
 def discovery_rest(results):
     if "discovery-rest" not in results:
         return "The cost of HTTP and DNS at rest was not measured."
-    rows = [[row["what"], spread(row.get("before")), spread(row["off"]),
-             number(row["off"]["median"] / row["before"]["median"], 3) if row.get("before", {}).get("median") else "-",
-             spread(row["on"]), row["on"]["n"]] for row in results["discovery-rest"]["rows"]]
-    return table(["one agent", "release 0.1", "HTTP and DNS off", "ratio", "HTTP and DNS on", "n"], rows) \
-        + source(results, "discovery-rest")
+    rows = results["discovery-rest"]["rows"]
+    columns = {"off": "HTTP and DNS off", "on": "HTTP and DNS on"}
+    if "before" in rows[0]:
+        columns["before"] = "the older program"
+    cells = [[row["what"], *(spread(row[kind]) for kind in columns), row["on"]["n"]] for row in rows]
+    return table(["one agent", *columns.values(), "n"], cells) + source(results, "discovery-rest")
 
 
 def machine(results):
-    """The newest result's machine; all of a run have the same. The table of service discovery names its own."""
-    results = {name: result for name, result in results.items() if not name.startswith("discovery-")}
+    """The newest result's machine; all of a run have the same."""
     if not results:
         return "Nothing was measured."
-    m = max((r["machine"] for r in results.values()), key=lambda m: m["when"])
+    m = newest_machine(results)
     noise = max(r["neighbours"] for r in results.values())
     few = any(r.get("quick") for r in results.values())
     warning = "" if noise < 0.3 and not few else (
@@ -343,8 +379,9 @@ def program(results):
             "are keys." % (round(p["bytes"] / 1024), ", ".join("`%s`" % name for name in p["libraries"])))
 
 
-TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, events, idle, kill, stopped, memory,
-                                  simulator, rumours, crowds, discovery, discovery_rest, machine, program)}
+TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, forming, events, topics, idle, watching,
+                                  failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
+                                  discovery_rest, machine, program)}
 
 
 # ----------------------------------------------------------------------------------------------------------------- page

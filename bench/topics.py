@@ -264,7 +264,8 @@ def main() -> None:
         print_table("request and answer", requests)
     print_ratios(results)
     print(f"\nOther load: {common.neighbours():.2f} cores.")
-    common.save(options.out, "topics", results, "bench/topics.py")
+    rows = list(dict.fromkeys(row for figures in results.values() for row in figures))
+    common.save(options.out, "topics", {"systems": results, "rows": rows}, "bench/topics.py")
 
 
 if __name__ == "__main__":
