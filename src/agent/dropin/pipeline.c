@@ -254,7 +254,7 @@ static const struct {
 
 /* ------------------------------------------------------------------ syntax */
 
-/* The dot is the innermost variable, whatever its name. */
+/* A dot names the variable of the innermost block. */
 static int load_variable(struct br_pipeline *pipeline, const char *name)
 {
     const struct br_pipeline_variable *variable = pipeline->variables;
