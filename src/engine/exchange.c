@@ -217,7 +217,9 @@ int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_head
     }
     engine->is_repairing = !header->join;
     engine->is_catching_up = header->nodes >= engine->core.view.count + BR_PARTIAL_MEMBERS_MIN;
+    engine->suspicion.members_min = header->nodes;
     int status = merge_entries(engine, body, &state);
+    engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     if (header->join)
         br_path_joined(&engine->path);

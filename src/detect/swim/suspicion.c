@@ -110,10 +110,11 @@ void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_byte
     uint32_t index = take_suspicion(s);
     struct br_suspicion_entry *entry = &s->entries[index];
     *entry = (struct br_suspicion_entry){.start = now, .slot = slot};
-    entry->k = expected_confirmations(config, view->count);
+    uint32_t members = view->count > s->members_min ? view->count : s->members_min;
+    entry->k = expected_confirmations(config, members);
     /* An engine that does not probe hears of suspicions, too, and must give the suspect as much time as others do. */
     bruit_time interval = config->probe_interval > 0 ? config->probe_interval : BRUIT_SECOND;
-    entry->min = br_num_suspicion_timeout(config->suspicion_mult, view->count, interval);
+    entry->min = br_num_suspicion_timeout(config->suspicion_mult, members, interval);
     entry->max = br_time_mul(entry->min, config->suspicion_max_mult);
     accusers_of(s, index)[0] = br_siphash13(s->key, accuser);
     view->suspicion[slot] = index;

@@ -34,6 +34,7 @@ struct br_suspicion {
     uint32_t used; /* entries ever used, 0 included */
     uint32_t free;
     uint32_t count; /* suspicions that run */
+    uint32_t members_min; /* the size of a state that is being merged, which the view does not show yet; or 0 */
     uint8_t key[16];
 };
 
