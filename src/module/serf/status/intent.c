@@ -159,7 +159,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     }
     if (!is_new_leave(e, time, prune_too, route)) {
         /* The leave is still its last intent, so an alive of a former life may have revived it. */
-        e->may_be_ghost |= route == BY_MESSAGE && time == e->status_time && !is_self;
+        e->may_be_ghost |=
+            route == BY_MESSAGE && time == e->status_time && e->status == BRUIT_STATUS_ALIVE && !is_self;
         return false;
     }
     if (is_self && route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING) {
