@@ -21,12 +21,16 @@ void br_life_begin(struct bruit_engine *engine)
     core->life = (1 + br_rng_below(&rng, BR_LIFE_NUMBER_MAX)) << 8 | BR_TRAIT_LINKS | BR_TRAIT_WATCH;
 }
 
-/* Is `life` that of a process which has taken the member's place without an announcement? */
+/*
+ * Is `life` that of a process which has taken the member's place without an announcement? We may have met a successor
+ * before it has heard of its predecessor. Then the old number reaches us after the new one.
+ */
 static bool is_replacement(const struct br_core *core, uint32_t slot, uint32_t life)
 {
     uint32_t known = core->view.life[slot];
     return br_life_number(known) != 0 && br_life_number(life) != 0 &&
-           br_life_number(known) != br_life_number(life) && !(known & BR_TRAIT_RESTARTING);
+           br_life_number(known) != br_life_number(life) && !(known & BR_TRAIT_RESTARTING) &&
+           !(life & (BR_TRAIT_RESTARTING | BR_TRAIT_CONTINUED));
 }
 
 void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_t life)
@@ -97,7 +101,7 @@ bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t life)
         return false;
     if (!(life & BR_TRAIT_RESTARTING))
         return br_life_number(life) != br_life_number(core->life);
-    core->life = (life & ~BR_TRAITS) | (core->life & BR_TRAITS);
+    core->life = (life & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
     return true;
 }
 

@@ -297,7 +297,8 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 
 static void judge(struct br_watch *w, struct br_exam *exam)
 {
-    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open)
+    bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step; /* see step_exam() */
+    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open || were_we_stalled)
         return;
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
@@ -379,8 +380,10 @@ static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t
     const struct br_view *view = &w->core->view;
     if (br_view_is_live(view, subject))
         send_report(w, asker, subject, BR_FOUND_HELD, 0);
-    else if (view->state[subject] == BRUIT_DEAD && br_cause_is_examined(view->cause[subject]))
-        send_report(w, asker, subject, BR_FOUND_SILENT, w->window);
+    else if (view->state[subject] == BRUIT_DEAD && br_cause_is_examined(view->cause[subject]) &&
+             !(br_cause_evidence(view->cause[subject]) & BRUIT_EVIDENCE_ABSENT))
+        send_report(w, asker, subject, BR_FOUND_SILENT,
+                    br_time_max(w->window, br_time_since(view->since[subject], w->core->now)));
     else
         send_report(w, asker, subject, BR_FOUND_NOTHING_YET, 0);
 }

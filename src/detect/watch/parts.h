@@ -61,6 +61,8 @@ static inline bool br_call_is_cut_off(const struct br_watch *w)
 void br_call_begin(struct br_watch *w, bool is_follower);
 void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_call_ack(struct br_watch *w, uint32_t slot);
+/* A member is alive anew: calls the roll if most are back after a cut. */
+void br_call_review_cut(struct br_watch *w);
 void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 void br_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */

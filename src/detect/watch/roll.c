@@ -4,9 +4,11 @@
  *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
  *                             -> IDLE, cut off        we accuse nobody; after the longest suspicion the absent fail
  *
- * A member whose kernel accepts or refuses a connection counts as present, so a mass crash or a stalled machine is no
- * cut. One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself,
- * because only its own evidence can show that it is cut off.
+ * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. So does one that
+ * refuses, if we have seen a crash: a mass crash closes links, and a firewall that rejects our traffic closes none.
+ *
+ * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
+ * only its own evidence can show that it is cut off.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -31,6 +33,8 @@ enum mark {
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
+/* A crash explains refusals for this long and a window. */
+#define CRASH_MEMORY (5 * BRUIT_SECOND)
 
 static bool is_calling(const struct br_watch *w)
 {
@@ -44,7 +48,7 @@ static enum mark mark_of(const struct br_watch *w, uint32_t slot)
 
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
-    return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
+    return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= (w->roll.has_seen_crash ? DIALLED : REFUSED);
 }
 
 void br_call_stop(struct br_watch *w)
@@ -115,6 +119,7 @@ void br_call_begin(struct br_watch *w, bool is_follower)
         return;
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
+    roll->has_seen_crash = false;
     if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
         call_all(w);
         return;
@@ -190,6 +195,21 @@ void br_call_ack(struct br_watch *w, uint32_t slot)
         br_call_begin(w, true);
 }
 
+/* The absent may all refute before one of them answers a ping. */
+void br_call_review_cut(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t absent = 0;
+    if (!br_call_is_cut_off(w) || w->roll.marks != NULL)
+        return;
+    for (uint32_t place = 0; place < view->count; place++)
+        absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
+    if (2 * absent > br_view_live_count(view))
+        return;
+    w->roll.rest_until = 0;
+    br_call_begin(w, true);
+}
+
 void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
@@ -209,6 +229,22 @@ static bool was_just_lost(const struct br_watch *w, uint32_t slot)
            cause != BRUIT_CAUSE_RESTARTED &&
            !(br_cause_evidence(view->cause[slot]) & (BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_ABSENT)) &&
            br_time_since(view->since[slot], w->core->now) < 3 * w->window;
+}
+
+/* Verdicts with a refusal count too, because those about a large crash outlast CRASH_MEMORY. */
+static bool has_seen_crash(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t i = 0; i < w->exam_count; i++)
+        if (w->exams[i].slot != 0 && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED)
+            return true;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        if (view->state[slot] == BRUIT_DEAD && br_cause_evidence(view->cause[slot]) & BRUIT_EVIDENCE_REFUSED &&
+            br_time_since(view->since[slot], w->core->now) < CRASH_MEMORY + w->window)
+            return true;
+    }
+    return false;
 }
 
 static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)
@@ -268,6 +304,7 @@ static void end_pass(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     uint32_t present, total;
+    roll->has_seen_crash = roll->has_seen_crash || has_seen_crash(w);
     count_roll(w, &present, &total);
     bool is_sample = roll->stage == BR_CALL_SAMPLE;
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : 2 * present >= total;

@@ -75,6 +75,7 @@ struct br_roll_call {
     uint32_t dial_cursor; /* the same for connections */
     uint8_t stage;        /* enum br_roll_call_stage */
     bool is_follower;     /* we call only to learn whether we are cut off */
+    bool has_seen_crash;  /* then a member that refuses counts as present */
 };
 
 #define BR_VERDICT_TARGETS 3 /* both successors, and a random member */

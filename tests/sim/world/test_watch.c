@@ -197,6 +197,8 @@ static void test_a_member_behind_reject_rules_is_not_crashed(void **state)
     cut(1, true);
     bruit_sim_run(sim, 5 * S);
     assert_int_equal(told(1, nodes, BRUIT_CAUSE_UNREACHABLE), nodes - 1);
+    assert_int_equal(cut_off_count(0, 1), 1);
+    assert_int_equal(told_any(0, 1), 0);
     bruit_sim_heal(sim);
     assert_true(bruit_sim_wait(sim, bruit_sim_all_agree, NULL, 20 * S, 100 * MS));
     assert_int_equal(told(0, nodes, BRUIT_CAUSE_CRASHED), 0);
@@ -302,6 +304,30 @@ static void test_a_restart_is_seen_however_quick_unless_it_was_announced(void **
     assert_true(bruit_sim_all_agree(sim, NULL));
 }
 
+/* Each successor meets the other before either hears of its predecessor. */
+static void test_announced_restarts_may_overlap(void **state)
+{
+    (void)state;
+    begin(10);
+    for (uint32_t node = 0; node < 2; node++) {
+        assert_int_equal(bruit_announce_restart(bruit_sim_engine(sim, node), bruit_sim_clock(sim, node)), 0);
+        bruit_sim_kick(sim, node);
+    }
+    bruit_sim_run(sim, BRUIT_RESTART_LEAD);
+    bruit_sim_kill(sim, 0);
+    bruit_sim_kill(sim, 1);
+    cut(2, false);
+    assert_int_equal(bruit_sim_restart(sim, 0, false), 0);
+    assert_int_equal(bruit_sim_restart(sim, 1, false), 0);
+    assert_int_equal(bruit_sim_join(sim, 1, &numbers[0], 1, NULL), 0);
+    bruit_sim_run(sim, 100 * MS);
+    bruit_sim_heal(sim);
+    assert_int_equal(bruit_sim_join(sim, 0, &numbers[2], 1, NULL), 0);
+    assert_true(bruit_sim_wait(sim, bruit_sim_all_agree, NULL, 40 * S, 100 * MS));
+    bruit_sim_run(sim, 10 * S);
+    assert_int_equal(told_any(0, nodes), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +344,7 @@ int main(void)
         cmocka_unit_test(test_a_mass_crash_is_no_cut),
         cmocka_unit_test(test_a_lost_verdict_is_repaired_within_a_second),
         cmocka_unit_test(test_a_restart_is_seen_however_quick_unless_it_was_announced),
+        cmocka_unit_test(test_announced_restarts_may_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, end);
 }
