@@ -457,6 +457,21 @@ static void test_cost_is_linear_in_topics_and_nothing_at_rest(void **state)
                 info.lag == 0);
 }
 
+static void test_a_leave_right_after_the_join_hands_the_messages_over(void **state)
+{
+    struct world *w = *state;
+    grow(w, 4);
+    uint32_t job = world_add(w);
+    start(w, job);
+    publish(w, job, "a", 10);
+    while (world_events(w, job, BRUIT_EVENT_JOIN_DONE, NULL, 0) == 0)
+        world_run(w, MS);
+    publish(w, job, "a", 10);
+    world_leave(w, job, 5 * S);
+    world_run(w, 6 * S);
+    assert_int_equal(readers[0].messages, 2);
+}
+
 int main(void)
 {
     for (size_t i = 0; i < sizeof payload; i++)
@@ -480,6 +495,7 @@ int main(void)
         TEST(test_leave_waits_until_a_neighbour_has_the_last_message),
         TEST(test_mistakes_name_their_limit),
         TEST(test_cost_is_linear_in_topics_and_nothing_at_rest),
+        TEST(test_a_leave_right_after_the_join_hands_the_messages_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,6 +117,7 @@ static bool has_heir(const struct br_topic *t)
 static bool topic_on_leave(void *self)
 {
     struct br_topic *t = self;
+    br_topic_choose_neighbours(t); /* a leave may follow the join at once */
     t->is_leaving = true;
     br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE); /* a publisher that waits learns of the end */
     for (uint32_t i = 0; i < t->feeds.count && has_heir(t); i++) {

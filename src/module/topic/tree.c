@@ -64,7 +64,8 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
                    enum bruit_gap gap)
 {
     BR_ASSERT(head > feed->head);
-    bool is_owed = feed->has_readers || !br_topic_is_before_start(t, born);
+    bool is_owed = feed->has_readers ||
+                   !(br_topic_is_before_start(t, born) || br_topic_has_known(t, feed->id, head));
     if (feed->waiting.count > 0 || (is_owed && !br_topic_log_gap(t, feed, gap, head - feed->head)))
         return false;
     br_topic_drop_pending(t, feed);
