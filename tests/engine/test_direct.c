@@ -324,11 +324,28 @@ static void test_heartbeats_tell_who_takes_links(void **state)
     world_free(w);
 }
 
+static void test_a_cancelled_message_frees_its_room_at_the_receiver(void **state)
+{
+    struct world *w = cluster_of(10, 0, false);
+    (void)state;
+    w->latency = 5 * MS;
+    for (uint32_t i = 1; i < 9; i++) {
+        assert_int_equal(outcome(w, bruit_direct_send, i, 0, 10), 0);
+        int request = start(w, bruit_direct_send, i, 0, BRUIT_DIRECT_SIZE_MAX, 3600 * S);
+        assert_int_equal(bruit_direct_cancel(w->nodes[i].engine, (uint32_t)request, w->now), 0);
+        world_settle(w, i);
+    }
+    run(w, S);
+    assert_int_equal(outcome(w, bruit_direct_send, 9, 0, 10), 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_messages_and_answers_of_all_sizes_arrive_in_order),
         cmocka_unit_test(test_each_failure_has_its_error),
+        cmocka_unit_test(test_a_cancelled_message_frees_its_room_at_the_receiver),
         cmocka_unit_test(test_a_program_that_takes_nothing_bounds_its_senders),
         cmocka_unit_test(test_more_members_than_links_take_turns_in_both_directions),
         cmocka_unit_test(test_a_message_that_crosses_the_close_of_an_idle_link_arrives_once),

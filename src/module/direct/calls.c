@@ -108,8 +108,10 @@ static void detach_call(struct br_direct *d, struct br_direct_peer *peer, struct
 {
     BR_ASSERT(peer->call_load.count > 0);
     br_list_remove(&call->link);
-    if (peer->call_out == call)
+    if (peer->call_out == call) {
         peer->call_out = NULL;
+        peer->owes_abandon = true;
+    }
     if (peer->reply_in != NULL && peer->reply_in->id == call->id) {
         br_parcel_free(d, peer->reply_in);
         peer->reply_in = NULL;

@@ -73,6 +73,8 @@ void br_direct_take_frame(struct br_direct *d, struct br_direct_peer *peer, stru
     struct br_reader r;
     br_reader_init(&r, frame);
     uint8_t type = br_read_u8(&r);
+    if (type == BR_DIRECT_ABANDON)
+        br_direct_call_abandon(d, peer);
     if (type > BR_DIRECT_REPLY_MORE)
         return;
     if (type != BR_DIRECT_CALL_MORE && type != BR_DIRECT_REPLY_MORE) {

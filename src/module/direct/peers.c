@@ -73,6 +73,7 @@ void br_direct_peer_reset(struct br_direct *d, struct br_direct_peer *peer)
     br_direct_call_abandon(d, peer);
     br_parcel_free(d, peer->reply_in);
     peer->reply_in = NULL;
+    peer->owes_abandon = false;
     if (!peer->is_streaming)
         peer->session = next_session(d);
 }
@@ -123,8 +124,19 @@ static void note_piece_sent(struct br_direct *d, struct br_direct_peer *peer, st
     peer->call_out = parcel->offset < parcel->size ? parcel : NULL;
 }
 
+static bool send_frame(struct br_direct *d, const struct br_direct_peer *peer, struct bruit_bytes frame)
+{
+    int status = peer->is_self ? 0 : bruit_host_link_send(d->host, peer->node, frame);
+    if (status == BRUIT_ENOMEM)
+        br_direct_wake(d, 0);
+    return status == 0;
+}
+
 static void send_pieces(struct br_direct *d, struct br_direct_peer *peer)
 {
+    if (peer->owes_abandon && !send_frame(d, peer, br_bytes((const uint8_t[]){BR_DIRECT_ABANDON}, 1)))
+        return;
+    peer->owes_abandon = false;
     for (struct br_parcel *parcel; (parcel = next_to_send(d, peer)) != NULL;) {
         uint8_t frame[BR_DIRECT_FRAME_MAX];
         struct br_writer w;
@@ -140,10 +152,7 @@ static void send_pieces(struct br_direct *d, struct br_direct_peer *peer)
         size_t size = parcel->size - parcel->offset;
         size = size < br_writer_room(&w) ? size : br_writer_room(&w);
         br_write_bytes(&w, br_bytes(parcel->data + parcel->offset, size));
-        int status = peer->is_self ? 0 : bruit_host_link_send(d->host, peer->node, br_writer_bytes(&w));
-        if (status == BRUIT_ENOMEM)
-            br_direct_wake(d, 0);
-        if (status != 0)
+        if (!send_frame(d, peer, br_writer_bytes(&w)))
             return;
         note_piece_sent(d, peer, parcel, size);
         if (peer->is_self)

@@ -27,6 +27,7 @@ enum br_direct_frame {
     BR_DIRECT_CALL_MORE,
     BR_DIRECT_REPLY,
     BR_DIRECT_REPLY_MORE,
+    BR_DIRECT_ABANDON,
 };
 enum br_direct_status { BR_DIRECT_TAKEN, BR_DIRECT_NOT_LISTENING, BR_DIRECT_FULL, BR_DIRECT_FAILED };
 #define BR_DIRECT_FRAME_MAX 16368 /* four fit into a record of a link */
@@ -73,6 +74,7 @@ struct br_direct_peer {
     uint32_t session; /* changes when the link ends, so that a late reply cannot meet another call */
     uint8_t turn;     /* enum br_direct_turn */
     bool is_self;
+    bool owes_abandon; /* a call has ended half sent, and takes room in their inbox */
     bool
         is_streaming; /* a stream to a plain program is open; `sent` has its call, unless that has timed out */
 };
