@@ -262,6 +262,72 @@ static void test_a_seed_that_is_still_fetching_is_not_silent(void **state)
     world_free(w);
 }
 
+static bool are_all_synced(const struct world *w)
+{
+    bool are_synced = true;
+    for (uint32_t i = 0; i < w->count; i++)
+        are_synced &= is_synced(w, i);
+    return are_synced;
+}
+
+/* Each newcomer tells the other that it has a source, and the source waits for both. */
+static void test_a_seed_may_restart_while_newcomers_fetch(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 1, NULL, true);
+    w->latency = 20 * MS;
+    kv_put_many(w, 0, 0, 3000, 200);
+    world_run(w, 2 * S);
+    for (uint32_t i = 0; i < 2; i++)
+        assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    while (kv_stat(w, 1).keys == 0)
+        world_run(w, MS);
+    world_kill(w, 0);
+    world_run(w, 500 * MS);
+    kv_restart(w, 0, 1);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    world_settle(w, 0);
+    assert_true(world_wait(w, are_all_synced, 60 * S));
+    assert_int_equal(kv_stat(w, 1).keys + kv_stat(w, 2).keys, 6000);
+    world_free(w);
+}
+
+/* The source stays alive for the others, so nothing but the comparison's own repeats ends the wait for it. */
+static void test_a_newcomer_asks_another_peer_if_its_source_falls_silent(void **state)
+{
+    (void)state;
+    for (bruit_time after = 180 * MS; after <= 260 * MS; after += 40 * MS) {
+        struct world *w = kv_cluster(1, 5);
+        kv_put_many(w, 0, 0, 3000, 50);
+        world_run(w, 30 * S);
+        w->latency = 20 * MS;
+        uint32_t node = start_expecting(w);
+        assert_int_equal(world_join(w, node, 0), 0);
+        world_run(w, after);
+        world_cut(w, node, 0, true);
+        for (bruit_time end = w->now + 60 * S; !is_synced(w, node) && w->now < end;)
+            world_run(w, 5 * MS);
+        assert_true(is_synced(w, node));
+        assert_int_equal(kv_stat(w, node).keys, 3000);
+        world_free(w);
+    }
+}
+
+static void test_an_old_life_ends_beside_a_clock_that_is_ahead(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(7, 3);
+    kv_tell_time(w, 2, 10 * S);
+    kv_put(w, 2, "any", "x");
+    world_run(w, S);
+    put_owned(w, 1, "lock");
+    world_kill(w, 1);
+    kv_start(w, 1);
+    world_run(w, 5 * S);
+    assert_null(kv_get(w, 0, "lock"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -276,6 +342,9 @@ int main(void)
         cmocka_unit_test(test_only_an_announced_restart_keeps_owned_values),
         cmocka_unit_test(test_a_conditional_write_does_not_decide_before_the_sync),
         cmocka_unit_test(test_a_seed_that_is_still_fetching_is_not_silent),
+        cmocka_unit_test(test_a_seed_may_restart_while_newcomers_fetch),
+        cmocka_unit_test(test_a_newcomer_asks_another_peer_if_its_source_falls_silent),
+        cmocka_unit_test(test_an_old_life_ends_beside_a_clock_that_is_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

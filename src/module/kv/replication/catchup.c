@@ -37,6 +37,7 @@ struct br_kv_contact {
     bool is_synced;
     bool has_source; /* it is catching up, and has found a synced peer */
     bool is_compared;
+    bool has_failed;  /* a comparison with it has ended incomplete */
     bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
 };
 
@@ -150,6 +151,8 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     contact->has_answered = true;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
+    if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
+        kv->catchup.source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
         return;
     kv->catchup.source = from;
@@ -167,8 +170,11 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         return;
     }
     /* A source that falls silent in the middle has used up GIVE_UP, and the other peers need time too. */
-    if (kv->sync.has_brought_keys)
+    struct br_kv_contact *failed = is_complete ? NULL : contact_of(kv, kv->sync.node);
+    if (kv->sync.has_brought_keys || (failed != NULL && failed->is_synced && !failed->has_failed))
         br_kv_catchup_on_progress(kv);
+    if (failed != NULL)
+        failed->has_failed = true;
     if (br_host_awaits_members(
             kv->host)) /* records of unknown members are hidden; the next round compares again */
         return;
