@@ -195,7 +195,9 @@ static bruit_time next_compare_interval(struct br_aggregate *a)
 static void compare_round(struct br_aggregate *a)
 {
     bruit_node to = br_aggregate_draw(a, 0);
-    bruit_time interval = br_time_mul(next_compare_interval(a), br_host_slowness(a->host));
+    bruit_time interval = next_compare_interval(a);
+    interval = br_time_max(interval, br_time_mul(br_time_min(interval, a->options.compare_interval),
+                                                 br_host_slowness(a->host)));
     a->telling.compare_at = br_time_add(bruit_host_now(a->host), around(a, interval));
     if (to != 0)
         send_summary(a, to);
