@@ -118,7 +118,7 @@ void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)
 static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
 {
     static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_MINORITY,
-                                             BR_FAULT_SILENT, BR_FAULT_FAILED};
+                                             BR_FAULT_ADDRESS, BR_FAULT_SILENT, BR_FAULT_FAILED};
     if (!diagnosis->is_isolated || !diagnosis->has_unreadable_input)
         return;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {

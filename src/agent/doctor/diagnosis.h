@@ -39,6 +39,8 @@ enum br_fault {
     BR_FAULT_STRANGERS,
     BR_FAULT_LEAVING,
     BR_FAULT_FAILED,
+    BR_FAULT_FLAPPING,
+    BR_FAULT_SPARE_KEYS,
     BR_FAULT_OPEN_HTTP,
     BR_FAULT_COUNT
 };
@@ -50,10 +52,10 @@ struct br_fault_text {
 };
 extern const struct br_fault_text br_faults[BR_FAULT_COUNT];
 
-/* The operator may have chosen this state, so the agent counts as healthy. */
+/* The operator may have chosen this state, or it is over, so the agent counts as healthy. */
 static inline bool br_fault_is_warning(int fault)
 {
-    return fault == BR_FAULT_OPEN_HTTP;
+    return fault >= BR_FAULT_FLAPPING;
 }
 
 /* A member, and what the checks have learnt about it. */

@@ -101,15 +101,23 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"views", "sees another number of members alive than most",
          "News does not reach all members: parts of the cluster are cut off, or a member often fails and returns.",
          "Ask that agent too: `bruit doctor -rpc-addr=ADDRESS`."},
+    [BR_FAULT_FLAPPING] =
+        {"flapping", "it failed, returned and failed again in the last three minutes",
+         "Its process crashes or stalls, or the network loses it for seconds.",
+         "`bruit why NAME` shows who accused it, and on what evidence. Run `bruit doctor` on its host too."},
+    [BR_FAULT_SPARE_KEYS] =
+        {"spare-keys", "more than one key is installed",
+         "A key change was not finished. Whoever has one of these keys can still send to the cluster.",
+         "`bruit keys -list` shows them. Run `bruit keys -use=KEY` for the newest, and -remove=KEY for all others."},
     [BR_FAULT_OPEN_HTTP] =
         {"open-http", "the HTTP API needs no token at this address",
          "Every host that reaches it may read and change services and keys, send events, and stop this agent.",
          "Set http_token_file, or listen on loopback only. If a firewall keeps strangers out, nothing is to do."},
     [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",
-         "The sender and this agent have different keys or labels. The sender may belong to another cluster.",
-         "If it does, remove this cluster from its -join. If not, stop the excluded agent "
-         "and check its -label. " GIVE_KEYS},
+         "The sender has another key or label. This finding ends about two minutes after its last message.",
+         "If it belongs to another cluster or was locked out, remove this cluster from its -join or block it. If it "
+         "should be a member, stop the excluded agent and check its -label. " GIVE_KEYS},
     [BR_FAULT_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",
                           "It announced that it leaves and then went on, or its last message was lost.",
                           "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},

@@ -35,7 +35,10 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     if (is_refusal && age < STRANGER_MS && text.size > 0 &&
         memmem(text.data, text.size, no_key, strlen(no_key)) != NULL)
         diagnosis->has_unreadable_input = true;
-    if (br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS)
+    bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
+    if (is_failure && peer->has_returned)
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_FLAPPING, peer);
+    else if (is_failure)
         peer->has_failed = true;
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
         peer->has_returned = true;

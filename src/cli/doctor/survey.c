@@ -32,6 +32,8 @@ bool br_doctor_check_keys(struct br_doctor *doctor)
     }
     if (doctor->diagnosis->findings[BR_FAULT_KEYS].count > 0)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_WRONG, "not all members have the same");
+    if (keys.count > 1)
+        br_diagnosis_add(doctor->diagnosis, BR_FAULT_SPARE_KEYS, "%zu keys", keys.count);
     return br_doctor_report_check(doctor, "keys", BR_CHECK_OK, "all members that answer have the same");
 }
 

@@ -185,6 +185,31 @@ static void test_serf_agent_gets_fewer_checks(void **state)
     assert_null(strstr(output, "gXQJl"));
 }
 
+static void test_spare_keys_and_flaps_are_warnings(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.3.0", "true");
+    memory(4);
+    line("b", "member_failed", "EventMemberFailed: b 10.0.0.2", 90);
+    line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 80);
+    line("b", "member_failed", "EventMemberFailed: b 10.0.0.2", 30);
+    line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 20);
+    pings();
+    reply("");
+    br_pack_map(&server.replies, NULL, 2);
+    text("Keys");
+    br_pack_map(&server.replies, NULL, 2);
+    number("qBlAjOUBDKLgnvWaw9ifX/hZXQK1JOYb+K+olKldWU8=", 2);
+    number("gXQJloeiZiH04s3XzAOz2s7bP7liJVsar9Azyr6DFTA=", 2);
+    number("NumResp", 2);
+    views(2, 2);
+    store(0);
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "\nWarning: b (10.0.0.2:7946): it failed, returned and failed again");
+    assert_contains(output, "\nWarning: 2 keys: more than one key is installed\n");
+}
+
 /* A member has six seconds to finish its leave. */
 static void test_unfinished_leave_is_a_finding(void **state)
 {
@@ -253,6 +278,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_old_faults_are_no_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recent_faults_are_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_serf_agent_gets_fewer_checks, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_spare_keys_and_flaps_are_warnings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unfinished_leave_is_a_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_limits_and_clocks_are_findings, setup, teardown),
