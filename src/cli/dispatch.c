@@ -141,11 +141,14 @@ static const struct br_command *find_synonym(const struct br_command *group, con
 static void print_unknown_command(const struct br_command *group, const char *word)
 {
     const struct br_command *meant = find_synonym(group, word);
+    bool is_backup = group == &br_command_kv && br_word_is_one_of(word, "export|import");
     if (meant == NULL)
         meant = find_command(group, word, false);
     (void)fprintf(stderr, "bruit: there is no command '%s%s%s'", group == NULL ? "" : group->name,
                   group == NULL ? "" : " ", word);
-    if (meant != NULL)
+    if (is_backup)
+        (void)fprintf(stderr, ": did you mean 'consul kv %s'?\n\n", word);
+    else if (meant != NULL)
         (void)fprintf(stderr, ": did you mean '%s'?\n\n", meant->name);
     else
         (void)fputs(".\n\n", stderr);

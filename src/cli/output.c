@@ -85,7 +85,10 @@ int br_cli_error(struct br_cli *cli, const char *format, ...)
 int br_cli_session_error(struct br_cli *cli)
 {
     BR_ASSERT(cli->failure != NULL);
-    return br_cli_error(cli, "%s: %s", cli->failure, cli->session.why);
+    /* The agent answers in Consul's words, which omit the usual cause. */
+    bool is_elsewhere = strstr(cli->session.why, " ID is passed, not the ") != NULL;
+    return br_cli_error(cli, "%s: %s%s", cli->failure, cli->session.why,
+                        is_elsewhere ? " Run this on the host where it is registered." : "");
 }
 
 /* Serf's commands add their whole help to the message, data commands only its first paragraph, and JSON nothing. */

@@ -55,6 +55,16 @@ static int check_paths(const struct br_options *options, char *why)
     return 0;
 }
 
+static int check_keyring(const struct br_options *options, char *why)
+{
+    struct br_keyring_file keyring;
+    if (options->keyring_file == NULL || access(options->keyring_file, R_OK) != 0)
+        return 0;
+    int error = br_keyring_file_read(options->keyring_file, &keyring, why);
+    explicit_bzero(&keyring, sizeof keyring);
+    return error;
+}
+
 /* What the agent finds only when it opens its log, its files and its sinks. */
 static int check_late_mistakes(const struct br_options *options, char *why)
 {
@@ -67,7 +77,9 @@ static int check_late_mistakes(const struct br_options *options, char *why)
     if (options->syslog && br_syslog_facility(options->syslog_facility, why) < 0)
         return br_options_cite(options, options->syslog_facility, BRUIT_EINVAL, why);
     int error = br_options_check_rivals(options, why);
-    return error != 0 ? error : check_paths(options, why);
+    if (error == 0)
+        error = check_paths(options, why);
+    return error != 0 ? error : check_keyring(options, why);
 }
 
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context,

@@ -37,6 +37,7 @@ static void test_unknown_commands_get_a_suggestion(void **state)
     expect_unknown(BRUIT("kv", "ls"), "did you mean 'kv list'?");
     expect_unknown(BRUIT("kv", "del"), "did you mean 'kv delete'?");
     expect_unknown(BRUIT("kv", "set"), "did you mean 'kv put'?");
+    expect_unknown(BRUIT("kv", "export"), "did you mean 'consul kv export'?");
     expect_unknown(BRUIT("kv", "wacth"), "did you mean 'kv watch'?");
     expect_unknown(BRUIT("help", "membrs"), "did you mean 'members'?");
     expect_unknown(BRUIT("xyzzy"), "there is no command 'xyzzy'.\n");

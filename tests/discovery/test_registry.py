@@ -142,6 +142,30 @@ def test_http_52_mistake_gets_file_line_and_nearest_word(lab):
 
 
 @discovery()
+def test_validate_reads_a_keyring_that_exists(lab):
+    keyring = write_file(lab, "keyring", "no list")
+    path = write_file(lab, "a.json", {"keyring_file": keyring})
+    refused(lab.command("ours", "validate", path), keyring)
+    os.remove(keyring)
+    same(lab.command("ours", "validate", path)[0], 0)
+
+
+@discovery()
+def test_info_shows_the_handlers_of_the_last_reload(lab):
+    path = write_file(lab, "a.json", {"event_handlers": ["user:old=true", "query:kept=true"]})
+    node = Node(lab, flags=["-config-file=" + path])
+    save(path, {"event_handlers": ["query:kept=true", "user:new=false"]})
+    result(node, "reload")
+    same(result(node, "info")["event_handlers"], {"query:kept": "true", "user:new": "false"})
+
+
+@discovery()
+def test_an_unknown_service_may_be_on_another_host(lab):
+    node = Node(lab)
+    refused(run(node, "maintenance", "-enable", "-service=web"), "Unknown service ID", "on the host")
+
+
+@discovery()
 def test_a_failed_reload_is_an_error_and_changes_nothing(lab):
     path = write_file(lab, "a.json", {})
     node = Node(lab, flags=["-config-file=" + path])

@@ -27,9 +27,9 @@ struct job {
 };
 
 struct br_handler_queue {
+    struct br_script script; /* points into `text`; first, for br_handlers_next() */
     struct br_handler_queue *next;
     struct br_handlers *handlers;
-    struct br_script script; /* points into `text` */
     struct br_blob text;
     bool is_configured; /* if not, it takes no new events and is freed when it is idle */
     bool is_claimed;    /* only within br_handlers_set() */
@@ -138,6 +138,15 @@ int br_handlers_set(struct br_handlers *handlers, const struct br_scripts *scrip
     }
     schedule_queues(handlers);
     return has_all ? 0 : BRUIT_ENOMEM;
+}
+
+const struct br_script *br_handlers_next(const struct br_handlers *handlers, const struct br_script *script)
+{
+    const struct br_handler_queue *queue =
+        script == NULL ? handlers->queues : ((const struct br_handler_queue *)script)->next;
+    while (queue != NULL && !queue->is_configured)
+        queue = queue->next;
+    return queue == NULL ? NULL : &queue->script;
 }
 
 void br_handlers_close(struct br_handlers *handlers)

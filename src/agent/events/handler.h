@@ -50,6 +50,9 @@ struct br_handlers {
  */
 int br_handlers_set(struct br_handlers *handlers, const struct br_scripts *scripts);
 
+/* The configured handler after `script`, or the first for NULL; NULL after the last. */
+const struct br_script *br_handlers_next(const struct br_handlers *handlers, const struct br_script *script);
+
 /* Queues a copy of `event` for the handlers whose filter matches. `self` is this member. */
 void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member *self,
                          const struct br_event *event);

@@ -2,10 +2,12 @@
  * The command `stats`, behind `bruit info`: maps of texts. Five maps are Serf's. bruit's own appear only when they
  * have something to report, so a healthy agent answers as Serf does.
  */
+#include "agent/events/feature.h"
+#include "agent/events/handler.h"
 #include "agent/features/list.h"
+#include "agent/http/feature.h"
 #include "agent/topic/feature.h"
 
-#include "agent/http/feature.h"
 #include <dirent.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -65,14 +67,13 @@ static void write_serf_stats(struct br_blob *out, const struct br_agent *agent,
 }
 
 /* Writes the map "event_handlers", from EVENT:NAME to script. As in Serf, the last script of a filter wins. */
-static void write_handler_stats(struct br_blob *out, const struct br_scripts *scripts)
+static void write_handler_stats(struct br_blob *out, const struct br_handlers *handlers)
 {
     size_t map = br_rpc_begin(out, "event_handlers");
-    for (size_t i = 0; i < scripts->count; i++) {
-        const struct br_script *script = &scripts->items[i];
+    for (const struct br_script *script = NULL; (script = br_handlers_next(handlers, script)) != NULL;) {
         struct br_blob filter = BR_BLOB_EMPTY;
         bool is_last = true;
-        for (const struct br_script *later = script + 1; later < scripts->items + scripts->count; later++)
+        for (const struct br_script *later = script; (later = br_handlers_next(handlers, later)) != NULL;)
             is_last &=
                 !br_bytes_equal(script->event, later->event) || !br_bytes_equal(script->name, later->name);
         if (!is_last)
@@ -150,7 +151,7 @@ static const char *execute_stats(struct br_request *request)
     br_pack_map(out, "agent", 1);
     br_pack_string(out, "name", agent->options.name);
     write_drop_stats(out, &stats);
-    write_handler_stats(out, &agent->options.scripts);
+    write_handler_stats(out, br_feature_state(agent, &br_feature_handlers));
     write_http_stats(out, agent);
     br_join_write_stats(agent, out);
     write_network_stats(out, agent, &stats);

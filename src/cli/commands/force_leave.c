@@ -14,13 +14,15 @@ static const struct br_flag flags[] = {
      "Remove the member from the list, too."},
 };
 
-/* The agent accepts any name, so a typing error would look like a success. */
-static void warn_of_unknown_member(struct br_cli *cli, const char *name)
+/* The agent accepts any name, so a command without effect would look like a success. */
+static void warn_of_no_effect(struct br_cli *cli, const char *name)
 {
     struct br_members members = {.count = 0};
-    if (br_members_fetch(&cli->session, &members) == 0 &&
-        br_members_find(&members, br_bytes_string(name), NULL) == NULL)
+    bool has_list = br_members_fetch(&cli->session, &members) == 0;
+    if (has_list && br_members_find(&members, br_bytes_string(name), NULL) == NULL)
         br_cli_warn(cli, "the agent knows no member \"%s\": \"bruit members\" lists them.", name);
+    else if (has_list && br_members_find(&members, br_bytes_string(name), "alive") != NULL)
+        br_cli_warn(cli, "\"%s\" is alive, and will come back by itself: stop it or block it first.", name);
     br_members_release(&members);
 }
 
@@ -31,7 +33,7 @@ static int force_member_to_leave(struct br_cli *cli)
     if (!br_cli_connect(cli))
         return 1;
     if (isatty(STDERR_FILENO))
-        warn_of_unknown_member(cli, cli->words[0]);
+        warn_of_no_effect(cli, cli->words[0]);
     br_pack_map(&cli->request, NULL, 2);
     br_pack_string(&cli->request, "Node", cli->words[0]);
     br_pack_bool(&cli->request, "Prune", options->prune);

@@ -112,14 +112,16 @@ static int manage_keys(struct br_cli *cli)
     const struct options *options = cli->options;
     const char *const keys[OPERATION_COUNT] = {options->install, options->use, options->removed, NULL};
     int selected = LIST, count = options->list;
+    bool has_empty_key = false;
     for (int i = INSTALL; i <= REMOVE; i++) {
+        has_empty_key |= keys[i] != NULL && keys[i][0] == 0;
         if (keys[i] != NULL && keys[i][0] != 0) {
             selected = i;
             count++;
         }
     }
     if (count == 0)
-        return br_cli_usage_error(cli, "");
+        return br_cli_usage_error(cli, has_empty_key ? "The key is empty." : "");
     if (count > 1)
         return br_cli_error(cli, "Only one of -install, -use, -remove, or -list allowed");
     return br_cli_connect(cli) ? run_key_operation(cli, &operations[selected], keys[selected]) : 1;

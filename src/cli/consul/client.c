@@ -242,8 +242,9 @@ bool br_invocation_send(struct br_invocation *call, const char *method, const ch
         call->reply =
             br_invocation_parse(br_blob_bytes(&call->text), call->why); /* most writes have no answer */
     if (!is_done && status != 0)
-        (void)br_why(call->why, BRUIT_EIO, "Unexpected response code: %ld (%.700s)", status,
-                     br_blob_string(&call->text));
+        (void)br_why(call->why, BRUIT_EIO, "Unexpected response code: %ld (%.700s)%s", status,
+                     br_blob_string(&call->text),
+                     status == 403 ? ": this command sends the token in CONSUL_HTTP_TOKEN" : "");
     BR_BLOB_FORMAT(&message, format);
     if (!is_done)
         (void)br_invocation_fail("%s: %s", br_blob_string(&message), call->why);

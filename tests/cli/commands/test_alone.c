@@ -18,14 +18,14 @@ static void stats(const char *members, const char *failed)
     pair("failed", failed);
 }
 
-static void one_member(const char *name)
+static void one_member(const char *name, const char *status)
 {
     reply("");
     br_pack_map(&server.replies, NULL, 1);
     br_pack_array(&server.replies, "Members", 1);
     br_pack_map(&server.replies, NULL, 2);
     pair("Name", name);
-    pair("Status", "alive");
+    pair("Status", status);
 }
 
 static void test_lonely_success_warns_people_but_not_scripts(void **state)
@@ -55,7 +55,7 @@ static void test_key_change_warns_of_failed_members(void **state)
 static void test_force_leave_warns_of_an_unknown_name(void **state)
 {
     (void)state;
-    one_member("web1");
+    one_member("web1", "failed");
     reply("");
     stats("3", "1");
     is_terminal = true;
@@ -63,6 +63,17 @@ static void test_force_leave_warns_of_an_unknown_name(void **state)
     assert_contains(errors, "knows no member \"wbe1\"");
     assert_int_equal(run_with_agent(&br_command_force_leave, WORDS("web1")), 0);
     assert_string_equal(errors, "");
+}
+
+static void test_force_leave_warns_of_a_live_member(void **state)
+{
+    (void)state;
+    one_member("web1", "alive");
+    reply("");
+    stats("3", "1");
+    is_terminal = true;
+    assert_int_equal(run_with_agent(&br_command_force_leave, WORDS("web1")), 0);
+    assert_contains(errors, "\"web1\" is alive");
 }
 
 static void test_query_warns_when_the_agent_ends_first(void **state)
@@ -76,7 +87,7 @@ static void test_query_warns_when_the_agent_ends_first(void **state)
 static void test_unexpected_ack_does_not_hide_a_missing_one(void **state)
 {
     (void)state;
-    one_member("a");
+    one_member("a", "alive");
     reply("");
     record_header(server.seq, "");
     br_pack_map(&server.replies, NULL, 2);
@@ -92,6 +103,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lonely_success_warns_people_but_not_scripts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_key_change_warns_of_failed_members, setup, teardown),
         cmocka_unit_test_setup_teardown(test_force_leave_warns_of_an_unknown_name, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_force_leave_warns_of_a_live_member, setup, teardown),
         cmocka_unit_test_setup_teardown(test_query_warns_when_the_agent_ends_first, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unexpected_ack_does_not_hide_a_missing_one, setup, teardown),
     };
