@@ -21,7 +21,8 @@ static void read_as_configuration(char *text)
 {
     struct br_options options;
     char why[BR_WHY_MAX] = "";
-    if (br_dropin_parse(&options, 2, (char *[]){"-hcl", text}, why) != BR_FLAGS_OK)
+    char *argv[] = {"-hcl", text};
+    if (br_dropin_parse(&options, 2, argv, why) != BR_FLAGS_OK)
         abort();
     int error = br_options_read(&options, hear, NULL, why);
     if (error == 0 ? options.bind == NULL || !options.has_datacenter : why[0] == 0)
