@@ -14,3 +14,7 @@ scrape_configs:
     # An agent on another host needs -http-token-file. This file holds just the read token.
     # authorization:
     #   credentials_file: bruit.token
+    # With -https-addr, name its port in the targets, and add:
+    # scheme: https
+    # tls_config:
+    #   ca_file: agent.pem
