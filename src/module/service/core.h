@@ -45,6 +45,7 @@ struct br_service_reader {
     enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
+    bool has_skipped; /* a record, for lack of memory */
     struct br_buf *changed[BR_SERVICE_CHANGES_MAX];     /* owned; names of members */
     struct br_buf *changed_ids[BR_SERVICE_CHANGES_MAX]; /* owned; for each of them, or NULL for "any" */
     uint32_t changed_count;

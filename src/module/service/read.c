@@ -75,22 +75,23 @@ static struct br_service_reader *open_service_reader(struct br_services *service
     return services->reader;
 }
 
-static bool decode_current_record(struct br_services *services, struct bruit_bytes id)
+/* Returns 0, BRUIT_ENOENT for a void record, or BRUIT_ENOMEM. */
+static int decode_current_record(struct br_services *services, struct bruit_bytes id)
 {
     struct br_service_reader *reader = services->reader;
     struct bruit_bytes bytes = br_service_record(services, br_service_key_bytes(&reader->key));
     if (!br_service_decode(bytes, &reader->service, NULL) ||
         !br_bytes_equal(br_bytes_string(reader->service.id), id))
-        return false;
+        return BRUIT_ENOENT;
     size_t size = br_service_lists_size(&reader->service);
     if (size > reader->lists_size) {
         void *more = bruit_host_resize(services->host, reader->lists, reader->lists_size, size);
         if (more == NULL)
-            return false;
+            return BRUIT_ENOMEM;
         reader->lists = more;
         reader->lists_size = size;
     }
-    return br_service_decode(bytes, &reader->service, reader->lists);
+    return br_service_decode(bytes, &reader->service, reader->lists) ? 0 : BRUIT_ENOENT;
 }
 
 /* Fills the reader's instance from its key. Returns false if the record is void, or its member is not listed. */
@@ -100,7 +101,15 @@ static bool read_current_instance(struct br_services *services)
     struct bruit_status_member member;
     struct bruit_bytes id, name = br_service_key_split(br_service_key_bytes(&reader->key), &id);
     if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0 ||
-        member.status == BRUIT_STATUS_LEFT || !decode_current_record(services, id))
+        member.status == BRUIT_STATUS_LEFT)
+        return false;
+    int status = decode_current_record(services, id);
+    reader->has_skipped |= status == BRUIT_ENOMEM;
+    if (status == BRUIT_ENOMEM && id.size == 0) { /* the member's own checks may be critical */
+        reader->instance.member = member.name;
+        reader->member_health = reader->member_last_health = BRUIT_HEALTH_CRITICAL;
+    }
+    if (status != 0)
         return false;
     if (!br_bytes_equal(reader->instance.member, member.name)) {
         enum bruit_presence presence = br_service_presence(services, &member);
@@ -153,6 +162,7 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
         return BRUIT_EBUSY;
     if (open_service_reader(services) == NULL)
         return BRUIT_ENOMEM;
+    services->reader->has_skipped = false;
     for (const struct bruit_instance *i = NULL;
          (i = bruit_service_next(engine, br_bytes(NULL, 0), i)) != NULL;) {
         if (i->service->id[0] == 0 || strcmp(i->service->name, name) != 0)
@@ -160,6 +170,8 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
         count += i->health <= worst;
         was_healthy |= i->last_health <= worst;
     }
+    if (services->reader->has_skipped)
+        return BRUIT_ENOMEM;
     return count == 0 && was_healthy ? BRUIT_EUNREACHABLE : count;
 }
 

@@ -27,6 +27,7 @@ int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, 
         return BRUIT_ENOMEM;
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
     s->roll.entries[entry].leave_time = br_time_max(br_time_since(age, bruit_host_now(s->host)), 1);
+    br_reach_review_soon(s);
     br_status_arm_timers(s);
     return 0;
 }
