@@ -46,9 +46,13 @@ static enum mark mark_of(const struct br_watch *w, uint32_t slot)
     return slot < w->roll.mark_capacity ? (enum mark)w->roll.marks[slot] : UNCALLED;
 }
 
+/* Refusals in a sample lead to a call of all, because only that finds the living witnesses. */
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
-    return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= (w->roll.has_seen_crash ? DIALLED : REFUSED);
+    if (mark_of(w, slot) != REFUSED)
+        return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
+    return w->roll.stage == BR_CALL_SAMPLE ||
+           !(w->roll.has_seen_crash || w->core->view.life[slot] & BR_TRAIT_RESTARTING);
 }
 
 void br_call_stop(struct br_watch *w)
@@ -231,10 +235,14 @@ static bool was_just_lost(const struct br_watch *w, uint32_t slot)
            br_time_since(view->since[slot], w->core->now) < 3 * w->window;
 }
 
-/* Verdicts with a refusal count too, because those about a large crash outlast CRASH_MEMORY. */
+/*
+ * Verdicts with a refusal count too, because those about a large crash outlast CRASH_MEMORY. If nobody answers us, only
+ * our own links count: a firewall may have followed the crash of one member.
+ */
 static bool has_seen_crash(const struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
+    bool has_verdict = false, has_answer = false;
     for (uint32_t i = 0; i < w->exam_count; i++)
         if (w->exams[i].slot != 0 && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED)
             return true;
@@ -242,9 +250,10 @@ static bool has_seen_crash(const struct br_watch *w)
         uint32_t slot = view->order[place];
         if (view->state[slot] == BRUIT_DEAD && br_cause_evidence(view->cause[slot]) & BRUIT_EVIDENCE_REFUSED &&
             br_time_since(view->since[slot], w->core->now) < CRASH_MEMORY + w->window)
-            return true;
+            has_verdict = true;
+        has_answer |= mark_of(w, slot) == PRESENT;
     }
-    return false;
+    return has_verdict && has_answer;
 }
 
 static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)

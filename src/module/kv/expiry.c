@@ -24,8 +24,6 @@
 /* Limits of one tick: alarms or tombstones handled, and siblings searched for an owner. */
 #define BUDGET 256
 #define WALK_BUDGET 4096
-/* Synchronised clocks differ by less. */
-#define SKEW_MAX (250 * BRUIT_MILLISECOND)
 
 /* ------------------------------------------------------------------ who removes it */
 
@@ -127,19 +125,15 @@ static bool is_owned_by_us(const struct br_kv *kv, uint32_t sibling)
     return br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv));
 }
 
-/*
- * Others may write values for us at any time. Without a clock, only those that we find at our start count as old. The
- * same holds for a stamp in our future: one wrong clock drives the stamps of all members ahead.
- */
+/* Others may write values for us at any time. Without a clock, only those that we find at our start count as old. */
 static bool is_of_earlier_life(const struct br_kv *kv, uint32_t sibling)
 {
     const struct br_kv_store *s = &kv->store;
     if (!kv->is_started || !is_owned_by_us(kv, sibling) || br_kv_store_dot(s, sibling).actor == s->actor)
         return false;
-    uint64_t stamp = br_kv_store_sibling(s, sibling)->hlc;
-    if (kv->expiry.born == 0 || stamp > br_kv_clock_wall(&kv->clock, br_kv_now(kv)) + SKEW_MAX)
+    if (kv->expiry.born == 0)
         return kv->catchup.is_active && !kv->expiry.is_continued;
-    return stamp < kv->expiry.born;
+    return br_kv_store_sibling(s, sibling)->hlc < kv->expiry.born;
 }
 
 /* The grace period starts again if the owner was back meanwhile. */

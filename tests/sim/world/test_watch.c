@@ -260,6 +260,20 @@ static void test_a_mass_crash_is_no_cut(void **state)
     }
 }
 
+/* Above 128 members a roll call begins with a sample, which cannot tell the living from the dead. */
+static void test_the_survivors_of_a_large_crash_find_each_other(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        begin_with(NODES_MAX, seed, BRUIT_WATCH_FAST);
+        for (uint32_t node = 8; node < nodes; node++)
+            bruit_sim_kill(sim, node);
+        bruit_sim_run(sim, 5 * S);
+        assert_int_equal(told_any(0, 8), 8 * (nodes - 8));
+        assert_int_equal(cut_off_count(0, 8), 0);
+    }
+}
+
 static bool does_anybody_know(struct bruit_sim *world, void *context)
 {
     (void)world;
@@ -342,6 +356,7 @@ int main(void)
         cmocka_unit_test(test_a_cut_heals_without_failures_in_the_minority),
         cmocka_unit_test(test_the_absent_fail_together_and_the_cut_ends_after_its_time),
         cmocka_unit_test(test_a_mass_crash_is_no_cut),
+        cmocka_unit_test(test_the_survivors_of_a_large_crash_find_each_other),
         cmocka_unit_test(test_a_lost_verdict_is_repaired_within_a_second),
         cmocka_unit_test(test_a_restart_is_seen_however_quick_unless_it_was_announced),
         cmocka_unit_test(test_announced_restarts_may_overlap),
