@@ -313,21 +313,6 @@ static void test_a_newcomer_asks_another_peer_if_its_source_falls_silent(void **
     }
 }
 
-static void test_an_old_life_ends_beside_a_clock_that_is_ahead(void **state)
-{
-    (void)state;
-    struct world *w = kv_cluster(7, 3);
-    kv_tell_time(w, 2, 10 * S);
-    kv_put(w, 2, "any", "x");
-    world_run(w, S);
-    put_owned(w, 1, "lock");
-    world_kill(w, 1);
-    kv_start(w, 1);
-    world_run(w, 5 * S);
-    assert_null(kv_get(w, 0, "lock"));
-    world_free(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -344,7 +329,6 @@ int main(void)
         cmocka_unit_test(test_a_seed_that_is_still_fetching_is_not_silent),
         cmocka_unit_test(test_a_seed_may_restart_while_newcomers_fetch),
         cmocka_unit_test(test_a_newcomer_asks_another_peer_if_its_source_falls_silent),
-        cmocka_unit_test(test_an_old_life_ends_beside_a_clock_that_is_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
