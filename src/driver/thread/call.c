@@ -59,8 +59,11 @@ static void on_posted(struct bruit_uv *uv, void *context)
         uv_sem_post(&call->done);
         return;
     }
-    call->next = thread->waiting;
-    thread->waiting = call;
+    struct br_thread_call **last = &thread->waiting; /* the call that has waited longest gets room first */
+    while (*last != NULL)
+        last = &(*last)->next;
+    call->next = NULL;
+    *last = call;
     /* Timers cannot fail. The timeout and libuv's clock are both rounded down, so add a millisecond for each. */
     uv_update_time(&thread->loop);
     (void)uv_timer_init(&thread->loop, &call->timer);

@@ -129,7 +129,8 @@ static int load_disk(struct bruit_thread *thread, const struct setup *setup)
     if (error == 0)
         return 0;
     bruit_uv_close(thread->uv, NULL, NULL);
-    return refuse_start(setup, error, why, "");
+    bool may_be_large = error == BRUIT_EFULL && !setup->options.takes_large_values;
+    return refuse_start(setup, error, why, may_be_large ? "; for values above 64 KiB, set takes_large_values" : "");
 }
 
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
