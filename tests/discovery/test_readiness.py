@@ -30,7 +30,7 @@ def newcomer_of_a_frozen_seed(lab: Any) -> tuple[Node, Node]:
 def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     _, node = newcomer_of_a_frozen_seed(lab)
     paths = ("health/service/db?passing", "health/service/db?stale", "catalog/services", "catalog/nodes", "kv/limit",
-             "kv/?keys", "health/state/any", "bruit/keys")
+             "kv/?keys", "health/state/any", "bruit/keys", "bruit/key/limit", "bruit/shares")
     requests = [node.send("GET", path) for path in paths] + [node.send("DELETE", "kv/limit")]
     calls = [Rpc(node.rpc_address) for _ in range(3)]
     calls[0].send("kv-get", {"Key": "limit"})
@@ -43,7 +43,7 @@ def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     fails(run(node, "kv cas", "-version=0", "-timeout=1ms", "limit", "default"), "nothing was written")
     node.register("own")
     node.put("kv/mine", "1")
-    same(node.get("kv/mine?raw").text, "1")
+    same((node.get("kv/mine?raw").text, node.read("bruit/key/mine")["Entries"][0]["Value"]), ("1", "1"))
     for request in requests:
         same(request.answer().expect(500, "No cluster leader").headers["X-Consul-KnownLeader"], "false")
     for call in calls:

@@ -4,6 +4,7 @@
 #include "agent/api/cluster.h"
 #include "agent/api/files.h"
 #include "agent/catalog/feature.h"
+#include "agent/core/gate.h"
 #include "agent/http/feature.h"
 
 #define DATAGRAM_SIZE_MAX 65536
@@ -69,7 +70,10 @@ static const struct br_api_command commands[VARIANTS] = {
 static bool needs_sync(const struct br_http_request *request)
 {
     unsigned variant = request->route->variant;
-    return variant == OWNERS || variant == KEYS || variant == KEY;
+    const char *key = variant == KEYS ? br_http_param(request, "prefix") : request->rest;
+    if (variant == KEYS || variant == KEY)
+        return !br_gate_has_answer_here(request->agent, br_bytes_string(key == NULL ? "" : key), variant == KEYS);
+    return variant == OWNERS || variant == SHARES;
 }
 
 static bool is_gossiped(const struct br_http_request *request)

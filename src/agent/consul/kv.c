@@ -7,6 +7,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
 #include "agent/http/feature.h"
 
 #include <inttypes.h>
@@ -209,15 +210,9 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
     return false;
 }
 
-/* Whether the answer needs no other member: it is one key that we hold, or a listing that only our disk can give. */
 static bool has_answer_here(const struct br_http_request *request)
 {
-    const struct br_agent *agent = request->agent;
-    struct bruit_bytes key = br_bytes_string(request->rest);
-    struct bruit_kv_entry entry;
-    if (!is_listing(request))
-        return bruit_kv_get(agent->engine, key, 0, &entry) == 0;
-    return agent->has_only_disk && bruit_kv_list(agent->engine, key, br_bytes_text(""), &entry);
+    return br_gate_has_answer_here(request->agent, br_bytes_string(request->rest), is_listing(request));
 }
 
 void br_consul_get_kv(struct br_http_request *request)

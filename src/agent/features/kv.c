@@ -133,8 +133,7 @@ static const char *execute_kv_list(struct br_request *request)
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false;
-    bool is_from_disk = request->agent->has_only_disk &&
-                        bruit_kv_list(request->agent->engine, args->prefix, br_bytes_text(""), &entry);
+    bool is_from_disk = br_gate_has_answer_here(request->agent, args->prefix, true);
     const char *unsynced = is_from_disk ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
         return unsynced;

@@ -72,6 +72,9 @@ static const char *execute_owner_shares(struct br_request *request)
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_member member;
     int error = 0;
+    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    if (unsynced != NULL)
+        return unsynced;
     br_pack_map(request->out, NULL, 2);
     br_pack_array(request->out, "Members", bruit_member_alive_count(engine));
     for (bruit_node node = 0; error == 0 && (node = bruit_member_next(engine, node)) != 0;)
