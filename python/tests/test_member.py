@@ -193,6 +193,9 @@ async def test_the_key_of_a_running_cluster_is_replaced():
     async with cluster("a", "b", key=old) as (a, _):
         with pytest.raises(bruit.Error, match="2 of 2 members have refused"):
             await a.keyring.use(new)
+        cancelled = asyncio.ensure_future(a.keyring.install(new))
+        await asyncio.sleep(0)
+        cancelled.cancel()
         await a.keyring.install(new)
         await a.keyring.use(new)
         assert await a.keyring.list() == dict.fromkeys("ab", (new, old))

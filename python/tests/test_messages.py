@@ -154,3 +154,16 @@ async def test_a_wrong_call_explains_itself(mistake, kind, words):
     async with member("a") as a:
         with pytest.raises(kind, match=words):
             await mistake(a)
+
+
+async def test_a_send_ends_at_its_own_timeout_behind_longer_ones():
+    async with cluster("a", "b") as (a, b):
+        b.direct.listen()
+        large = [asyncio.ensure_future(a.direct.send("b", bytes(7 * MIB), timeout=10 * PATIENCE)) for _ in range(4)]
+        await asyncio.sleep(0)
+        with pytest.raises(bruit.Timeout, match="could not be sent"):
+            await a.direct.send("b", b"x", timeout=0.1)
+        assert not any(send.done() for send in large)
+        for send in large:
+            send.cancel()
+        await asyncio.gather(*large, return_exceptions=True)

@@ -91,21 +91,35 @@ class Direct:
             check(-error, ENDED.get(-error, "").format(to=to, timeout=timeout, text=data.decode(errors="replace")))
         return bytes(data)
 
+    def _try(self, operation: str, to: str, payload: Data, timeout: float) -> int:
+        """Returns the number of the send, or 0 if too many are unfinished."""
+        error, request = self._inbox.engine.call(operation, to, payload, number=math.ceil(timeout * 1e9))
+        if -error == lib.BRUIT_EFULL:
+            return 0
+        check(-error, NOT_BEGUN.get(-error, "").format(to=to))
+        return int(request)
+
     async def _begin(self, operation: str, to: str, payload: Data, timeout: float) -> int:
         """Waits while too many sends are unfinished. It must not yield after the start: the result would be missed."""
         inbox, loop = self._inbox, asyncio.get_running_loop()
         deadline = loop.time() + timeout
-        async with inbox.turn("direct", to):
-            while (left := deadline - loop.time()) > 0:
-                error, request = inbox.engine.call(operation, to, payload, number=math.ceil(left * 1e9))
-                if -error != lib.BRUIT_EFULL:
-                    check(-error, NOT_BEGUN.get(-error, "").format(to=to))
-                    return int(request)
+        if not inbox.has_queue("direct", to) and (request := self._try(operation, to, payload, timeout)):
+            return request
+        turn = inbox.turn("direct", to)
+        taking = asyncio.ensure_future(turn.acquire())
+        try:
+            await asyncio.wait([taking], timeout=timeout)
+            while taking.done() and (left := deadline - loop.time()) > 0:
+                if request := self._try(operation, to, payload, left):
+                    return request
                 alarm = loop.call_at(deadline, inbox.wake, "direct done")
                 try:
                     await inbox.news("direct done")
                 finally:
                     alarm.cancel()
+        finally:
+            if not taking.cancel() and not taking.cancelled():
+                turn.release()
         raise Timeout(f"{to!r} has not got the message: it could not be sent within {timeout} s")
 
 

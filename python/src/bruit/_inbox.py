@@ -88,6 +88,10 @@ class Inbox:
         """The lock that keeps the order of callers who wait in this queue."""
         return self._turns.setdefault(queue, asyncio.Lock())
 
+    def has_queue(self, *queue: str) -> bool:
+        """Whether any caller has or awaits its turn()."""
+        return queue in self._turns
+
     def close(self) -> asyncio.Future[None]:
         """Stops the member and ends all waits. The future is done when the sockets are closed."""
         assert self._loop is not None

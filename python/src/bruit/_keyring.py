@@ -36,11 +36,21 @@ class Keyring:
         return {name: tuple(sorted(keys, key=lambda key: key != primary))
                 for name, (_, _, primary, *keys) in (await self._ask(lib.BRUIT_KEYS_LIST, b"")).items()}
 
+    async def _begin(self, command: int, key: bytes) -> int:
+        """Waits for the end of a request whose caller was cancelled."""
+        while True:
+            self._inbox.require_open()
+            try:
+                return int(self._inbox.engine.call("keyring", value=key, number=command)[0])
+            except Error as error:
+                if error.code != "BRUIT_EBUSY":
+                    raise
+            await self._inbox.news()
+
     async def _ask(self, command: int, key: bytes) -> dict[str, tuple[Any, ...]]:
         inbox = self._inbox
         async with self._asking:
-            inbox.require_open()
-            [request] = inbox.engine.call("keyring", value=key, number=command)
+            request = await self._begin(command, key)
             inbox.keys_answers[request] = {}
             try:
                 [asked] = await inbox.result("keys", request)
