@@ -97,6 +97,9 @@ func (m *Member) join(ctx context.Context, seeds []string) error {
 		}
 		targets = append(targets, found.addrs...)
 	}
+	if m.life.Err() != nil { // without targets, nothing below would notice
+		return ErrClosed
+	}
 	contacted := 0
 	for len(targets) > 0 && contacted < 2 { // of two that have answered, one may be this member
 		batch := targets[:min(len(targets), joinTargetsMax)]

@@ -86,6 +86,10 @@ func TestAFailedJoinNamesEachCause(t *testing.T) {
 	expectError(t, a.Join(soon(t), mute(t)), context.DeadlineExceeded, "bruit: join: ")
 	expectError(t, a.Join(ctx, "host:http"), bruit.ErrInvalid, "port")
 	expectError(t, a.Join(ctx, "exec://true"), bruit.ErrInvalid, "TrustSeeds")
+	missing := "file://" + filepath.Join(t.TempDir(), "seeds")
+	b := start(t, bruit.Config{Name: "d", TrustSeeds: true})
+	b.Close()
+	expectError(t, b.Join(ctx, missing), bruit.ErrClosed, "")
 }
 
 func TestSeedsAreTriedUntilOneAnswers(t *testing.T) {
