@@ -221,6 +221,8 @@ def machine():
             "compiler": _first_line(["cc", "--version"]), "python": platform.python_version(),
             "when": time.strftime("%Y-%m-%d %H:%M"), "peers": ", ".join((
                 "serf " + _version("serf"), "memberlist " + _version("golang-github-hashicorp-memberlist-dev"),
+                *("%s %s" % (name, _version(name)) for name in ("erlang-base", "nats-server", "redis-server",
+                                                                "etcd-server")),
                 _first_line(["/usr/bin/go", "version"])))}
 
 

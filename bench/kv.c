@@ -1,14 +1,12 @@
 /*
  * What the replicated store costs: no network, no disk, one core.
  *
- *     kv [KEYS [ROUNDS]]       default 100,000 keys, 5 rounds; prints one line a case
+ *     kv [KEYS [ROUNDS]]       default 100,000 keys, 5 rounds; prints a Markdown table
  *
  * Writes of 100 actors, keys of 16 bytes and values of 64, are encoded before the clock runs; what is timed is decoding
- * one from its bytes and merging it. `new`: every key for the first time. `known`: the same again, as gossip brings it.
- * `replaced`: every key written anew by another actor that had seen the first. `shuffled`: the same in any order, so
- * that most writes come before others of their actor. `deleted`: every key. `tree`: what one change costs the hash
- * tree. `walk`: one key of a listing. Times are CPU time of this process, the median of the rounds with the smallest
- * and the largest. `memory`: what a store of so many keys holds in all, by its own allocator's count, for each key.
+ * one from its bytes and merging it. In random order, most writes come before others of their actor. Times are CPU time
+ * of this process, the median of the rounds with the smallest and the largest. Memory is what a store of so many keys
+ * holds in all, by its own allocator's count.
  */
 #include "base/alloc.h"
 #include "base/rng.h"
@@ -32,8 +30,15 @@ static double cpu_now(void)
 }
 
 enum { NEW, KNOWN, REPLACED, SHUFFLED, DELETED, TREE, WALK, CASES };
-static const char *const case_names[CASES] = {"new",     "known", "replaced", "shuffled",
-                                              "deleted", "tree",  "walk"};
+static const char *const case_names[CASES] = {
+    [NEW] = "a write of a new key",
+    [KNOWN] = "a known write, as gossip repeats it",
+    [REPLACED] = "a write that replaces one of another actor",
+    [SHUFFLED] = "the same, in random order",
+    [DELETED] = "a delete",
+    [TREE] = "of each write, the hash tree",
+    [WALK] = "a key of a listing",
+};
 
 struct items {
     uint8_t *bytes; /* ITEM_MAX each */
@@ -172,12 +177,12 @@ int main(int argc, char **argv)
     br_rng_shuffle(&rng, b.order, b.keys);
     for (uint32_t round = 0; round < rounds; round++)
         run_round(&b, round);
+    printf("| among %u keys | cost |\n|---|---|\n", b.keys);
     for (int i = 0; i < CASES; i++) {
         qsort(b.times[i], rounds, sizeof(double), compare);
-        double median = b.times[i][rounds / 2];
-        printf("%-9s %8.1f ns (%.1f-%.1f), %.2f million a second\n", case_names[i], median * 1e9,
-               b.times[i][0] * 1e9, b.times[i][rounds - 1] * 1e9, 1e-6 / median);
+        printf("| %s | %.0f ns (%.0f to %.0f) |\n", case_names[i], b.times[i][rounds / 2] * 1e9,
+               b.times[i][0] * 1e9, b.times[i][rounds - 1] * 1e9);
     }
-    printf("memory    %8zu bytes a key, %u keys of 16 bytes with values of 64\n", b.memory, b.keys);
+    printf("| memory for a key, with indexes and hash tree | %zu bytes |\n", b.memory);
     return 0;
 }

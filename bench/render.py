@@ -9,6 +9,7 @@ The page is docs/reference/performance.md. Its words stand in page.md; a line `{
 of this file.
 """
 import argparse
+import functools
 import glob
 import json
 import math
@@ -379,9 +380,16 @@ def program(results):
             "are keys." % (round(p["bytes"] / 1024), ", ".join("`%s`" % name for name in p["libraries"])))
 
 
+def kept(results, name):
+    """A table as its benchmark printed it: see keep.py."""
+    return "\n".join(results[name]["table"]) + source(results, name) if name in results else "Not measured."
+
+
 TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, forming, events, topics, idle, watching,
                                   failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
                                   discovery_rest, machine, program)}
+TABLES.update({name: functools.partial(kept, name=name)
+               for name in ("simulated", "state", "writers", "pods", "delays", "store")})
 
 
 # ----------------------------------------------------------------------------------------------------------------- page
