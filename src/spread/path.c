@@ -30,7 +30,7 @@ static const uint16_t ladder[] = {0, 1400, 1340, 1220, 1000, 750, 500, 0};
 #define GREETINGS_LATER 2
 #define GREETING_GAP (5 * BRUIT_SECOND)
 
-/* Other pings count from random numbers, which may lie above this one. So the engine offers each ack to us last. */
+/* Probes and relayed pings count from any random number, so the engine offers each ack to us last. */
 #define SEQ_FIRST 0xf0000000u
 
 void br_path_init(struct br_path *path, struct br_core *core, struct br_successors *successors)

@@ -45,7 +45,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
                            .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
     w->step = br_time_min(STEP_MAX, w->window / 6);
     br_rng_init(&w->rng, core->config.seed, "watch");
-    w->seq = (uint32_t)br_rng_u64(&w->rng);
+    w->seq = (uint32_t)br_rng_u64(&w->rng) >> 1; /* below the numbers of spread/path.c */
     w->last_number = (uint32_t)br_rng_u64(&w->rng);
     br_token_bucket_init(&w->asks, ASKS_PER_SECOND, BR_EXAMS_MAX, core->now);
     br_ring_init(&w->acts, &core->alloc, sizeof(struct br_watch_act), WATCH_ACTS_MAX);
