@@ -57,10 +57,18 @@ func (m *Member) Join(ctx context.Context, seeds ...string) error {
 func (m *Member) checkSeeds(seeds []string) error {
 	for _, seed := range seeds {
 		if err := m.resolver.Check(seed); err != nil {
-			return fail(ErrInvalid, "the seed %q: %w", seed, err)
+			return fail(ErrInvalid, "the seed %q: %w", shown(seed), err)
 		}
 	}
 	return nil
+}
+
+// shown is what a message may show of a seed: of a command only the first word, since the rest may be credentials.
+func shown(seed string) string {
+	if end := strings.IndexAny(seed, " \t\n="); end >= 0 && strings.HasPrefix(seed, "exec://") {
+		return seed[:end]
+	}
+	return seed
 }
 
 // joinInBackground tries until a seed answers. Reads of replicated state wait meanwhile.
@@ -93,7 +101,7 @@ func (m *Member) join(ctx context.Context, seeds []string) error {
 	var failures []error
 	for i, found := range m.lookupSeeds(ctx, seeds) {
 		if found.err != nil {
-			failures = append(failures, fail(ErrNotFound, "%s: %w", seeds[i], found.err))
+			failures = append(failures, fail(ErrNotFound, "%s: %w", shown(seeds[i]), found.err))
 		}
 		targets = append(targets, found.addrs...)
 	}
@@ -247,7 +255,7 @@ func (m *Member) setSeeds(names []string, found []lookup, now C.bruit_time) {
 	for i, name := range names {
 		failing[name] = found[i].err != nil
 		if failing[name] && !m.seeds.failing[name] {
-			C.bruit_seeds_lookup_failed(m.engine, borrow(name), borrow(found[i].err.Error()))
+			C.bruit_seeds_lookup_failed(m.engine, borrow(shown(name)), borrow(found[i].err.Error()))
 		}
 		for _, addr := range found[i].addrs {
 			addrs = append(addrs, C.struct_bruit_seed{addr: addrToC(addr), is_literal: C.bool(m.resolver.IsLiteral(name))})

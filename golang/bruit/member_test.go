@@ -106,7 +106,7 @@ func TestSeedsAreTriedUntilOneAnswers(t *testing.T) {
 	next[bruit.Synced](ctx, t, a)
 	expectError(t, errorOf(a.Get(ctx, "size")), bruit.ErrNotFound, `there is no key "size"`)
 	expect(t, a.Join(ctx, "exec://echo "+b.Addr().String()), nil)
-	expectError(t, a.Join(ctx, "exec://exit 3"), bruit.ErrNotFound, "exit status 3")
+	expectError(t, a.Join(ctx, "exec://exit 3"), bruit.ErrNotFound, "exit: the command failed: exit status 3")
 }
 
 func TestOthersSeeTheAdvertisedAddress(t *testing.T) {

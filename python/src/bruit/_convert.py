@@ -1,5 +1,6 @@
 """Converts values between Python and the bridge in python/native."""
 import operator
+import re
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -110,3 +111,8 @@ class Engine:
         if code < 0:
             check(code, out.decode(errors="replace"))
         return unpack(out)
+
+
+def shown_seed(seed: str) -> str:
+    """What a message may show of a seed: of a command only the first word, since the rest may be credentials."""
+    return re.split(r"[\s=]", seed)[0] if str(seed).startswith("exec://") else seed

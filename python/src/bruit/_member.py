@@ -8,7 +8,7 @@ import socket
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from ._config import Profile, Settings, Watching, check_meta, configure, decode_key, encode_tags
-from ._convert import Arena, Data, call_explained, to_address, to_bytes, to_count, to_list, to_nanoseconds
+from ._convert import Arena, Data, call_explained, shown_seed, to_address, to_bytes, to_count, to_list, to_nanoseconds
 from ._direct import Direct
 from ._errors import Closed, Invalid, Timeout, check
 from ._events import Event
@@ -186,7 +186,7 @@ class Member(LocalMember):
 
         With `replay`, we also receive the recent user events of the cluster.
         """
-        reasons = {address: f"{address} did not answer" for address in to_list(addresses)}
+        reasons = {address: f"{shown_seed(address)} did not answer" for address in to_list(addresses)}
         if not reasons:
             raise Invalid("join needs at least one address")
         if timeout is not None:

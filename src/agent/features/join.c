@@ -219,7 +219,7 @@ void br_join_start(struct br_agent *agent, const struct br_join *join)
     int error = agent->state >= BR_AGENT_LEAVING ? BRUIT_ECLOSED : attempt == NULL ? BRUIT_ENOMEM : 0;
     BR_ASSERT(join->count > 0);
     for (size_t i = 0; i < join->count; i++)
-        br_blob_printf(&list, "%s%s", i == 0 ? "" : " ", BR_ESCAPED(br_bytes_string(join->names[i])));
+        br_blob_printf(&list, "%s%s", i == 0 ? "" : " ", BR_ESCAPED(br_uv_seed_shown(join->names[i])));
     BR_LOG(agent, INFO, "joining: [%s] replay: %s", br_blob_string(&list), join->replay ? "true" : "false");
     if (error == 0) {
         *attempt = (struct attempt){.agent = agent, .join = *join};

@@ -58,6 +58,11 @@ static const char *after(const char *text, const char *scheme)
     return strncmp(text, scheme, strlen(scheme)) == 0 ? text + strlen(scheme) : NULL;
 }
 
+struct bruit_bytes br_uv_seed_shown(const char *text)
+{
+    return br_bytes(text, after(text, "exec://") == NULL ? strlen(text) : strcspn(text, " \t\n="));
+}
+
 static bool has_scheme(const char *text)
 {
     return strstr(text, "://") != NULL;

@@ -46,7 +46,7 @@ static char *sentence(const char *verb, const char *name, const struct bruit_add
     br_text_string(&t, "Failed to ");
     br_text_string(&t, verb);
     br_text_char(&t, ' ');
-    br_text_escaped(&t, br_bytes_string(name));
+    br_text_escaped(&t, br_uv_seed_shown(name));
     if (addr != NULL) {
         br_text_string(&t, " (");
         br_text_addr(&t, addr);

@@ -22,7 +22,7 @@ static void report_failures(struct bruit_uv *uv)
     for (size_t i = 0; i < seeds->count; i++) {
         const struct br_uv_lookup *lookup = &seeds->lookups->items[i];
         if (lookup->error != 0 && !seeds->items[i].is_failing)
-            bruit_seeds_lookup_failed(uv->engine, bruit_text(lookup->text), bruit_text(lookup->reason));
+            bruit_seeds_lookup_failed(uv->engine, br_uv_seed_shown(lookup->text), bruit_text(lookup->reason));
         seeds->items[i].is_failing = lookup->error != 0;
     }
 }

@@ -21,6 +21,10 @@
 /* How often a waiting thread checks whether its list was abandoned. */
 #define POLL_MS 50
 
+/* The program may reap all its children, and with them their exit status. So a shell around the command prints it. */
+#define STATUS_MARK "\n#status "
+#define WRAPPER "/bin/sh -c \"$0\"; printf '" STATUS_MARK "%d' $?"
+
 #define SEPARATORS " \t\r\n,"
 
 #if defined(__FreeBSD__)
@@ -119,7 +123,7 @@ static int init_attributes(posix_spawnattr_t *attributes)
 static int spawn_shell(pid_t *pid, const char *command, int output)
 {
     /* NOLINTNEXTLINE(performance-no-int-to-ptr): posix_spawn() lacks the const, and writes nothing. */
-    char *arguments[] = {(char[]){"sh"}, (char[]){"-c"}, (char *)(uintptr_t)command, NULL};
+    char *arguments[] = {(char[]){"sh"}, (char[]){"-c"}, (char[]){WRAPPER}, (char *)(uintptr_t)command, NULL};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     int error = init_attributes(&attributes);
@@ -138,21 +142,25 @@ static int spawn_shell(pid_t *pid, const char *command, int output)
     return error;
 }
 
-/* If the program reaps all its children, the exit status is lost; then the output counts. */
 static void await_exit(struct br_uv_lookup *lookup, pid_t pid, uint64_t deadline)
 {
-    char why[64];
-    int status = 0;
-    while (waitpid(pid, &status, WNOHANG) == 0) {
+    while (waitpid(pid, NULL, WNOHANG) == 0) {
         if (lookup->error != 0 || !may_wait(lookup, deadline))
             (void)kill(-pid, SIGKILL);
         uv_sleep(2);
     }
-    if (status == 0)
-        return;
-    (void)snprintf(why, sizeof why, WIFEXITED(status) ? "exited with status %d" : "was ended by signal %d",
-                   WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    fail_source(lookup, "the command ", why);
+}
+
+static void check_status(struct br_uv_lookup *lookup, const char *list)
+{
+    char why[64] = "was killed";
+    long status = -1;
+    for (const char *mark = list; (mark = strstr(mark, STATUS_MARK)) != NULL; mark++)
+        status = strtol(mark + strlen(STATUS_MARK), NULL, 10);
+    if (status > 0)
+        (void)snprintf(why, sizeof why, "exited with status %ld", status);
+    if (status != 0)
+        fail_source(lookup, "the command ", why);
 }
 
 void br_uv_source_run(struct br_uv_lookup *lookup, const char *command)
@@ -175,6 +183,8 @@ void br_uv_source_run(struct br_uv_lookup *lookup, const char *command)
     char *list = read_list(lookup, ends[0], deadline);
     (void)close(ends[0]);
     await_exit(lookup, pid, deadline);
+    if (lookup->error == 0)
+        check_status(lookup, list);
     if (lookup->error == 0)
         look_up_words(lookup, list);
     free(list);
