@@ -146,6 +146,54 @@ a-TIME.log
 """)
 
 
+@discovery()
+def test_a_new_file_is_reloaded_once_it_is_repaired(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+box$ mkdir -p config && echo 'auto_reload_config = true' > config/a.hcl
+box& consul agent -dev -config-dir=config > log
+box$ consul members > /dev/null
+box$ echo 'service { name = ' > config/b.hcl
+box$ grep -o 'Failed to reload' log | head -n 1
+Failed to reload
+box$ consul catalog services | grep late || { echo 'service { name = "late" }' > config/b.hcl; sleep 3; }
+late
+""")
+
+
+@discovery()
+def test_a_watch_runs_one_handler_at_a_time_across_a_reload(lab: Any) -> None:
+    """Each handler waits for a line from the pipe `go`."""
+    Site(lab, lab.binaries["ours"]).play("""
+box$ mkfifo go && echo 'echo begin >> runs; read line < go; echo end >> runs' > slow.sh
+box& consul agent -dev -hcl='watches = [{type = "key", key = "k", args = ["sh", "slow.sh"]}]'
+box$ cat runs
+begin
+box$ consul reload > /dev/null && sleep 0.3 && echo > go
+box$ cat runs
+begin
+end
+begin
+""")
+
+
+@discovery()
+def test_secrets_and_false_successes_stay_out_of_checks_and_seeds(lab: Any) -> None:
+    """With one port to choose from, each connection to it comes from itself."""
+    checks = ('checks = [{name = "url", http = "http://admin:hunter/2@localhost/", interval = "1s"}, '
+              '{name = "dead", tcp = "127.0.0.1:40010", interval = "1s"}]')
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ echo 40010 40010 > /proc/sys/net/ipv4/ip_local_port_range
+box& consul agent -dev -hcl='{checks}' -retry-join='exec://echo 127.0.0.9; exit 3 # hunter' > log
+box$ grep -o 'exec://echo: the command exited with status 3' log | head -n 1
+exec://echo: the command exited with status 3
+box$ bruit check list | grep -o 'is not a URL\\|connection refused' | sort
+connection refused
+is not a URL
+box$ bruit check list -format=json | cat - log | grep -c 'Output.*hunter\\|INFO.*hunter\\|WARN.*hunter'
+0
+""")
+
+
 @discovery(long=True)
 def test_a_socket_a_folder_of_authorities_and_a_taken_port(lab: Any) -> None:
     tls = ('cert_file = "cas/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '

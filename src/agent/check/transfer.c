@@ -402,16 +402,18 @@ int br_transfer_validate(const struct br_runner_config *config, const char *url,
     const char *name = config->tls_server_name;
     struct br_url_origin origin;
     CURLU *parts = br_curl.url();
+    const char *at = strrchr(url, '@'); /* a password may precede it, and the sentence may become a check's output */
     error = BRUIT_EINVAL;
     if (!br_url_is_http(url))
         (void)snprintf(
             why, BR_WHY_MAX,
-            "'%.200s' is not a URL with http:// or https://: write it like http://localhost:8080/health",
-            url);
+            "'%s%.200s' is not a URL with http:// or https://: write it like http://localhost:8080/health",
+            at == NULL ? "" : "...", at == NULL ? url : at);
     else if (parts == NULL || !br_url_set(parts, url, &origin))
         (void)snprintf(
             why, BR_WHY_MAX,
-            "'%.200s' is not a URL: check its host and port, and percent-encode special characters", url);
+            "'%s%.200s' is not a URL: check its host and port, and percent-encode special characters",
+            at == NULL ? "" : "...", at == NULL ? url : at);
     else if (name[0] != 0 && (strlen(name) > 253 || strpbrk(name, ":/@?# ") != NULL ||
                               br_curl.url_set(parts, CURLUPART_HOST, name, 0) != CURLUE_OK))
         (void)snprintf(why, BR_WHY_MAX, "tls_server_name '%.200s' is not a host name", name);

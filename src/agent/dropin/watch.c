@@ -33,7 +33,7 @@ struct consul_watch {
 struct handler_run {
     struct br_list link;
     struct br_agent *agent;
-    struct consul_watch *watch; /* NULL after a reload */
+    struct consul_watch *watch; /* NULL if a reload has removed it */
     struct br_runner *request;  /* NULL for a script */
     struct br_process process;
     struct br_script_input input;
@@ -265,6 +265,24 @@ static void drop_watches(struct watching *watching)
     watching->watches = NULL;
 }
 
+/* A handler that still runs must end before it gets the next result, or its old one could be the last. */
+static void adopt_run(struct watching *watching, struct consul_watch *watch)
+{
+    static const char *const keys[] = {"target", "command", "url"};
+    BR_LIST_EACH(link, &watching->runs)
+    {
+        struct handler_run *run = BR_LIST_OF(link, struct handler_run, link);
+        bool is_same = run->watch == NULL && watch->run == NULL;
+        for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+            is_same &= strcmp(br_schema_text(run->definition, keys[i]),
+                              br_schema_text(watch->definition, keys[i])) == 0;
+        if (is_same) {
+            run->watch = watch;
+            watch->run = run;
+        }
+    }
+}
+
 static int load_watches(struct br_agent *agent, const struct br_options *options, char *why)
 {
     struct watching **place = watching_of(agent);
@@ -282,8 +300,10 @@ static int load_watches(struct br_agent *agent, const struct br_options *options
     if (watches == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     drop_watches(*place);
-    for (size_t i = 0; i < json_array_size(definitions); i++)
+    for (size_t i = 0; i < json_array_size(definitions); i++) {
         watches[i].definition = json_array_get(definitions, i);
+        adopt_run(*place, &watches[i]);
+    }
     (*place)->watches = watches;
     (*place)->definitions = json_incref(definitions);
     br_runners_reload((*place)->runners);

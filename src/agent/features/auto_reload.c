@@ -16,6 +16,7 @@ struct polled_path {
     uv_fs_poll_t poll; /* first, so that its callbacks find the struct */
     struct br_agent *agent;
     struct polled_path *next;
+    char path[];
 };
 
 struct auto_reload {
@@ -55,24 +56,25 @@ static void stop_polling(struct br_agent *agent)
 
 static bool poll_path(struct br_agent *agent, struct auto_reload *state, const char *path)
 {
+    for (const struct polled_path *known = state->paths; known != NULL; known = known->next)
+        if (strcmp(known->path, path) == 0)
+            return true;
     if (state->timer == NULL)
         state->timer = calloc(1, sizeof *state->timer);
-    struct polled_path *polled = state->timer == NULL ? NULL : calloc(1, sizeof *polled);
+    struct polled_path *polled = state->timer == NULL ? NULL : calloc(1, sizeof *polled + strlen(path) + 1);
     if (polled == NULL)
         return false;
     (void)uv_fs_poll_init(&agent->loop, &polled->poll);
+    memcpy(polled->path, path, strlen(path));
     polled->agent = agent;
     polled->next = state->paths;
     state->paths = polled;
     return uv_fs_poll_start(&polled->poll, on_path_changed, path, POLL_INTERVAL_MS) == 0;
 }
 
-static void restart_polling(struct br_agent *agent, struct br_options *options)
+static void poll_files_of(struct br_agent *agent, const struct br_options *options)
 {
     struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
-    stop_polling(agent);
-    if (options->consul == NULL || !br_setting_is_on(options->consul, "auto_reload_config"))
-        return;
     const json_t *paths = br_dropin_paths(options->consul);
     const char *certificates[] = {options->https_cert_file, options->https_key_file,
                                   options->https_client_ca_file};
@@ -82,6 +84,20 @@ static void restart_polling(struct br_agent *agent, struct br_options *options)
         if (path != NULL && !poll_path(agent, state, path))
             BR_LOG(agent, WARN, "Cannot watch %s for changes: out of memory", path);
     }
+}
+
+static void restart_polling(struct br_agent *agent, struct br_options *options)
+{
+    stop_polling(agent);
+    if (options->consul != NULL && br_setting_is_on(options->consul, "auto_reload_config"))
+        poll_files_of(agent, options);
+}
+
+void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options *faulty)
+{
+    const struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
+    if (state->paths != NULL && faulty->consul != NULL)
+        poll_files_of(agent, faulty);
 }
 
 static void start_polling(struct br_agent *agent)

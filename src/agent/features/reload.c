@@ -146,6 +146,7 @@ static void on_options_read(void *context)
     } else {
         br_log_note(&agent->log, "%s", attempt->why);
         br_log_note(&agent->log, "Failed to reload configs");
+        br_auto_reload_await_repair(agent, &attempt->fresh);
     }
     answer_clients(reload, attempt);
     reload->attempt = NULL;

@@ -19,4 +19,7 @@ extern const struct br_http_route br_reload_routes[];
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);
 
+/* After a failed reload, auto_reload_config also polls the new files: an edit in place leaves their folder as it is. */
+void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options *faulty);
+
 #endif
