@@ -291,6 +291,8 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         BR_TRACE(&core->tracer, cleared, .node = alive->node, .incarnation = alive->incarnation);
     br_suspicion_cancel(&engine->suspicion, slot);
     br_view_identify(&core->view, slot, record);
+    if (changes & BRUIT_CHANGE_JOINED)
+        br_life_forget(engine, slot);
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
     core->view.cause[slot] = 0;
     br_life_replace(engine, slot, alive->life);

@@ -325,6 +325,8 @@ void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream,
 void br_life_begin(struct bruit_engine *engine);
 /* Before a member becomes alive with `life`: fails it if that is another process. */
 void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_t life);
+/* Before a dead or left member becomes alive. */
+void br_life_forget(struct bruit_engine *engine, uint32_t slot);
 /* Stores the life of a new incarnation. */
 void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* Completes a life that the view lacks: from an alive, or from the member's own ping, ack or hello. */

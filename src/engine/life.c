@@ -42,6 +42,14 @@ void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_
     BR_ASSERT(status == 0);
 }
 
+/* Its end has been told. If its return comes without a life, the new number must not count as a further restart. */
+void br_life_forget(struct bruit_engine *engine, uint32_t slot)
+{
+    struct br_view *view = &engine->core.view;
+    if (slot != engine->core.self && br_life_number(view->life[slot]) != 0)
+        br_view_set_life(view, slot, 0);
+}
+
 void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {
     struct br_core *core = &engine->core;
