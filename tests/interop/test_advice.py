@@ -87,6 +87,8 @@ def test_unfinished_key_change_and_failed_member(lab):
     bruit(lab, first, "keys", "-install=" + new)
     second = lab.agent("ours", flags=flags, join=first)
     follow(lab, first, *await_findings(lab, first, "keys"), "KEY", new)
+    follow(lab, first, *await_findings(lab, first, "spare-keys"), "KEY", new)
+    bruit(lab, first, "keys", "-remove=" + old)
     await_findings(lab, first)
     second.kill()
     follow(lab, first, *await_findings(lab, first, "failed"), "NAME", second.name)

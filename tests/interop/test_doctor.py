@@ -14,7 +14,7 @@ def findings(lab, agent):
     if code not in (0, 2) or err:
         raise Failure("bruit doctor at %s: exit code %d, %r, stderr %r" % (agent, code, out, err))
     answer = json.loads(out)
-    found = {finding["id"]: finding["who"] for finding in answer["findings"]}
+    found = {finding["id"]: finding["who"] for finding in answer["findings"] if "warning" not in finding}
     if answer["healthy"] != (code == 0) or answer["healthy"] != (not found):
         raise Failure("exit code %d, but %r" % (code, answer))
     step("asked at %s: %s" % (agent, found or "nothing"))

@@ -129,9 +129,18 @@ static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
     }
 }
 
+/* Only where no other finding gives the cause. */
+static void diagnose_flaps(struct br_diagnosis *diagnosis)
+{
+    for (size_t i = 0; i < diagnosis->peer_count; i++)
+        if (diagnosis->peers[i].has_flapped && diagnosis->peers[i].faults == 0)
+            br_diagnosis_add_peer(diagnosis, BR_FAULT_FLAPPING, &diagnosis->peers[i]);
+}
+
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
     diagnose_missed_key_change(diagnosis);
+    diagnose_flaps(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;
     br_json_bool(json, "healthy", br_diagnosis_count(diagnosis) == 0);

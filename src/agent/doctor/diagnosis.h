@@ -66,7 +66,7 @@ struct br_doctor_peer {
     uint32_t faults; /* one bit for each fault that was reported for it */
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;
-    bool has_failed, has_returned; /* in the last minutes */
+    bool has_failed, has_returned, has_flapped; /* in the last minutes */
 };
 
 /* Start with all zero. */

@@ -37,7 +37,7 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         diagnosis->has_unreadable_input = true;
     bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
     if (is_failure && peer->has_returned)
-        br_diagnosis_add_peer(diagnosis, BR_FAULT_FLAPPING, peer);
+        peer->has_flapped = true;
     else if (is_failure)
         peer->has_failed = true;
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
