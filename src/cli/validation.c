@@ -6,6 +6,7 @@
 #include "agent/dns/zone.h"
 #include "agent/http/tls.h"
 #include "agent/service/state.h"
+#include "text/libc.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
