@@ -68,7 +68,7 @@ under_valgrind() {
     echo "clean"
 }
 
-# The largest worlds take ten minutes each. The exit code 4 says that none ended in time, which is no fault.
+# The largest worlds take some twenty minutes each. The exit code 4 says that none ended in time, which is no fault.
 largest_worlds() {
     build/release/bruit-sim state --nodes 1000 --keys 10000 --writes 1000 --seeds 5 --minutes 25
     largest_rc=$?
@@ -128,5 +128,5 @@ part_fuzzing() {
 }
 
 part_worlds() {
-    step "state, 5 seeds of 1000 nodes" largest_worlds
+    step "state, worlds of 1000 nodes" largest_worlds
 }
