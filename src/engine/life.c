@@ -42,7 +42,7 @@ void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_
     BR_ASSERT(status == 0);
 }
 
-/* Its end has been told. If its return comes without a life, the new number must not count as a further restart. */
+/* Serf relays an alive without the life. The old number would then make the member's new one look like a restart. */
 void br_life_forget(struct bruit_engine *engine, uint32_t slot)
 {
     struct br_view *view = &engine->core.view;
