@@ -36,11 +36,16 @@ static void write_public_url(struct br_blob *out, const char *url)
     const char *authority = url + strcspn(url, "/");
     BR_ASSERT(*authority == '/');
     authority += strspn(authority, "/");
-    const char *host = authority + strcspn(authority, "/?#");
+    const char *path = authority + strcspn(authority, "/?#"), *host = path;
     while (host > authority && host[-1] != '@')
         host--;
     br_blob_add(out, br_bytes(url, (size_t)(authority - url)));
-    br_blob_text(out, host);
+    /* In "me:12/34@host", the password reads as a port and a path. */
+    const char *at = strrchr(path, '@');
+    if (at != NULL && memchr(authority, ':', (size_t)(path - authority)) != NULL)
+        br_blob_printf(out, "...%s", at);
+    else
+        br_blob_text(out, host);
 }
 
 static void judge_http(struct br_transfer *transfer, const char *error)

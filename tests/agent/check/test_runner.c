@@ -200,6 +200,9 @@ static void test_failed_requests_name_the_reason_but_no_password(void **state)
 {
     (void)state;
     EXPECT(CRITICAL, "HTTP GET http://127.63.0.2:", HTTP, .target = with_port("http://me:secret@127.63.0.2"));
+    char slashed[128];
+    (void)snprintf(slashed, sizeof slashed, "%s/secret@db/health", with_port("http://127.63.0.2"));
+    EXPECT(CRITICAL, "HTTP GET http://...@db/health: ", HTTP, .target = slashed);
     EXPECT(CRITICAL, ": connection refused", GRPC, .target = with_port("127.63.0.2"));
     EXPECT(CRITICAL, "resolve", HTTP, .target = with_port("http://unknown.test"));
 }
