@@ -177,6 +177,18 @@ begin
 
 
 @discovery()
+def test_a_refused_command_says_where_the_token_goes(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+box$ echo 'write writer' > tokens
+box& bruit agent -bind=127.0.0.1 -http-addr=127.0.0.1:8500 -http-token-file=tokens
+box$ consul kv put a 1 2>&1 | grep -o 'the token in CONSUL_HTTP_TOKEN'
+the token in CONSUL_HTTP_TOKEN
+box$ CONSUL_HTTP_TOKEN=writer consul kv put a 1
+Success! Data written to: a
+""")
+
+
+@discovery()
 def test_secrets_and_false_successes_stay_out_of_checks_and_seeds(lab: Any) -> None:
     """With one port to choose from, each connection to it comes from itself."""
     checks = ('checks = [{name = "url", http = "http://admin:hunter/2@localhost/", interval = "1s"}, '

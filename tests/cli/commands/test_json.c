@@ -177,6 +177,7 @@ static void test_errors_are_json_too(void **state)
          {"-rpc-addr=127.0.0.1:1"}},
         {&br_command_join, "{\"error\":\"At least one address to join must be specified.\"}\n", {NULL}},
         {&br_command_keys, "{\"error\":\"Usage: bruit keys [options]\"}\n", {NULL}},
+        {&br_command_keys, "{\"error\":\"The key is empty.\"}\n", {"-install="}},
         {&br_command_keys,
          "{\"error\":\"Only one of -install, -use, -remove, or -list allowed\"}\n",
          {"-list", "-use=x"}},

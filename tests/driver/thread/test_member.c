@@ -335,9 +335,17 @@ static void test_a_standard_module_may_be_added_again(void **state)
     bruit_thread_free(member);
 }
 
+static void remove_disk(const char *folder)
+{
+    char file[64];
+    (void)snprintf(file, sizeof file, "%s/state.db", folder);
+    assert_int_equal(unlink(file), 0);
+    assert_int_equal(rmdir(folder), 0);
+}
+
 static void test_state_on_a_disk_outlives_its_member(void **state)
 {
-    char folder[] = "/tmp/bruit-test-thread-XXXXXX", file[64], why[300];
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", why[300];
     struct bruit_thread_options options = {.bind = ANY_PORT, .data_dir = mkdtemp(folder)};
     struct bruit_thread *member, *second;
     (void)state;
@@ -349,9 +357,28 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
     assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
     bruit_thread_free(member);
-    (void)snprintf(file, sizeof file, "%s/state.db", folder);
-    assert_int_equal(unlink(file), 0);
-    assert_int_equal(rmdir(folder), 0);
+    remove_disk(folder);
+}
+
+static void test_large_values_on_a_disk_need_their_option(void **state)
+{
+    static const uint8_t value[BRUIT_KV_LARGE_VALUE_MAX];
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", why[300];
+    struct bruit_thread_options options = {
+        .bind = ANY_PORT, .data_dir = mkdtemp(folder), .takes_large_values = true};
+    struct bruit_thread *member;
+    (void)state;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_put(member, KEY, (struct bruit_bytes){value, sizeof value}, 1, PATIENCE), 0);
+    bruit_thread_free(member);
+    options.takes_large_values = false;
+    assert_int_equal(bruit_thread_start(&member, &options, why, sizeof why), BRUIT_EFULL);
+    assert_non_null(strstr(why, "set takes_large_values"));
+    options.takes_large_values = true;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), sizeof value);
+    bruit_thread_free(member);
+    remove_disk(folder);
 }
 
 static uint8_t large[BRUIT_TOPIC_MESSAGE_MAX];
@@ -466,6 +493,7 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
+        cmocka_unit_test(test_large_values_on_a_disk_need_their_option),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
         cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),
         cmocka_unit_test(test_a_join_expects_no_state_of_members_without_it),
