@@ -387,7 +387,8 @@ int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_aliv
     if (BR_UNLIKELY((alive->capabilities | alive->life) != 0) && slot != 0 &&
         br_fragment_same_address(br_core_fragment(&engine->core, slot), alive)) {
         br_claim_capabilities(engine, slot, alive->incarnation, alive->capabilities);
-        if (br_core_life(&engine->core, slot) == 0 && !has_spoken(&engine->core, slot))
+        if (br_core_life(&engine->core, slot) == 0 &&
+            (!has_spoken(&engine->core, slot) || br_life_tells_of_restart(engine, slot, alive->life)))
             br_life_from_rumour(engine, slot, alive->incarnation, alive->life);
     }
     return status;

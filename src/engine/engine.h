@@ -329,6 +329,8 @@ void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_
 void br_life_forget(struct bruit_engine *engine, uint32_t slot);
 /* Stores the life of a new incarnation. */
 void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life);
+/* Does `life` show a restart, done or announced, that the view does not know? The member's own word cannot. */
+bool br_life_tells_of_restart(const struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* Completes a life that the view lacks: from an alive, or from the member's own ping, ack or hello. */
 void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation, uint32_t life);
 /* The same for a detector without lives, after the identity of the member has changed. */

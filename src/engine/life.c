@@ -69,6 +69,13 @@ static void learn_life(struct bruit_engine *engine, uint32_t slot, uint32_t life
     br_hosts_told(engine, slot, BRUIT_CHANGE_PEER);
 }
 
+bool br_life_tells_of_restart(const struct bruit_engine *engine, uint32_t slot, uint32_t life)
+{
+    uint32_t known = engine->core.life == 0 ? 0 : engine->core.view.life[slot];
+    return br_life_number(known) != 0 &&
+           (br_life_number(known) != br_life_number(life) || (life & ~known & BR_TRAIT_RESTARTING));
+}
+
 void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation, uint32_t life)
 {
     const struct br_view *view = &engine->core.view;
