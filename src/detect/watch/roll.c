@@ -236,13 +236,13 @@ static bool was_just_lost(const struct br_watch *w, uint32_t slot)
 }
 
 /*
- * Verdicts with a refusal count too, because those about a large crash outlast CRASH_MEMORY. If nobody answers us, only
- * our own links count: a firewall may have followed the crash of one member.
+ * After a crash, verdicts with a refusal count too, because those about a large one outlast CRASH_MEMORY. If nobody
+ * answers us, only our own links count: a firewall may have followed the crash of one member.
  */
 static bool has_seen_crash(const struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
-    bool has_verdict = false, has_answer = false;
+    bool has_crash = false, has_verdict = false, has_answer = false;
     for (uint32_t i = 0; i < w->exam_count; i++)
         if (w->exams[i].slot != 0 && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED)
             return true;
@@ -251,9 +251,10 @@ static bool has_seen_crash(const struct br_watch *w)
         if (view->state[slot] == BRUIT_DEAD && br_cause_evidence(view->cause[slot]) & BRUIT_EVIDENCE_REFUSED &&
             br_time_since(view->since[slot], w->core->now) < CRASH_MEMORY + w->window)
             has_verdict = true;
+        has_crash |= view->state[slot] == BRUIT_DEAD && br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_CRASHED;
         has_answer |= mark_of(w, slot) == PRESENT;
     }
-    return has_verdict && has_answer;
+    return has_crash && has_verdict && has_answer;
 }
 
 static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)
