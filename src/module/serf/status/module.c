@@ -243,6 +243,14 @@ static void catch_up(struct br_status *s)
             br_status_add_member(s, node);
 }
 
+/* A process that leaves says so on its links, so one that has crashed was no ghost. */
+static bool is_ghost(const struct br_status *s, const struct br_roll_entry *e)
+{
+    struct bruit_member member;
+    return e->may_be_ghost && (bruit_member_get(s->roll.engine, e->node, &member) != 0 ||
+                               (member.cause != BRUIT_CAUSE_CRASHED && member.cause != BRUIT_CAUSE_RESTARTED));
+}
+
 /*
  * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count the member's own goodbye
  * in membership, because it can overtake the leave intent. And a member that left stays left if only the sync of a
@@ -253,7 +261,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
         return;
-    bool announced = said_goodbye || e->may_be_ghost || e->status == BRUIT_STATUS_LEAVING;
+    bool announced = said_goodbye || is_ghost(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
     if (announced)
