@@ -92,6 +92,13 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
         schedule_service_sweep(services);
 }
 
+static void on_service_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+{
+    (void)rtt;
+    (void)payload;
+    br_service_follow_ack(self, node);
+}
+
 /* Serf agents drop the capabilities from gossip, so only a member's own ack proves that it lacks the module. */
 static void on_serviceless(void *self, bruit_node node)
 {
@@ -170,6 +177,7 @@ const struct bruit_module bruit_service_module = {
     .init = init_services,
     .fini = fini_services,
     .on_member = on_service_member,
+    .on_ack = on_service_ack,
     .deadline = service_deadline,
     .on_time = on_service_time,
     .on_leave = on_service_leave,

@@ -7,12 +7,13 @@
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over
- *     DOWN        RENEWING    it returns in a new life: its services stay critical
- *     RENEWING    (none)      it has rewritten or deleted all its records
+ *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
+ *     RENEWING    (none)      it has rewritten or deleted all its records, or its life proves to be no new one
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
 #include "module/service/core.h"
+#include "module/trait.h"
 
 /* A new life rewrites its records at once. If we took the new ones for old, they count after this time. */
 #define RENEWAL_TIME_MAX (30 * BRUIT_SECOND)
@@ -144,19 +145,43 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
                 grace > 0 ? grace : BRUIT_NEVER);
 }
 
+/* Only members that have a life know that they must rewrite equal records. Serf relays a return without the life. */
+static bool may_be_new_life(const struct br_services *services, const struct br_absence *absence,
+                            const struct bruit_member *member)
+{
+    return absence->life != 0 && (!br_host_has_trait(services->host, member->node, BR_TRAIT_LINKS) ||
+                                  (member->life != 0 && member->life != absence->life));
+}
+
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
     struct br_absence *absence = find_absence(services, member->name, NULL);
     services->returned_at = bruit_host_now(services->host);
     if (absence == NULL)
         return;
-    /* Only members that have a life know that they must rewrite equal records. */
-    bool is_new_life = absence->life != 0 && member->life != 0 && member->life != absence->life;
-    if (absence->phase == BR_ABSENCE_DOWN && is_new_life &&
+    if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
         read_stamps(services, member->name).oldest <= absence->horizon)
         enter_phase(services, absence, BR_ABSENCE_RENEWING, RENEWAL_TIME_MAX);
     else
         remove_absence(services, absence);
+}
+
+/* `has_answered`: the member's own ack has told us its life, if it has one. */
+static void review_life(struct br_services *services, const struct bruit_member *member, bool has_answered)
+{
+    struct br_absence *absence = find_absence(services, member->name, NULL);
+    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING ||
+        (may_be_new_life(services, absence, member) && !(has_answered && member->life == 0)))
+        return;
+    br_service_note_change(services, member->name);
+    remove_absence(services, absence);
+}
+
+void br_service_follow_ack(struct br_services *services, bruit_node node)
+{
+    struct bruit_member member;
+    if (services->absence_count > 0 && bruit_member_get(bruit_host_engine(services->host), node, &member) == 0)
+        review_life(services, &member, true);
 }
 
 static void follow_cut(struct br_services *services)
@@ -183,6 +208,8 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_gone(services, &member);
     else if (changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
+    else if (changes & BRUIT_CHANGE_PEER)
+        review_life(services, &member, false);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);
 }

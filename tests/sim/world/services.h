@@ -31,7 +31,7 @@ static struct world_of_services {
         uint16_t port; /* 0: there is no such service; also decides the name */
         enum bruit_health health;
     } wanted[NODES_MAX][SLOTS];
-    bool lacks_module[NODES_MAX], uses_heartbeats;
+    bool lacks_module[NODES_MAX], is_serf[NODES_MAX], watches[NODES_MAX], uses_heartbeats;
     void (*on_event)(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_event *event);
     bool (*on_packet)(void *context, struct bruit_sim *sim, const struct bruit_sim_packet *packet);
 } w;
@@ -46,8 +46,10 @@ static inline int choose_modules(void *context, struct bruit_sim *sim, uint32_t 
     (void)context;
     (void)sim;
     engine->modules = modules;
-    engine->module_count = w.lacks_module[node] ? 2 : 3;
-    engine->has_store = node % 2 == 1;
+    engine->module_count = w.is_serf[node] ? 1 : w.lacks_module[node] ? 2 : 3;
+    if (w.watches[node])
+        engine->watch = BRUIT_WATCH_ON;
+    engine->has_store = node % 2 == 1 && !w.is_serf[node];
     return 0;
 }
 
