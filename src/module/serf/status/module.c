@@ -247,8 +247,8 @@ static void catch_up(struct br_status *s)
 static bool is_ghost(const struct br_status *s, const struct br_roll_entry *e)
 {
     struct bruit_member member;
-    return e->may_be_ghost && (bruit_member_get(s->roll.engine, e->node, &member) != 0 ||
-                               (member.cause != BRUIT_CAUSE_CRASHED && member.cause != BRUIT_CAUSE_RESTARTED));
+    return e->may_be_ghost &&
+           (bruit_member_get(s->roll.engine, e->node, &member) != 0 || member.cause != BRUIT_CAUSE_CRASHED);
 }
 
 /*
