@@ -248,10 +248,10 @@ static bool has_seen_crash(const struct br_watch *w)
             return true;
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
-        if (view->state[slot] == BRUIT_DEAD && br_cause_evidence(view->cause[slot]) & BRUIT_EVIDENCE_REFUSED &&
-            br_time_since(view->since[slot], w->core->now) < CRASH_MEMORY + w->window)
-            has_verdict = true;
-        has_crash |= view->state[slot] == BRUIT_DEAD && br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_CRASHED;
+        bruit_time age = br_time_since(view->since[slot], w->core->now);
+        uint8_t cause = view->state[slot] == BRUIT_DEAD ? view->cause[slot] : 0;
+        has_crash |= br_cause_kind(cause) == BRUIT_CAUSE_CRASHED && age < 4 * (CRASH_MEMORY + w->window);
+        has_verdict |= br_cause_evidence(cause) & BRUIT_EVIDENCE_REFUSED && age < CRASH_MEMORY + w->window;
         has_answer |= mark_of(w, slot) == PRESENT;
     }
     return has_crash && has_verdict && has_answer;
