@@ -295,6 +295,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_life_forget(engine, slot);
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
     core->view.cause[slot] = 0;
+    bool lacked_life = br_core_life(core, slot) == 0 && !(changes & BRUIT_CHANGE_JOINED);
     br_life_replace(engine, slot, alive->life);
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
@@ -304,7 +305,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_joins_repair(engine, kind);
     br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
-    if (has_new_capabilities)
+    if (has_new_capabilities || (lacked_life && br_core_life(core, slot) != 0))
         tell_peer(engine, slot);
     return 0;
 }

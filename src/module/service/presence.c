@@ -170,17 +170,18 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
 static void review_life(struct br_services *services, const struct bruit_member *member, bool has_answered)
 {
     struct br_absence *absence = find_absence(services, member->name, NULL);
-    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING ||
-        (may_be_new_life(services, absence, member) && !(has_answered && member->life == 0)))
+    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member->name);
-    remove_absence(services, absence);
+    if (!may_be_new_life(services, absence, member) || (has_answered && member->life == 0))
+        remove_absence(services, absence);
 }
 
 void br_service_follow_ack(struct br_services *services, bruit_node node)
 {
     struct bruit_member member;
-    if (services->absence_count > 0 && bruit_member_get(bruit_host_engine(services->host), node, &member) == 0)
+    if (services->absence_count > 0 &&
+        bruit_member_get(bruit_host_engine(services->host), node, &member) == 0)
         review_life(services, &member, true);
 }
 
@@ -283,10 +284,21 @@ static bool is_hidden_by_cut(const struct br_services *services, const struct br
            bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
 }
 
+/* It has returned during a cut, and we do not know yet in which life. */
+static bool may_be_back_from_cut(const struct br_services *services, const struct br_absence *absence)
+{
+    if (absence->phase != BR_ABSENCE_RENEWING || services->cut_since == BRUIT_NEVER)
+        return false;
+    bruit_node node = bruit_member_find(bruit_host_engine(services->host), br_buf_bytes(absence->name));
+    return node != 0 && !br_host_has_trait(services->host, node, BR_TRAIT_LINKS);
+}
+
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member)
 {
     const struct br_absence *absence = find_absence(services, member->name, NULL);
+    if (absence != NULL && may_be_back_from_cut(services, absence))
+        return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase == BR_ABSENCE_GRACE ? BRUIT_PRESENT : BRUIT_ABSENT;
     if (is_hidden_by_cut(services, member))

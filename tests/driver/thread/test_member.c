@@ -369,7 +369,8 @@ static void test_large_values_on_a_disk_need_their_option(void **state)
     struct bruit_thread *member;
     (void)state;
     assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
-    assert_int_equal(bruit_thread_put(member, KEY, (struct bruit_bytes){value, sizeof value}, 1, PATIENCE), 0);
+    assert_int_equal(bruit_thread_put(member, KEY, (struct bruit_bytes){value, sizeof value}, 1, PATIENCE),
+                     0);
     bruit_thread_free(member);
     options.takes_large_values = false;
     assert_int_equal(bruit_thread_start(&member, &options, why, sizeof why), BRUIT_EFULL);

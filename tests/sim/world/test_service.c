@@ -143,16 +143,23 @@ static void test_restart_leaves_only_what_is_put_again(void **state)
     }
 }
 
-/* n1 is failed, and n0 hears of its return only from n2, which drops the life as Serf does. */
-static void return_through_serf(void **state, bool restarts, bool has_life)
+struct return_story {
+    uint32_t cut_node;
+    bool restarts, loses_life, relay_is_0_2;
+};
+
+/* n0 has failed n1, and hears of its return only from n2, which drops the life as Serf and release 0.2 do. */
+static void return_without_life(void **state, struct return_story story)
 {
     struct bruit_sim_rule rule;
-    struct bruit_member member;
+    struct bruit_member member = {.state = BRUIT_DEAD};
     (void)end_world(state);
-    w.watches[0] = w.watches[1] = w.is_serf[2] = true;
+    w.watches[0] = w.watches[1] = true;
+    w.is_serf[2] = !story.relay_is_0_2;
     (void)start_three(state);
-    assert_int_equal(bruit_sim_partition(w.sim, &(uint32_t){1}, 1, NULL), 0);
-    pass_seconds(20);
+    engine_of(2)->core.life = 0;
+    assert_int_equal(bruit_sim_partition(w.sim, &story.cut_node, 1, NULL), 0);
+    pass_seconds(story.cut_node == 0 ? 40 : 20);
     assert_string_equal(view_of(0), "n1/1:80=c ");
     bruit_sim_heal(w.sim);
     bruit_sim_rule_default(&rule);
@@ -160,17 +167,14 @@ static void return_through_serf(void **state, bool restarts, bool has_life)
     rule.to = (struct bruit_sim_set){.nodes = &(uint32_t){0}, .count = 1};
     rule.block = rule.both_ways = true;
     assert_int_equal(bruit_sim_rule_add(w.sim, &rule, &(uint32_t){0}), 0);
-    if (restarts)
+    if (story.restarts)
         assert_int_equal(bruit_sim_restart(w.sim, 1, true), 0);
-    if (!has_life)
-        engine_of(1)->core.life = 0; /* as in release 0.2 */
-    assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){2}, 1, NULL), 0);
-    for (unsigned i = 0; i < 1000; i++) {
+    if (story.loses_life)
+        engine_of(1)->core.life = 0;
+    assert_int_equal(bruit_sim_join(w.sim, story.cut_node, &(uint32_t){2}, 1, NULL), 0);
+    for (unsigned i = 0; i < 2000 && member.state != BRUIT_ALIVE; i++) {
         bruit_sim_run(w.sim, BRUIT_MILLISECOND);
-        bruit_node n1 = bruit_member_find(engine_of(0), bruit_text("n1"));
-        assert_int_equal(bruit_member_get(engine_of(0), n1, &member), 0);
-        if (member.state == BRUIT_ALIVE)
-            break;
+        (void)bruit_member_get(engine_of(0), bruit_member_find(engine_of(0), bruit_text("n1")), &member);
     }
     assert_true(member.state == BRUIT_ALIVE && member.life == 0);
     assert_string_equal(view_of(0), "n1/1:80=c ");
@@ -179,15 +183,27 @@ static void return_through_serf(void **state, bool restarts, bool has_life)
 
 static void test_records_stay_critical_until_the_life_of_a_returning_member_is_known(void **state)
 {
-    return_through_serf(state, false, true);
-    pass_seconds(5);
-    assert_string_equal(view_of(0), "n1/1:80=p ");
-    for (int has_life = 0; has_life < 2; has_life++) {
-        return_through_serf(state, true, has_life);
+    for (int kind = 0; kind < 3; kind++) {
+        return_without_life(state, (struct return_story){1, .restarts = kind > 0, .loses_life = kind == 2});
         assert_int_equal(offer(1, 1, 80, BRUIT_HEALTH_PASSING), 0);
         pass_seconds(5);
         assert_string_equal(view_of(0), "n1/1:80=p ");
     }
+}
+
+static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state)
+{
+    return_without_life(state, (struct return_story){1, .relay_is_0_2 = true});
+    assert_int_equal(bruit_set_meta(engine_of(1), bruit_text("new"), bruit_sim_clock(w.sim, 1)), 0);
+    bruit_sim_kick(w.sim, 1);
+    bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
+    assert_string_equal(view_of(0), "n1/1:80=p ");
+}
+
+static void test_a_return_without_life_leaves_a_cut_in_doubt(void **state)
+{
+    return_without_life(state, (struct return_story){.cut_node = 0});
+    assert_int_equal(bruit_service_count(engine_of(0), "web", BRUIT_HEALTH_PASSING), BRUIT_EUNREACHABLE);
 }
 
 static void test_member_that_returns_without_the_module_loses_its_records(void **state)
@@ -437,6 +453,8 @@ int main(void)
         TEST(test_records_of_unknown_members_stay_for_reconnect_timeout),
         TEST(test_restart_leaves_only_what_is_put_again),
         TEST(test_records_stay_critical_until_the_life_of_a_returning_member_is_known),
+        TEST(test_a_later_alive_tells_the_life_of_a_returning_member),
+        TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_member_that_returns_without_the_module_loses_its_records),
         TEST(test_member_with_two_addresses_keeps_its_records),
         TEST(test_copied_records_are_void_and_the_owner_overrules_all),
