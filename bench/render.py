@@ -60,6 +60,11 @@ def ratio(ours, theirs):
     return "1/%s" % number(theirs / ours, 2) if ours < theirs else number(ours / theirs, 2)
 
 
+def added(with_feature, without):
+    """What a feature adds to the median. The table of agents at rest has the absolute figures."""
+    return "%+.3f" % (with_feature["median"] - without["median"])
+
+
 def table(head, rows):
     lines = ["| " + " | ".join(head) + " |", "|" + "---|" * len(head)]
     return "\n".join(lines + ["| " + " | ".join(str(cell) for cell in row) + " |" for row in rows])
@@ -245,9 +250,9 @@ def watching(results):
     figures = results.get("detect-rest", {}).get("figures", {})
     texts = {"CPU": "CPU, % of a core", "CPU with the kernel": "the same with the kernel's timers",
              "packets": "packets a second, with keepalives", "private memory": "RSS minus shared, MiB"}
-    rows = [[text] + [spread(figures.get("%s: %s" % (kind, name))) for kind in ("bruit", "off")]
-            for name, text in texts.items()]
-    return table(["one agent of 50", "watching", "`-watch=off`"], rows) + source(results, "detect-rest")
+    rows = [[text, added(figures["bruit: " + name], figures["off: " + name])]
+            for name, text in texts.items() if "bruit: " + name in figures]
+    return table(["one agent of 50", "watching adds"], rows) + source(results, "detect-rest")
 
 
 def forming(results):
@@ -351,10 +356,10 @@ def discovery_rest(results):
     if "discovery-rest" not in results:
         return "The cost of HTTP and DNS at rest was not measured."
     rows = results["discovery-rest"]["rows"]
-    columns = {"off": "HTTP and DNS off", "on": "HTTP and DNS on"}
+    columns = {"on": "HTTP and DNS add"}
     if "before" in rows[0]:
-        columns["before"] = "the older program"
-    cells = [[row["what"], *(spread(row[kind]) for kind in columns), row["on"]["n"]] for row in rows]
+        columns["before"] = "the older program adds"
+    cells = [[row["what"], *(added(row[kind], row["off"]) for kind in columns), row["on"]["n"]] for row in rows]
     return table(["one agent", *columns.values(), "n"], cells) + source(results, "discovery-rest")
 
 
