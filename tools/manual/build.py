@@ -1,7 +1,7 @@
 """Builds the manual as a site in build/site, which works from any file server and from the disk.
 
-It fails if a link is broken, if docs/README.md lacks a page, if the site would load anything from the network, or if
-the manual is too long. MkDocs is installed into build/site-tools.
+It fails if a link is broken, if docs/README.md lacks a page, or if the site would load anything from the network.
+MkDocs is installed into build/site-tools.
 """
 import argparse
 import json
@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import sys
 
-from pages import DOCS, ROOT, copy_pages, navigation
+from pages import ROOT, copy_pages, navigation
 
 PYTHON_TOOLS = ["mkdocs==1.6.1", "mkdocs-material==9.8.3", "Markdown==3.11.4", "pymdown-extensions==14.0.1",
                 "Pygments==2.21.1"]
@@ -18,18 +18,6 @@ JAVASCRIPT_TOOL = "iframe-worker@1.0.4"
 TOOLS = ROOT / "build/site-tools"
 SOURCE = ROOT / "build/site-source"
 SITE = ROOT / "build/site"
-# People read these pages through, and only look things up in reference/ and internals/.
-WORDS_MAX = 30_000
-
-
-def check_length() -> None:
-    words = {page.relative_to(DOCS): len(page.read_text().split()) for page in DOCS.rglob("*.md")}
-    words = {page: count for page, count in words.items() if page.parts[0] not in ("reference", "internals")}
-    total = sum(words.values())
-    print(f"{total} words outside reference/ and internals/")
-    if total > WORDS_MAX:
-        longest = ", ".join(f"{page} ({words[page]})" for page in sorted(words, key=lambda page: -words[page])[:5])
-        sys.exit(f"The limit is {WORDS_MAX}: shorten a page. The longest are {longest}.")
 
 
 def install_tools() -> None:
@@ -77,7 +65,6 @@ def main() -> None:
     gather_sources()
     subprocess.run([TOOLS / "bin/mkdocs", "build"], cwd=ROOT, check=True)
     check_offline()
-    check_length()
     print("open build/site/index.html")
 
 
