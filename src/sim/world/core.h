@@ -8,6 +8,7 @@
  *     shard.c    time, on one or several threads       look.c     counters, hashes, events
  *     clock.h    the clock of a node                   packet.c   memory of packets
  *     store.c    the disk of a node                    slab.c     memory of the shared roster
+ *     path.c     the truth about the network
  *
  * Nothing may depend on the distribution of nodes over shards. Each node has its own random stream and counts what it
  * sends. It learns of other nodes only through packets, whose order is time, sender, counter.
@@ -122,6 +123,7 @@ struct br_sim_node {
     bool is_stolen; /* starving: somebody else has the CPU */
     bool is_told;   /* a callback of the program is running */
     bool is_moved;  /* its address is not the one its number says */
+    bool is_astray; /* its engine advertises an address that it no longer has */
     bool is_doomed; /* killed from one of its own callbacks: when that returns */
     uint8_t proxy;  /* enum bruit_sim_proxy */
     bruit_time due; /* when its engine wants its tick, in true time */
@@ -359,6 +361,9 @@ void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason);
 
 /* ---- rule.c ---- */
 
+/* Whether the rule is about this pair of nodes in this direction, whatever the traffic. */
+bool br_sim_rule_applies(const struct bruit_sim *sim, const struct br_sim_rule *rule, uint32_t from,
+                         uint32_t to);
 void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, struct br_sim_effect *effect);
 void br_sim_rules_fini(struct bruit_sim *sim);
 

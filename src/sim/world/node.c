@@ -70,6 +70,7 @@ static void lose_addr(struct br_sim_node *node)
         (void)br_table_remove(&sim->by_addr, addr_hash(&node->addr), node->index); /* it is there */
     node->addr = (struct bruit_addr){0};
     node->is_moved = true;
+    node->is_astray = node->engine != NULL;
     sim->places[node->index] |= BR_SIM_PLACE_MOVED;
 }
 
@@ -372,7 +373,7 @@ void br_sim_stop(struct br_sim_node *node)
     bruit_engine_free(node->engine);
     node->engine = NULL;
     node->due = node->alarm = node->busy_until = BRUIT_NEVER;
-    node->is_paused = node->is_doomed = false;
+    node->is_paused = node->is_doomed = node->is_astray = false;
     br_sim_inbox_clear(node);
 }
 

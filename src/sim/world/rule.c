@@ -42,6 +42,13 @@ static bool hits_pair(const struct bruit_sim *sim, const struct br_sim_rule *rul
     return hash >> 32 < br_sim_threshold(rule->rule.pairs);
 }
 
+bool br_sim_rule_applies(const struct bruit_sim *sim, const struct br_sim_rule *rule, uint32_t from,
+                         uint32_t to)
+{
+    bool is_joined = joins(rule, from, to) || (rule->rule.both_ways && joins(rule, to, from));
+    return is_joined && hits_pair(sim, rule, from, to);
+}
+
 static void add_effect(struct br_sim_node *from, const struct bruit_sim_rule *rule,
                        struct br_sim_effect *effect)
 {
@@ -62,14 +69,9 @@ void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, s
 {
     const struct bruit_sim *sim = from->sim;
     *effect = (struct br_sim_effect){0};
-    for (const struct br_sim_rule *rule = sim->rules; rule != NULL; rule = rule->next) {
-        if (!(rule->rule.traffic & traffic))
-            continue;
-        if (!joins(rule, from->index, to) && !(rule->rule.both_ways && joins(rule, to, from->index)))
-            continue;
-        if (hits_pair(sim, rule, from->index, to))
+    for (const struct br_sim_rule *rule = sim->rules; rule != NULL; rule = rule->next)
+        if ((rule->rule.traffic & traffic) && br_sim_rule_applies(sim, rule, from->index, to))
             add_effect(from, &rule->rule, effect);
-    }
 }
 
 /* ---- adding and removing ---- */
