@@ -303,21 +303,6 @@ static void read_event(struct br_words *w, struct br_statement *s)
     br_words_end(w, options, 2);
 }
 
-static void read_put(struct br_words *w, struct br_statement *s)
-{
-    static const char *const options[] = {"if"};
-    uint8_t text[2 * 255];
-    br_words_nodes(w, &s->who);
-    size_t key_size = br_words_text(w, "a key", text, sizeof text / 2);
-    size_t value_size = br_words_text(w, "a value", text + key_size, sizeof text / 2);
-    br_statement_text(w, s, text, key_size + value_size);
-    s->size = key_size;
-    s->if_absent = br_words_accept(w, "if");
-    if (s->if_absent)
-        br_words_expect(w, "absent");
-    br_words_end(w, options, 1);
-}
-
 static void read_query(struct br_words *w, struct br_statement *s)
 {
     static const char *const options[] = {"timeout"};
@@ -470,6 +455,7 @@ const struct br_form br_forms_act[] = {
     {"replace", "replace NODE by NODE", "kills the first; the second restarts at its address, without state",
      read_replace, BR_ACT_REPLACE},
     {"leave", "leave NODES [over D]", "they say goodbye, and end", read_kill, BR_ACT_LEAVE},
+    {"stop", "stop NODES [over D]", "SIGTERM: they announce a restart, and end", read_kill, BR_ACT_STOP},
     {"pause", "pause NODES [for D]", "SIGSTOP, and SIGCONT after D", read_who_for, BR_ACT_PAUSE},
     {"resume", "resume NODES", "SIGCONT", read_who, BR_ACT_RESUME},
     {"cpu", "cpu NODES COST [for D]", "each input takes them this long", read_cpu, BR_ACT_CPU},
@@ -494,8 +480,8 @@ const struct br_form br_forms_act[] = {
      read_event, BR_ACT_EVENT},
     {"query", "query NODES NAME [timeout D]", "they ask everybody, who answers at once", read_query,
      BR_ACT_QUERY},
-    {"put", "put NODES KEY VALUE [if absent]", "they write a replicated key; needs \"modules kv\"", read_put,
-     BR_ACT_PUT},
+    {"put", "put NODES KEY VALUE [owned [by NODE] | ttl D] [if absent]",
+     "they write a replicated key; needs \"modules kv\"", br_read_put, BR_ACT_PUT},
     {"publish", "publish NODES TOPIC [BYTES] [every D for D]",
      "they publish a message; needs \"modules topic\"", br_read_publish, BR_ACT_PUBLISH},
     {"keep", "keep NODES D BYTES [feeds N]", "their limits for topics, also in later lives", br_read_keep,

@@ -9,7 +9,6 @@
 #include "sim/scenario/topics.h"
 
 #include <bruit/event.h>
-#include <bruit/kv.h>
 #include <bruit/query.h>
 #include <bruit/status.h>
 
@@ -119,23 +118,6 @@ static void start_query(struct br_run_statement *st, uint32_t node)
     bruit_sim_kick(run->sim, node);
 }
 
-static void put_value(struct br_run_statement *st, uint32_t node)
-{
-    struct br_run *run = st->run;
-    const struct br_statement *s = st->statement;
-    struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
-    struct bruit_bytes key = {s->text, (size_t)s->size},
-                       value = {s->text + key.size, s->text_size - key.size};
-    struct bruit_kv_entry present;
-    bruit_time now = bruit_sim_clock(run->sim, node);
-    if (s->if_absent && bruit_kv_get(engine, key, 0, &present) == 0)
-        return;
-    if (run->recorder != NULL)
-        br_recorder_put(run->recorder, node, key, value, now);
-    run->nodes[node].refused += bruit_kv_put(engine, key, value, NULL, NULL, now) != 0;
-    bruit_sim_kick(run->sim, node);
-}
-
 /* Expectations of events, by name. */
 static void hear(struct br_run *run, uint32_t node, const struct bruit_event *event)
 {
@@ -189,7 +171,7 @@ void br_run_ask(struct br_run_statement *st, uint32_t node)
         break;
     case BR_ACT_PUT:
         if (can_ask)
-            put_value(st, node);
+            br_run_put(st, node);
         break;
     case BR_ACT_QUERY:
         if (can_ask)

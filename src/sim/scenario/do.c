@@ -49,7 +49,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     struct br_run_node *entry = &run->nodes[node];
     entry->started = run->changed = br_run_now(run);
     entry->stopped = BRUIT_NEVER;
-    entry->has_left = false;
+    entry->has_left = entry->has_announced = entry->has_ended_in_order = false;
 }
 
 void br_run_note_stop(struct br_run *run, uint32_t node)
@@ -142,21 +142,23 @@ static void end_process(struct bruit_sim *sim, void *context)
 {
     struct br_run_node *entry = context;
     uint32_t node = (uint32_t)(entry - entry->run->nodes);
-    if (bruit_sim_starts(sim, node) == entry->ending_life)
-        bruit_sim_kill(sim, node);
+    if (bruit_sim_starts(sim, node) != entry->ending_life || bruit_sim_engine(sim, node) == NULL)
+        return;
+    entry->has_ended_in_order = bruit_sim_condition(sim, node) == BRUIT_SIM_RUNNING;
+    bruit_sim_kill(sim, node);
 }
 
-static void end_after_goodbye(struct br_run *run, uint32_t node)
+static void end_after(struct br_run *run, uint32_t node, bruit_time delay)
 {
     struct br_run_node *entry = &run->nodes[node];
     entry->ending_life = bruit_sim_starts(run->sim, node);
-    (void)bruit_sim_at(run->sim, br_run_now(run) + LINGER, end_process, entry);
+    (void)bruit_sim_at(run->sim, br_run_now(run) + delay, end_process, entry);
 }
 
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event)
 {
     if (event->type == BRUIT_EVENT_LEAVE_DONE)
-        end_after_goodbye(run, node);
+        end_after(run, node, LINGER);
     else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
         ask_again(run, node);
     else if (event->type == BRUIT_EVENT_SEEDS_DUE)
@@ -234,6 +236,16 @@ static void leave(struct br_run *run, uint32_t node)
         run->nodes[node].has_left = true;
         run->changed = br_run_now(run);
     }
+}
+
+static void announce_restart(struct br_run *run, uint32_t node)
+{
+    if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
+        return;
+    (void)bruit_sim_announce_restart(run->sim, node); /* without memory it ends all the same */
+    run->nodes[node].has_announced = true;
+    run->changed = br_run_now(run);
+    end_after(run, node, BRUIT_RESTART_LEAD);
 }
 
 static void move(struct br_run_statement *st, uint32_t node)
@@ -525,6 +537,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_SEED: give_seeds(st, node); break;
     case BR_ACT_REPLACE: replace(st, node); break;
     case BR_ACT_LEAVE: leave(run, node); break;
+    case BR_ACT_STOP: announce_restart(run, node); break;
     case BR_ACT_PAUSE:
     case BR_ACT_CPU:
     case BR_ACT_STARVE:

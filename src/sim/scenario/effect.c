@@ -21,6 +21,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_RESUME: return runs && !is_awake;
     case BR_ACT_THROW: return is_awake;
     case BR_ACT_LEAVE:
+    case BR_ACT_STOP:
     case BR_ACT_META:
     case BR_ACT_EVENT:
     case BR_ACT_PUT:

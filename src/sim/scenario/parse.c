@@ -3,13 +3,7 @@
 
 #include "base/rng.h"
 
-#include <bruit/coord.h>
-#include <bruit/event.h>
-#include <bruit/kv.h>
-#include <bruit/query.h>
-#include <bruit/service.h>
-#include <bruit/status.h>
-#include <bruit/topic.h>
+#include <bruit/bruit.h>
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,7 +16,9 @@ const struct br_scenario_module br_scenario_modules[] = {
     {"status", &bruit_status_module, NULL},  {"event", &bruit_event_module, NULL},
     {"query", &bruit_query_module, NULL},    {"coord", &bruit_coord_module, NULL},
     {"kv", &bruit_kv_module, bruit_kv_load}, {"service", &bruit_service_module, NULL},
-    {"topic", &bruit_topic_module, NULL},
+    {"topic", &bruit_topic_module, NULL},    {"conflict", &bruit_conflict_module, NULL},
+    {"keys", &bruit_keys_module, NULL},      {"owner", &bruit_owner_module, NULL},
+    {"direct", &bruit_direct_module, NULL},  {"aggregate", &bruit_aggregate_module, NULL},
 };
 const size_t br_scenario_module_count = sizeof br_scenario_modules / sizeof br_scenario_modules[0];
 
@@ -120,6 +116,18 @@ static void set_profile(struct br_words *w)
     engine->compression = false;
 }
 
+/* As a profile does, this replaces the whole engine. */
+static void set_like(struct br_words *w)
+{
+    struct bruit_config *engine = &w->scenario->config.engine;
+    br_words_expect(w, "agent");
+    bruit_config_lan(engine);
+    engine->compression = false; /* it changes no decision, and would take most of the time */
+    engine->watch = BRUIT_WATCH_ON;
+    engine->has_store = true;
+    w->scenario->modules = (1u << br_scenario_module_count) - 1;
+}
+
 static void set_zones(struct br_words *w)
 {
     w->scenario->config.zones = (uint32_t)br_words_number(w, "zones", 1, BRUIT_SIM_ZONES_MAX);
@@ -169,13 +177,13 @@ static void set_retry_join(struct br_words *w)
 
 static void set_modules(struct br_words *w)
 {
-    const char *names[8] = {"none"};
+    const char *names[1 + sizeof br_scenario_modules / sizeof br_scenario_modules[0]] = {"none"};
     uint32_t modules = 0;
     for (size_t i = 0; i < br_scenario_module_count; i++)
         names[i + 1] = br_scenario_modules[i].name;
     do {
-        size_t choice = br_words_choice(w, "none, status, event, query, coord, kv, service or topic", names,
-                                        br_scenario_module_count + 1);
+        size_t choice =
+            br_words_choice(w, "none, status, kv or another module", names, br_scenario_module_count + 1);
         modules |= choice > 0 && choice <= br_scenario_module_count ? 1u << (choice - 1) : 0;
     } while (br_words_more(w));
     w->scenario->modules = modules;
@@ -305,8 +313,11 @@ static const struct setting settings[] = {
      "a name for nodes. NODES: n3, n3..n9, n1,n5, all, 5%, zone1, GROUP; all but n7", set_group},
     {"profile", "profile lan|wan|local", "the engine's configuration; stands before its single keys",
      set_profile},
+    {"like", "like agent", "the agent's defaults, all its modules and a disk; stands before single keys",
+     set_like},
     {"node", "node NODES KEY VALUE", "a key of the engine's configuration, for these alone", set_node},
-    {"modules", "modules none | status event query coord kv service topic",
+    {"modules",
+     "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},

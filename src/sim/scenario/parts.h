@@ -28,6 +28,9 @@ void br_read_act(struct br_words *w, struct br_statement *s);
 void br_read_expect(struct br_words *w, struct br_statement *s);
 void br_read_never(struct br_words *w, struct br_statement *s);
 
+/* What stands behind `put` (writes.c). */
+void br_read_put(struct br_words *w, struct br_statement *s);
+
 /* One of the engine's keys by its name, behind which its value stands; false when it is none. */
 bool br_read_key(struct br_words *w, struct bruit_config *config, uint32_t *index);
 /* The names of the engine's keys, for "the nearest word"; returns how many there are. */

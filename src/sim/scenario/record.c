@@ -266,6 +266,7 @@ void br_recorder_input(struct br_recorder *r, const struct bruit_sim *sim, uint3
         put_bytes(r, input->bytes);
         break;
     case BRUIT_SIM_IN_TICK:
+    case BRUIT_SIM_IN_ANNOUNCE:
     case BRUIT_SIM_IN_PULLED: break;
     }
 }
@@ -337,13 +338,18 @@ void br_recorder_topic(struct br_recorder *r, uint32_t node, const struct br_top
 }
 
 void br_recorder_put(struct br_recorder *r, uint32_t node, struct bruit_bytes key, struct bruit_bytes value,
-                     bruit_time now)
+                     const struct bruit_kv_write *how, bruit_time now)
 {
     if (node != r->node)
         return;
-    put_head(r, BR_RECORD_PUT, now);
+    put_head(r, how->lifetime == BRUIT_KV_PERMANENT ? BR_RECORD_PUT : BR_RECORD_PUT_ENDING, now);
     put_bytes(r, key);
     put_bytes(r, value);
+    if (how->lifetime == BRUIT_KV_PERMANENT)
+        return;
+    put_u8(r, (uint8_t)how->lifetime);
+    put_u64(r, how->ttl);
+    put_bytes(r, how->owner);
 }
 
 void br_recorder_event(struct br_recorder *r, uint32_t node, struct bruit_bytes name, uint64_t size,

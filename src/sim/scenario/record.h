@@ -9,6 +9,7 @@
 #ifndef BR_SIM_SCENARIO_RECORD_H
 #define BR_SIM_SCENARIO_RECORD_H
 
+#include <bruit/kv.h>
 #include <bruit/seeds.h>
 #include <bruit/sim.h>
 #include <bruit/trace.h>
@@ -42,7 +43,7 @@ struct br_topic_request;
 void br_recorder_topic(struct br_recorder *recorder, uint32_t node, const struct br_topic_request *request,
                        bruit_time now);
 void br_recorder_put(struct br_recorder *recorder, uint32_t node, struct bruit_bytes key,
-                     struct bruit_bytes value, bruit_time now);
+                     struct bruit_bytes value, const struct bruit_kv_write *how, bruit_time now);
 void br_recorder_event(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, uint64_t size,
                        bruit_time now);
 void br_recorder_query(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name,

@@ -13,6 +13,7 @@
  *     META       bytes          KEY        enum br_secret_how u8, bytes         FORGET     bytes
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
  *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
+ *     PUT_ENDING as PUT; enum bruit_kv_lifetime u8; ttl u64; owner: bytes
  *     OFFER      1 if the process is going to join, u8
  *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
@@ -44,6 +45,7 @@ enum br_record_type {
     BR_RECORD_SEEDS,
     BR_RECORD_OFFER,
     BR_RECORD_TOPIC,
+    BR_RECORD_PUT_ENDING,
 };
 
 #endif

@@ -337,6 +337,20 @@ static void loaded(struct replay *p)
         p->mistake = "a module does not take what it had stored";
 }
 
+static void put_value(struct replay *p, bool has_lifetime, bruit_time now)
+{
+    struct br_reader *r = &p->reader;
+    struct bruit_kv_write how = {.struct_size = sizeof how};
+    struct bruit_bytes key = get_bytes(r), value = get_bytes(r);
+    if (has_lifetime) {
+        how.lifetime = (enum bruit_kv_lifetime)br_read_u8(r);
+        how.ttl = br_read_u64(r);
+        how.owner = get_bytes(r);
+    }
+    if (!r->failed)
+        (void)bruit_kv_put(p->engine, key, value, &how, NULL, now);
+}
+
 static void input(struct replay *p, bruit_time now)
 {
     struct br_reader *r = &p->reader;
@@ -375,6 +389,7 @@ static void input(struct replay *p, bruit_time now)
         return;
     case BRUIT_SIM_IN_JOIN: join(p, now); return;
     case BRUIT_SIM_IN_LEAVE: (void)bruit_leave(p->engine, br_read_u64(r), now); return;
+    case BRUIT_SIM_IN_ANNOUNCE: (void)bruit_announce_restart(p->engine, now); return;
     case BRUIT_SIM_IN_PULLED: pull(p, now); return;
     case BRUIT_SIM_IN_STORED: stored(p, now); return;
     case BRUIT_SIM_IN_UNSENT: fail_send(p, now); return;
@@ -483,9 +498,7 @@ static void replay_entry(struct replay *p)
             (void)bruit_force_leave(p->engine, bytes, true, &request, now);
             break;
         case BR_RECORD_PUT:
-            bytes = get_bytes(r);
-            (void)bruit_kv_put(p->engine, bytes, get_bytes(r), NULL, NULL, now);
-            break;
+        case BR_RECORD_PUT_ENDING: put_value(p, type == BR_RECORD_PUT_ENDING, now); break;
         case BR_RECORD_SEEDS: set_seeds(p, now); break;
         case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r) != 0, now); break;
         case BR_RECORD_TOPIC: request_topic(p, now); break;

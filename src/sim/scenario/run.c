@@ -120,7 +120,8 @@ bruit_time br_run_still_since(const struct br_run *run)
 
 bool br_run_is_member(const struct br_run *run, uint32_t node)
 {
-    return run->nodes[node].stopped == BRUIT_NEVER && !run->nodes[node].has_left;
+    return run->nodes[node].stopped == BRUIT_NEVER && !run->nodes[node].has_left &&
+           !run->nodes[node].has_announced;
 }
 
 uint32_t br_run_incarnation(struct br_run *run, uint32_t node)

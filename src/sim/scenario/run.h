@@ -45,6 +45,8 @@ struct br_run_node {
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bool has_left;         /* it said goodbye */
+    bool has_announced;    /* it has announced a restart */
+    bool has_ended_in_order; /* after one of these two it ended by itself, and was not killed */
     bool has_moved;        /* came back at another address */
     bool is_odd;           /* a clone, or has had another's name or address: nobody knows what is right */
     enum br_join_how join;
@@ -171,7 +173,7 @@ bool br_run_agrees(const struct br_run *run);
 
 /* True time. */
 bruit_time br_run_now(const struct br_run *run);
-/* Whether a node takes part: its engine runs, and it has not said goodbye. */
+/* Whether a node takes part: its engine runs, and it has neither said goodbye nor announced a restart. */
 bool br_run_is_member(const struct br_run *run, uint32_t node);
 
 /* The highest incarnation that this node ever gave itself. */
@@ -210,6 +212,9 @@ void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);
 void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event *event);
+
+/* writes.c */
+void br_run_put(struct br_run_statement *st, uint32_t node);
 
 /* effect.c */
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */

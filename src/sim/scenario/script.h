@@ -66,6 +66,7 @@ enum br_verb {
     BR_ACT_SEED,
     BR_ACT_REPLACE,
     BR_ACT_LEAVE,
+    BR_ACT_STOP,
     BR_ACT_PAUSE,
     BR_ACT_RESUME,
     BR_ACT_CPU,
@@ -141,11 +142,11 @@ struct br_statement {
     struct bruit_sim_rule rule; /* RULE: all but its sets */
     struct bruit_sim_link link; /* NETWORK: all of it, as it is after this line */
     struct bruit_sim_link across;
-    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after */
+    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after; PUT: ttl */
     bruit_time stall;
     int64_t jump; /* CLOCK */
     int32_t drift;
-    uint32_t number; /* state, change bits, record id, drop reason, parts of a million, proxy */
+    uint32_t number; /* state, change bits, record id, drop reason, parts of a million, proxy, lifetime */
     uint64_t size;   /* bytes */
     uint8_t *text;   /* owned; `text_size` bytes */
     size_t text_size;

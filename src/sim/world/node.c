@@ -410,6 +410,17 @@ int bruit_sim_leave(struct bruit_sim *sim, uint32_t index, bruit_time timeout)
     return status;
 }
 
+int bruit_sim_announce_restart(struct bruit_sim *sim, uint32_t index)
+{
+    struct br_sim_node *node = br_sim_node(sim, index);
+    if (node->engine == NULL)
+        return BRUIT_ENOENT;
+    br_sim_input(node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_ANNOUNCE});
+    int status = bruit_announce_restart(node->engine, bruit_sim_clock(sim, index));
+    bruit_sim_kick(sim, index);
+    return status;
+}
+
 void bruit_sim_kick(struct bruit_sim *sim, uint32_t index)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
