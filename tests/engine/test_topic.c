@@ -15,6 +15,7 @@
 #define MS BRUIT_MILLISECOND
 #define NODES 24
 #define FEEDS 2048
+#define MESSAGES_MAX 2048
 #define KIB ((size_t)1024)
 #define MIB (1024 * KIB)
 
@@ -22,13 +23,21 @@ struct reader {
     uint64_t cursor;
     uint64_t messages, bytes, lost, gaps[BRUIT_GAP_UNKNOWN + 1];
     uint32_t writables, feed_count;
+    bool is_asleep; /* it reads only when the test says so */
     struct {
         uint64_t id, next;
+        uint64_t overruns; /* that the reader had had when it last read this feed */
     } feeds[FEEDS];
 };
 
 static struct reader readers[NODES];
-static uint8_t payload[BRUIT_TOPIC_MESSAGE_MAX + 1];
+/* Each message is another part of these random bytes, so that no two messages or pieces are alike. */
+static uint8_t noise[BRUIT_TOPIC_MESSAGE_MAX + 1 + MESSAGES_MAX];
+static struct {
+    uint64_t feed, number;
+    size_t size;
+} published[MESSAGES_MAX]; /* by the place in `noise` at which the payload begins */
+static uint32_t published_count;
 static const struct bruit_module *const modules[] = {&bruit_topic_module};
 static struct bruit_topic_options options;
 
@@ -38,11 +47,24 @@ static void check_order(struct reader *r, const struct bruit_topic_message *m)
     while (i < r->feed_count && r->feeds[i].id != m->feed)
         i++;
     assert_true(i < FEEDS);
-    if (i < r->feed_count && r->gaps[BRUIT_GAP_OVERRUN] == 0)
+    if (i < r->feed_count && r->gaps[BRUIT_GAP_OVERRUN] == r->feeds[i].overruns)
         assert_int_equal(m->number, r->feeds[i].next);
+    else if (i < r->feed_count) /* an overrun allows one jump in each feed, and only forwards */
+        assert_true(m->number >= r->feeds[i].next);
+    r->feeds[i].overruns = r->gaps[BRUIT_GAP_OVERRUN];
     r->feed_count += i == r->feed_count;
     r->feeds[i].id = m->feed;
     r->feeds[i].next = m->number + (m->gap == BRUIT_GAP_NONE ? 1 : m->lost);
+}
+
+static void check_bytes(const struct bruit_topic_message *m)
+{
+    uint32_t i = 0;
+    while (i < published_count && (published[i].feed != m->feed || published[i].number != m->number))
+        i++;
+    assert_true(i < published_count);
+    assert_int_equal(m->payload.size, published[i].size);
+    assert_true(m->payload.size == 0 || memcmp(m->payload.data, noise + i, m->payload.size) == 0);
 }
 
 static void read_all(struct world *w, uint32_t node)
@@ -57,7 +79,7 @@ static void read_all(struct world *w, uint32_t node)
         r->lost += m.lost;
         if (m.gap != BRUIT_GAP_NONE)
             continue;
-        assert_true(m.payload.size == 0 || memcmp(m.payload.data, payload, m.payload.size) == 0);
+        check_bytes(&m);
         r->messages++;
         r->bytes += m.payload.size;
     }
@@ -65,7 +87,7 @@ static void read_all(struct world *w, uint32_t node)
 
 static void hear(struct world *w, uint32_t node, const struct bruit_event *event)
 {
-    if (event->type == BRUIT_EVENT_TOPIC)
+    if (event->type == BRUIT_EVENT_TOPIC && !readers[node].is_asleep)
         read_all(w, node);
     readers[node].writables += event->type == BRUIT_EVENT_TOPIC_WRITABLE;
 }
@@ -88,6 +110,7 @@ static int setup(void **state)
     w->trace_level = BRUIT_TRACE_WARN;
     w->hears = hear;
     w->latency = MS;
+    published_count = 0;
     bruit_topic_options_default(&options);
     return 0;
 }
@@ -108,8 +131,18 @@ static void grow(struct world *w, uint32_t count)
 
 static int try_publish(struct world *w, uint32_t node, const char *topic, size_t size)
 {
-    int status = bruit_topic_publish(w->nodes[node].engine, bruit_text(topic),
-                                     (struct bruit_bytes){payload, size}, w->now);
+    struct bruit_engine *engine = w->nodes[node].engine;
+    struct bruit_topic_message m;
+    uint64_t cursor = bruit_topic_newest(engine);
+    assert_true(published_count < MESSAGES_MAX);
+    int status = bruit_topic_publish(engine, bruit_text(topic),
+                                     (struct bruit_bytes){noise + published_count, size}, w->now);
+    if (status == 0) {
+        assert_true(bruit_topic_next(engine, &cursor, bruit_text(topic), &m));
+        published[published_count].feed = m.feed;
+        published[published_count].number = m.number;
+        published[published_count++].size = size;
+    }
     world_settle(w, node);
     return status;
 }
@@ -294,6 +327,48 @@ static void test_cursor_is_overrun_only_by_its_own_topics_or_a_restart(void **st
     assert_int_equal(m.gap, BRUIT_GAP_OVERRUN);
 }
 
+static void test_reader_goes_on_in_order_after_each_overrun(void **state)
+{
+    struct world *w = *state;
+    options.keep_bytes = 256 * KIB;
+    grow(w, 3);
+    readers[2].is_asleep = true;
+    for (uint64_t round = 1; round <= 3; round++) {
+        for (uint32_t i = 0; i < 20; i++) {
+            publish(w, i % 2, "a", 40 * KIB);
+            world_run(w, 300 * MS);
+        }
+        read_all(w, 2);
+        assert_int_equal(readers[2].gaps[BRUIT_GAP_OVERRUN], round);
+        assert_int_equal(readers[2].messages, 6 * round);
+    }
+    assert_int_equal(readers[1].messages, 60);
+}
+
+static void test_message_behind_half_a_message_has_its_own_bytes(void **state)
+{
+    struct world *w = *state;
+    options.keep_time = 3 * S;
+    grow(w, 2);
+    publish(w, 0, "a", 1);
+    world_run(w, S);
+    w->latency = 100 * MS;
+    uint64_t before = stats_of(w, 1).bytes_in;
+    publish(w, 0, "a", 4 * MIB);
+    while (stats_of(w, 1).bytes_in < before + 100 * KIB)
+        world_run(w, MS);
+    world_partition(w, 1, true);
+    world_run(w, 20 * S);
+    world_partition(w, 1, false);
+    assert_int_equal(readers[1].gaps[BRUIT_GAP_EXPIRED], 1);
+    w->latency = MS;
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, 40 * S);
+    publish(w, 0, "a", 4 * MIB);
+    world_run(w, 2 * S);
+    assert_int_equal(readers[1].bytes, 4 * MIB + 1);
+}
+
 static void test_publisher_that_restarts_every_five_seconds_harms_nobody(void **state)
 {
     struct world *w = *state;
@@ -474,8 +549,11 @@ static void test_a_leave_right_after_the_join_hands_the_messages_over(void **sta
 
 int main(void)
 {
-    for (size_t i = 0; i < sizeof payload; i++)
-        payload[i] = (uint8_t)(i % 251);
+    uint32_t word = 1;
+    for (size_t i = 0; i < sizeof noise; i++) {
+        word = word * 1664525 + 1013904223;
+        noise[i] = (uint8_t)(word >> 24);
+    }
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_all_get_messages_of_every_size_once),
@@ -487,6 +565,8 @@ int main(void)
         TEST(test_publisher_is_held_back_for_less_than_a_second),
         TEST(test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest),
         TEST(test_cursor_is_overrun_only_by_its_own_topics_or_a_restart),
+        TEST(test_reader_goes_on_in_order_after_each_overrun),
+        TEST(test_message_behind_half_a_message_has_its_own_bytes),
         TEST(test_publisher_that_restarts_every_five_seconds_harms_nobody),
         TEST(test_refused_feed_is_a_gap_for_that_member_alone),
         TEST(test_feeds_beyond_the_table_are_a_gap_of_unknown_size),

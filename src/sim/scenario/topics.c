@@ -126,6 +126,7 @@ void br_run_topic_begin(struct br_run *run, uint32_t node)
     const struct br_statement *keep = run->nodes[node].keep, *judge = run->nodes[node].judge;
     if (bruit_sim_engine(run->sim, node) == NULL || (keep == NULL && judge == NULL))
         return;
+    br_run_note_limits(run, node);
     if (keep != NULL)
         request_of(run, node,
                    (struct br_topic_request){BR_REQUEST_KEEP, {0}, {keep->time, keep->size, keep->number}});
@@ -173,9 +174,10 @@ static void judge_all(struct bruit_sim *sim, void *context)
         (void)bruit_sim_at(sim, br_run_now(entry->run) + 100 * BRUIT_MILLISECOND, judge_all, entry);
     while (bruit_sim_condition(sim, node) == BRUIT_SIM_RUNNING &&
            bruit_topic_next_unchecked(bruit_sim_engine(sim, node), &m)) {
-        request_of(
-            entry->run, node,
-            (struct br_topic_request){BR_REQUEST_JUDGE, {0}, {m.cursor, verdict_on(entry->judge, &m)}});
+        enum bruit_topic_verdict verdict = verdict_on(entry->judge, &m);
+        if (verdict != BRUIT_TOPIC_ACCEPT)
+            br_run_note_condemned(entry->run, &m);
+        request_of(entry->run, node, (struct br_topic_request){BR_REQUEST_JUDGE, {0}, {m.cursor, verdict}});
         bruit_sim_kick(sim, node);
     }
 }

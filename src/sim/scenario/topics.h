@@ -38,6 +38,9 @@ void br_run_topic_begin(struct br_run *run, uint32_t node);
 void br_run_topic_unchecked(struct br_run *run, uint32_t node);
 /* The newest message at `node` is one that it has just published (checks/topics.c). */
 void br_run_note_published(struct br_run *run, uint32_t node);
+/* Likewise: `node` has got the limits of its `keep`; a program has given a verdict against a message. */
+void br_run_note_limits(struct br_run *run, uint32_t node);
+void br_run_note_condemned(struct br_run *run, const struct bruit_topic_message *m);
 /* Does `expect messages` or `expect gap` hold? */
 bool br_run_topic_holds(const struct br_run_statement *st, char *why, size_t why_size);
 

@@ -3,98 +3,83 @@
  *
  * The check notes every message where it is published, and reads on every node. Every fourth node reads only once a
  * second, so that its cursor can be overrun. A reader may pass over a message only if it was published before the
- * reader's process began, or before a gap that may concern any topic. When all has been calm for a while, every member
- * must have reached every message that a running member has. And a gap needs a reason: in a healthy cluster with room
- * for all messages, there is none.
+ * reader's process began, or directly behind a gap that may concern any topic. Every other gap must count exactly the
+ * messages that are missing, and topic_gaps.c judges its reason. When all has been calm for a while, every member must
+ * have reached every message that a running member has, and every message of a publisher that stopped in good order.
  */
-#include "sim/scenario/topics.h"
+#include "sim/scenario/checks/topic_truth.h"
 
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/siphash.h"
+#include "base/time.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-/* A link may wait 19 s before it dials again, after an attempt of 15 s. */
-#define REPAIR_TIME (45 * BRUIT_SECOND)
-/* A member may give up the rest of an old message at any time. Each neighbour waits a second before it follows. */
-#define GAP_TRAVEL_TIME (5 * BRUIT_SECOND)
-
-struct published {
-    bruit_time time;
-    uint64_t hash;
-};
-
-struct true_feed {
-    uint64_t id;
-    uint32_t publisher;
-    struct published *messages;
-    uint32_t count;
-    uint32_t capacity;
-    uint32_t *passed; /* by node: the messages that its present process has read or missed */
-};
-
-struct reader {
-    uint64_t cursor;
-    bruit_time excused_at; /* messages that were published before this time may be passed over */
-    bruit_time read_at;
-    bruit_time gap_at; /* when it last read a gap */
-    bool is_reported;
-};
-
-struct topics {
-    struct br_alloc alloc;
-    struct true_feed *feeds;
-    uint32_t count;
-    uint32_t capacity;
-    uint64_t bytes;           /* of all messages */
-    bruit_time healthy_since; /* all is calm, and all agree; BRUIT_NEVER: not so */
-    uint32_t node_count;
-    struct reader readers[];
-};
 
 static int begin(struct br_run *run, void **state)
 {
     if (!br_scenario_carries(run->scenario, &bruit_topic_module))
         return 0;
-    struct topics *topics = *state = calloc(1, sizeof *topics + run->capacity * sizeof(struct reader));
+    struct br_topic_truth *topics = *state =
+        calloc(1, sizeof *topics + run->capacity * sizeof(struct br_true_reader));
     if (topics == NULL)
         return BRUIT_ENOMEM;
     br_alloc_init(&topics->alloc, NULL, 0);
     topics->healthy_since = BRUIT_NEVER;
     topics->node_count = run->capacity;
+    for (uint32_t node = 0; node < run->capacity; node++) {
+        struct bruit_topic_options *least = &topics->readers[node].least;
+        bruit_topic_options_default(least);
+        if (run->limits.memory_max != 0 && run->limits.memory_max / 4 < least->keep_bytes)
+            least->keep_bytes = run->limits.memory_max / 4;
+    }
     return 0;
 }
 
 static void end(void *state)
 {
-    struct topics *topics = state;
+    struct br_topic_truth *topics = state;
     if (topics == NULL)
         return;
     for (uint32_t i = 0; i < topics->count; i++) {
-        const struct true_feed *feed = &topics->feeds[i];
+        const struct br_true_feed *feed = &topics->feeds[i];
         br_alloc_free(&topics->alloc, feed->messages, feed->capacity * sizeof *feed->messages);
-        br_alloc_free(&topics->alloc, feed->passed, topics->node_count * sizeof *feed->passed);
+        br_alloc_free(&topics->alloc, feed->at, topics->node_count * sizeof *feed->at);
     }
     br_alloc_free(&topics->alloc, topics->feeds, topics->capacity * sizeof *topics->feeds);
 }
 
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
-    struct topics *topics = state;
+    struct br_topic_truth *topics = state;
     if (topics == NULL)
         return;
-    uint64_t cursor = bruit_topic_newest(bruit_sim_engine(run->sim, node));
+    bruit_time now = br_run_now(run);
     topics->readers[node] =
-        (struct reader){.cursor = cursor, .excused_at = br_run_now(run), .read_at = br_run_now(run)};
+        (struct br_true_reader){.cursor = bruit_topic_newest(bruit_sim_engine(run->sim, node)),
+                                .excused_at = now,
+                                .read_at = now,
+                                .looked_at = now,
+                                .least = topics->readers[node].least};
     for (uint32_t i = 0; i < topics->count; i++)
-        topics->feeds[i].passed[node] = 0;
+        topics->feeds[i].at[node] = (struct br_true_progress){0};
+}
+
+void br_run_note_limits(struct br_run *run, uint32_t node)
+{
+    struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
+    if (topics == NULL)
+        return;
+    struct bruit_topic_options now = br_run_topic_options(run, node), *least = &topics->readers[node].least;
+    least->keep_time = br_time_min(least->keep_time, now.keep_time);
+    least->keep_bytes = now.keep_bytes < least->keep_bytes ? now.keep_bytes : least->keep_bytes;
+    least->feeds_max = now.feeds_max < least->feeds_max ? now.feeds_max : least->feeds_max;
 }
 
 /* ---- what is published ---- */
 
-static struct true_feed *find_feed(const struct topics *topics, uint64_t id)
+static struct br_true_feed *find_feed(const struct br_topic_truth *topics, uint64_t id)
 {
     for (uint32_t i = topics->count; i > 0; i--)
         if (topics->feeds[i - 1].id == id)
@@ -102,18 +87,18 @@ static struct true_feed *find_feed(const struct topics *topics, uint64_t id)
     return NULL;
 }
 
-static struct true_feed *add_feed(struct topics *topics, uint64_t id, uint32_t publisher)
+static struct br_true_feed *add_feed(struct br_topic_truth *topics, uint64_t id, uint32_t publisher)
 {
-    struct true_feed *feeds =
+    struct br_true_feed *feeds =
         br_array_reserve(&topics->alloc, topics->feeds, &topics->capacity, topics->count + 1, sizeof *feeds);
     if (feeds == NULL)
         return NULL;
     topics->feeds = feeds;
-    feeds[topics->count] =
-        (struct true_feed){.id = id,
-                           .publisher = publisher,
-                           .passed = br_alloc_array(&topics->alloc, topics->node_count, sizeof(uint32_t))};
-    return feeds[topics->count].passed == NULL ? NULL : &feeds[topics->count++];
+    feeds[topics->count] = (struct br_true_feed){
+        .id = id,
+        .publisher = publisher,
+        .at = br_alloc_array(&topics->alloc, topics->node_count, sizeof(struct br_true_progress))};
+    return feeds[topics->count].at == NULL ? NULL : &feeds[topics->count++];
 }
 
 static uint64_t hash_of(const struct bruit_topic_message *m)
@@ -125,14 +110,14 @@ static uint64_t hash_of(const struct bruit_topic_message *m)
 
 void br_run_note_published(struct br_run *run, uint32_t node)
 {
-    struct topics *topics = run->check_state[BR_CHECK_TOPICS];
+    struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_topic_message m;
     uint64_t cursor = bruit_topic_newest(engine) - 1;
     if (topics == NULL || !bruit_topic_next(engine, &cursor, br_bytes(NULL, 0), &m))
         return;
-    struct true_feed *feed = find_feed(topics, m.feed);
-    struct published *messages = NULL;
+    struct br_true_feed *feed = find_feed(topics, m.feed);
+    struct br_true_message *messages = NULL;
     if (feed != NULL || (feed = add_feed(topics, m.feed, node)) != NULL)
         messages = br_array_reserve(&topics->alloc, feed->messages, &feed->capacity, feed->count + 1,
                                     sizeof *messages);
@@ -141,95 +126,174 @@ void br_run_note_published(struct br_run *run, uint32_t node)
         return;
     }
     feed->messages = messages;
-    messages[feed->count++] = (struct published){br_run_now(run), hash_of(&m)};
-    topics->bytes += m.payload.size + 128;
+    messages[feed->count++] = (struct br_true_message){
+        .time = br_run_now(run), .hash = hash_of(&m), .size = (uint32_t)m.payload.size};
+    topics->bytes += m.payload.size + BR_TRUTH_ENTRY_COST;
+}
+
+void br_run_note_condemned(struct br_run *run, const struct bruit_topic_message *m)
+{
+    const struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
+    struct br_true_feed *feed = topics == NULL ? NULL : find_feed(topics, m->feed);
+    if (feed != NULL && m->number > 0 && m->number <= feed->count)
+        feed->messages[m->number - 1].is_condemned = true;
 }
 
 /* ---- what is read ---- */
 
-static bool is_excused(const struct reader *reader, const struct true_feed *feed, uint64_t number)
+static bool is_excused(const struct br_true_reader *reader, const struct br_true_feed *feed, uint64_t number)
 {
     return feed->messages[number - 1].time <= reader->excused_at;
 }
 
-static bool is_healthy_since(const struct br_run *run, const struct topics *topics, bruit_time time)
+/* Moves a reader to the message `last`, and returns the size of what it has passed. */
+static uint64_t pass_to(const struct br_run *run, struct br_true_feed *feed, uint32_t node, uint64_t last,
+                        bool is_expired)
 {
-    return topics->healthy_since <= time && br_run_still_since(run) <= time;
-}
-
-/* Could a fault, a limit or a verdict have cost this message? */
-static bool has_reason(const struct br_run *run, const struct topics *topics, const struct published *message,
-                       enum bruit_gap gap)
-{
-    bool has_judge = false, is_tight = false, is_full = false;
-    for (uint32_t node = 0; node < run->count; node++) {
-        struct bruit_topic_options options = br_run_topic_options(run, node);
-        has_judge |= run->nodes[node].judge != NULL;
-        is_tight |= options.keep_bytes < topics->bytes || options.keep_time < REPAIR_TIME;
-        is_full |= options.feeds_max < topics->count;
+    bool is_stopping = run->nodes[node].has_left || run->nodes[node].has_announced;
+    uint64_t bytes = 0;
+    for (uint32_t *passed = &feed->at[node].passed; *passed < last && *passed < feed->count; ++*passed) {
+        struct br_true_message *message = &feed->messages[*passed];
+        message->is_spread |= !is_expired && node != feed->publisher && !is_stopping;
+        bytes += message->size + BR_TRUTH_ENTRY_COST;
     }
-    if (gap != BRUIT_GAP_EXPIRED)
-        return gap == BRUIT_GAP_IGNORED ? has_judge : is_full;
-    return is_tight || is_full || !run->has_fair_network || message->time < REPAIR_TIME ||
-           !is_healthy_since(run, topics, message->time - REPAIR_TIME);
+    feed->at[node].is_overrun = false;
+    return bytes;
 }
 
 /* Returns what is wrong with a message or a gap, or NULL. */
-static const char *judge_read(const struct br_run *run, const struct topics *topics, uint32_t node,
-                              const struct bruit_topic_message *m)
+static const char *judge_read(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node,
+                              const struct bruit_topic_message *m, uint64_t *bytes)
 {
-    struct true_feed *feed = find_feed(topics, m->feed);
+    struct br_true_feed *feed = find_feed(topics, m->feed);
     uint64_t last = m->gap == BRUIT_GAP_NONE ? m->number : m->number + m->lost - 1;
     if (feed == NULL || m->number == 0 || last < m->number || last > feed->count)
         return "which nobody has published";
-    uint32_t passed = feed->passed[node];
-    feed->passed[node] = last > passed ? (uint32_t)last : passed;
-    if (m->number - 1 > passed && !is_excused(&topics->readers[node], feed, m->number - 1))
+    struct br_true_progress before = feed->at[node];
+    *bytes += pass_to(run, feed, node, last, m->gap == BRUIT_GAP_EXPIRED);
+    if (m->number - 1 > before.passed && !before.is_overrun &&
+        !is_excused(&topics->readers[node], feed, m->number - 1))
         return "but neither the message before it nor a gap";
+    if (m->number <= before.passed)
+        return m->gap == BRUIT_GAP_NONE ? "a second time, or after a later one"
+                                        : "as a gap, but it has had that message or its gap";
     if (m->gap != BRUIT_GAP_NONE)
-        return has_reason(run, topics, &feed->messages[last - 1], m->gap) ? NULL
-                                                                          : "as a gap, without any reason";
-    if (m->number <= passed)
-        return "a second time, or after a later one";
+        return br_truth_judge_gap(run, topics, node, feed, m);
     return feed->messages[last - 1].hash == hash_of(m) ? NULL : "with other bytes than were published";
 }
 
-static void read_all(struct br_run *run, struct topics *topics, uint32_t node)
+/* An overrun stands for what the engine has had up to now, and for nothing that comes later. */
+static uint64_t end_overrun(const struct br_run *run, struct br_topic_truth *topics, uint32_t node)
 {
-    struct reader *reader = &topics->readers[node];
+    struct bruit_topic_feed listed;
+    uint64_t bytes = 0;
+    for (size_t i = 0; bruit_topic_feed_get(bruit_sim_engine(run->sim, node), i, &listed); i++) {
+        struct br_true_feed *feed = find_feed(topics, listed.id);
+        if (feed != NULL && feed->at[node].is_overrun)
+            bytes += pass_to(run, feed, node, listed.head, false);
+    }
+    for (uint32_t i = 0; i < topics->count; i++) /* the engine has forgotten these, or never knew them */
+        if (topics->feeds[i].at[node].is_overrun && topics->count > 1024)
+            bytes += pass_to(run, &topics->feeds[i], node, topics->feeds[i].count, false);
+        else
+            topics->feeds[i].at[node].is_overrun = false;
+    return bytes;
+}
+
+static void report_general_gap(struct br_run *run, uint32_t node, enum bruit_gap gap, const char *wrong)
+{
+    if (wrong != NULL && !run->is_forgeable)
+        br_run_find(run, &br_check_topics, "n%u reads the gap \"%s\", %s", (unsigned)node,
+                    bruit_gap_text(gap), wrong);
+}
+
+static void read_all(struct br_run *run, struct br_topic_truth *topics, uint32_t node)
+{
+    struct br_true_reader *reader = &topics->readers[node];
     struct bruit_topic_message m;
+    uint64_t bytes = 0;
+    bool is_overrun = false;
     while (bruit_topic_next(bruit_sim_engine(run->sim, node), &reader->cursor, br_bytes(NULL, 0), &m)) {
-        bool is_general = m.gap == BRUIT_GAP_OVERRUN || m.gap == BRUIT_GAP_UNKNOWN;
-        const char *wrong = is_general ? NULL : judge_read(run, topics, node, &m);
+        const char *wrong = NULL;
         reader->read_at = br_run_now(run);
         if (m.gap == BRUIT_GAP_EXPIRED)
             reader->gap_at = reader->read_at;
-        if (is_general)
+        if (m.gap == BRUIT_GAP_OVERRUN) {
+            is_overrun = true;
+            for (uint32_t i = 0; i < topics->count; i++)
+                topics->feeds[i].at[node].is_overrun = true;
+        } else if (m.gap == BRUIT_GAP_UNKNOWN) {
             reader->excused_at = reader->read_at;
+            report_general_gap(run, node, m.gap, br_truth_judge_unknown(run, topics));
+        } else {
+            wrong = judge_read(run, topics, node, &m, &bytes);
+        }
         if (wrong != NULL && !run->is_forgeable)
             br_run_find(run, &br_check_topics, "n%u reads message %" PRIu64 " of %.*s, %s", (unsigned)node,
                         m.number, (int)m.publisher.size, (const char *)m.publisher.data, wrong);
     }
+    if (is_overrun) {
+        bytes += end_overrun(run, topics, node);
+        report_general_gap(run, node, BRUIT_GAP_OVERRUN, br_truth_judge_overrun(run, topics, node, bytes));
+        if (br_truth_judge_unknown(run, topics) == NULL) /* the overrun may have taken that gap's place */
+            reader->excused_at = reader->read_at;
+    }
+    reader->looked_at = br_run_now(run);
 }
 
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
+    struct br_topic_truth *topics = state;
     if (event->type == BRUIT_EVENT_TOPIC && node % 4 != 3)
-        read_all(run, state, node);
+        read_all(run, topics, node);
+    if (topics != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
+        topics->readers[node].has_owned_up = event->error != 0;
+}
+
+/* ---- the end of a process ---- */
+
+static void on_stop(struct br_run *run, void *state, uint32_t node)
+{
+    struct br_topic_truth *topics = state;
+    if (topics == NULL)
+        return;
+    read_all(run, topics, node);
+    bool is_orderly = run->nodes[node].has_ended_in_order && !topics->readers[node].has_owned_up;
+    for (uint32_t i = 0; i < topics->count; i++) {
+        struct br_true_feed *feed = &topics->feeds[i];
+        if (feed->publisher != node || feed->is_ended) {
+            if (!is_orderly && feed->at[node].passed > feed->vanished)
+                feed->vanished = feed->at[node].passed;
+            continue;
+        }
+        struct bruit_topic_feed listed = br_truth_listed(run, node, feed->id);
+        feed->expired = feed->count - (uint32_t)listed.kept;
+        feed->is_ended = true;
+        feed->is_handed_over = is_orderly;
+        for (uint32_t other = 0; other < run->count; other++)
+            feed->at[other].is_heir = is_orderly && bruit_sim_belief(run->sim, node, other) == BRUIT_ALIVE;
+    }
 }
 
 /* ---- what must have come ---- */
 
-static void expect_feed(struct br_run *run, struct topics *topics, const struct true_feed *feed,
+/* Returns the newest message up to `number` that `node` should have reached by now, and has not; or 0. */
+static uint32_t overdue(const struct br_run *run, const struct br_topic_truth *topics,
+                        const struct br_true_feed *feed, uint32_t node, uint32_t number)
+{
+    uint32_t passed = feed->at[node].passed;
+    while (number > passed && feed->messages[number - 1].time + BR_TRUTH_REPAIR_TIME > br_run_now(run))
+        number--;
+    return number <= passed || is_excused(&topics->readers[node], feed, number) ? 0 : number;
+}
+
+static void expect_held(struct br_run *run, struct br_topic_truth *topics, const struct br_true_feed *feed,
                         uint32_t node)
 {
-    struct reader *reader = &topics->readers[node];
+    struct br_true_reader *reader = &topics->readers[node];
     for (uint32_t holder = 0; holder < run->count && !reader->is_reported; holder++) {
-        uint32_t number = feed->passed[holder];
-        while (number > feed->passed[node] && feed->messages[number - 1].time + REPAIR_TIME > br_run_now(run))
-            number--;
-        if (number <= feed->passed[node] || is_excused(reader, feed, number) ||
-            topics->readers[holder].gap_at + GAP_TRAVEL_TIME > br_run_now(run) ||
+        uint32_t number = overdue(run, topics, feed, node, feed->at[holder].passed);
+        if (number == 0 || topics->readers[holder].gap_at + BR_TRUTH_TRAVEL_TIME > br_run_now(run) ||
             !br_run_is_member(run, holder) || run->nodes[holder].is_odd ||
             bruit_sim_belief(run->sim, node, holder) != BRUIT_ALIVE)
             continue;
@@ -239,28 +303,59 @@ static void expect_feed(struct br_run *run, struct topics *topics, const struct 
     }
 }
 
+/* "One that leaves waits until a neighbour has them", and only one that crashes may take them with it. */
+static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics,
+                               const struct br_true_feed *feed, uint32_t node)
+{
+    struct br_true_reader *reader = &topics->readers[node];
+    uint32_t number = overdue(run, topics, feed, node, feed->count);
+    if (!feed->at[node].is_heir || number <= feed->vanished || reader->is_reported)
+        return;
+    reader->is_reported = true;
+    br_run_find(run, &br_check_topics,
+                "n%u has had neither message %u of n%u nor a gap, though n%u stopped in good order",
+                (unsigned)node, (unsigned)number, (unsigned)feed->publisher, (unsigned)feed->publisher);
+}
+
+static void note_progress(struct br_run *run, struct br_topic_truth *topics)
+{
+    for (uint32_t node = 0; node < run->count; node++) {
+        if (node % 4 == 3 && bruit_sim_condition(run->sim, node) == BRUIT_SIM_RUNNING)
+            read_all(run, topics, node);
+        else if (run->nodes[node].well_since != BRUIT_NEVER) /* an event would have told it of anything */
+            topics->readers[node].looked_at = br_run_now(run);
+        for (uint32_t i = 0; i < topics->count; i++) {
+            struct br_true_progress *at = &topics->feeds[i].at[node];
+            at->passed_at[1] = at->passed_at[0];
+            at->passed_at[0] = at->passed;
+        }
+    }
+}
+
 static void look(struct br_run *run, void *state)
 {
-    struct topics *topics = state;
+    struct br_topic_truth *topics = state;
     bruit_time now = br_run_now(run);
     if (topics == NULL)
         return;
-    for (uint32_t node = 3; node < run->count; node += 4)
-        if (bruit_sim_condition(run->sim, node) == BRUIT_SIM_RUNNING)
-            read_all(run, topics, node);
+    note_progress(run, topics);
     if (br_run_calm_since(run) == BRUIT_NEVER || !br_run_agrees(run))
         topics->healthy_since = BRUIT_NEVER;
     else if (topics->healthy_since == BRUIT_NEVER)
         topics->healthy_since = now;
-    if (now < REPAIR_TIME || now / BRUIT_SECOND % 5 != 0 || !is_healthy_since(run, topics, now - REPAIR_TIME))
+    bruit_time since = br_time_max(topics->healthy_since, br_run_still_since(run));
+    if (now / BRUIT_SECOND % 5 != 0 || since == BRUIT_NEVER || since + BR_TRUTH_REPAIR_TIME > now)
         return;
     for (uint32_t node = 0; node < run->count; node++) {
         /* A slow program may still be working through its verdicts. */
-        bool is_busy = run->nodes[node].judge != NULL && topics->readers[node].read_at + REPAIR_TIME > now;
+        bool is_busy =
+            run->nodes[node].judge != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
         if (!br_run_is_member(run, node) || run->nodes[node].is_odd || is_busy || run->is_forgeable)
             continue;
-        for (uint32_t i = 0; i < topics->count; i++)
-            expect_feed(run, topics, &topics->feeds[i], node);
+        for (uint32_t i = 0; i < topics->count; i++) {
+            expect_held(run, topics, &topics->feeds[i], node);
+            expect_handed_over(run, topics, &topics->feeds[i], node);
+        }
     }
 }
 
@@ -271,5 +366,6 @@ const struct br_check br_check_topics = {
     .end = end,
     .on_start = on_start,
     .on_event = on_event,
+    .on_stop = on_stop,
     .look = look,
 };

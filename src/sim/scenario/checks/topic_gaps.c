@@ -1,0 +1,155 @@
+/*
+ * Is the reason that a gap gives true? Each function quotes its row of the table of gaps in docs/concepts/topics.md,
+ * and allows nothing else. A limit or a fault of a third member excuses no gap.
+ */
+#include "sim/scenario/checks/topic_truth.h"
+
+#include "base/check.h"
+#include "base/time.h"
+
+/* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
+#define STAY_MIN (10 * BRUIT_SECOND)
+#define FEED_LIFE (3600 * BRUIT_SECOND)
+
+/* The clocks of members drift, and ages lack the time on the wire. */
+static bool has_lasted(const struct br_run *run, bruit_time since, bruit_time length)
+{
+    return br_run_now(run) - since + length / 8 >= length;
+}
+
+static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time time)
+{
+    const struct br_run_node *entry = &run->nodes[node];
+    return run->network_well_since <= time && entry->well_since <= time && entry->proxy_dead_until <= time &&
+           !entry->is_odd;
+}
+
+/* ---- expired: "No neighbour kept the messages any more: this member was cut off, stopped or too slow." ---- */
+
+struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id)
+{
+    struct bruit_topic_feed feed;
+    for (size_t i = 0; bruit_topic_feed_get(bruit_sim_engine(run->sim, node), i, &feed); i++)
+        if (feed.id == id)
+            return feed;
+    return (struct bruit_topic_feed){0};
+}
+
+static bool keeps(const struct br_run *run, uint32_t node, uint64_t id, uint64_t number)
+{
+    struct bruit_topic_feed feed = br_truth_listed(run, node, id);
+    return number <= feed.head && number > feed.head - feed.kept;
+}
+
+/* Only a neighbour counts that has had the time, and a network, to tell of the message. */
+static bool is_kept_by_neighbour(const struct br_run *run, uint32_t node, const struct br_true_feed *feed,
+                                 uint64_t number)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    bruit_time now = br_run_now(run), since = now - br_time_min(now, BR_TRUTH_TRAVEL_TIME);
+    struct bruit_link link;
+    if (!run->has_fair_network || !was_well_since(run, node, since))
+        return false;
+    for (size_t i = 0; bruit_link_get(engine, i, &link); i++) {
+        uint32_t other = bruit_sim_named(run->sim, bruit_member_name(engine, link.node));
+        if (link.is_up && !link.is_watch && other != BRUIT_SIM_NOBODY && br_run_is_member(run, other) &&
+            link.since + BR_TRUTH_TRAVEL_TIME <= bruit_sim_clock(run->sim, node) &&
+            was_well_since(run, other, since) && feed->at[other].passed_at[1] >= number &&
+            keeps(run, other, feed->id, number))
+            return true;
+    }
+    return false;
+}
+
+/* Can a member be too slow for what this one keeps? Not if all that was ever published fits, for as long as it is. */
+static bool keeps_too_little(const struct br_run *run, const struct br_topic_truth *truth,
+                             const struct bruit_topic_options *options, const struct br_true_message *message)
+{
+    return options->keep_bytes < truth->bytes || options->feeds_max < truth->count ||
+           has_lasted(run, message->time, options->keep_time);
+}
+
+static const char *judge_expired(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                                 const struct br_true_feed *feed, const struct bruit_topic_message *gap)
+{
+    uint64_t last = gap->number + gap->lost - 1;
+    const struct br_true_message *message = &feed->messages[last - 1];
+    bruit_time since = message->time - br_time_min(message->time, BR_TRUTH_REPAIR_TIME);
+    if (gap->age == 0 && is_kept_by_neighbour(run, node, feed, gap->number))
+        return "as expired, but a neighbour keeps it";
+    if (feed->at[node].is_heir && last > feed->expired && last > feed->vanished && !message->is_spread)
+        return "as expired: its publisher stopped in good order, and handed it to nobody";
+    bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since);
+    bool was_stopped = run->nodes[node].started > since || !br_run_is_member(run, node);
+    bool was_too_slow = keeps_too_little(run, truth, &truth->readers[node].least, message) ||
+                        keeps_too_little(run, truth, &truth->readers[feed->publisher].least, message);
+    /* "The last messages of a publisher that crashes may vanish with it." */
+    bool may_vanish = feed->is_ended && (!feed->is_handed_over || last <= feed->vanished);
+    return was_cut_off || was_stopped || was_too_slow || may_vanish
+               ? NULL
+               : "as expired, but it was not cut off, stopped or too slow";
+}
+
+/* ---- ignored: "A verdict here or on the way was against the message, or did not come within keep_time." ---- */
+
+static const char *judge_ignored(const struct br_run *run, const struct br_topic_truth *truth,
+                                 const struct br_true_feed *feed, const struct bruit_topic_message *gap)
+{
+    const struct br_true_message *message = &feed->messages[gap->number - 1];
+    if (gap->lost != 1)
+        return "as ignored, together with others";
+    for (uint32_t judge = 0; judge < run->count; judge++)
+        if (run->nodes[judge].judge != NULL && judge != feed->publisher &&
+            has_lasted(run, message->time, truth->readers[judge].least.keep_time))
+            return NULL;
+    return message->is_condemned ? NULL : "as ignored, but no verdict was against it";
+}
+
+const char *br_truth_judge_gap(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                               const struct br_true_feed *feed, const struct bruit_topic_message *gap)
+{
+    BR_ASSERT(gap->lost > 0 && gap->number + gap->lost - 1 <= feed->count);
+    if (gap->gap == BRUIT_GAP_EXPIRED)
+        return judge_expired(run, truth, node, feed, gap);
+    if (gap->gap == BRUIT_GAP_IGNORED)
+        return judge_ignored(run, truth, feed, gap);
+    /* "This member had no room for their feed." */
+    return truth->readers[node].least.feeds_max < truth->count ? NULL
+                                                               : "as refused, but it has room for all feeds";
+}
+
+/* ---- overrun: "The reader's cursor is older than the kept messages, or is from before a restart." ---- */
+
+const char *br_truth_judge_overrun(const struct br_run *run, const struct br_topic_truth *truth,
+                                   uint32_t node, uint64_t bytes)
+{
+    const struct br_true_reader *reader = &truth->readers[node];
+    bool is_too_old = has_lasted(run, reader->looked_at, br_time_min(reader->least.keep_time, STAY_MIN));
+    return is_too_old || bytes > reader->least.keep_bytes ? NULL
+                                                          : "but it has room and time for all that has come";
+}
+
+/* ---- unknown: "A member had no room even to list a feed, or the others have forgotten one ..." ---- */
+
+static bool has_lacked_memory(const struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (s->verb == BR_ACT_MEMORY && s->at <= br_run_now(run))
+            return true;
+    }
+    return run->limits.memory_max != 0;
+}
+
+const char *br_truth_judge_unknown(const struct br_run *run, const struct br_topic_truth *truth)
+{
+    for (uint32_t node = 0; node < run->count; node++)
+        if (2 * (uint64_t)truth->readers[node].least.feeds_max + 1024 < truth->count)
+            return NULL;
+    for (uint32_t i = 0; i < truth->count; i++) {
+        bruit_time began = truth->feeds[i].messages[0].time;
+        if (has_lasted(run, began, FEED_LIFE) && br_run_still_since(run) > began)
+            return NULL;
+    }
+    return has_lacked_memory(run) ? NULL : "but all members have room for all feeds, and have forgotten none";
+}

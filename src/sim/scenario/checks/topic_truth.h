@@ -1,0 +1,81 @@
+/* What the check "topics" knows to be true: every message that was published, and how far each reader has come. */
+#ifndef BR_SIM_SCENARIO_CHECKS_TOPIC_TRUTH_H
+#define BR_SIM_SCENARIO_CHECKS_TOPIC_TRUTH_H
+
+#include "base/alloc.h"
+#include "sim/scenario/topics.h"
+
+/* A link may wait 19 s before it dials again, after an attempt of 15 s. */
+#define BR_TRUTH_REPAIR_TIME (45 * BRUIT_SECOND)
+/* A member may give up the rest of an old message at any time. Each neighbour waits a second before it follows. */
+#define BR_TRUTH_TRAVEL_TIME (5 * BRUIT_SECOND)
+
+struct br_true_message {
+    bruit_time time;
+    uint64_t hash;
+    uint32_t size;
+    bool is_condemned; /* some program has given a verdict against it */
+    bool is_spread;    /* it has reached another member that was not stopping */
+};
+
+/* One feed, and the present process of one node. */
+struct br_true_progress {
+    uint32_t passed;       /* the messages that it has read or missed */
+    uint32_t passed_at[2]; /* the same at the last look, and at the one before */
+    bool is_overrun;       /* it has just read BRUIT_GAP_OVERRUN, and nothing of this feed since */
+    bool is_heir;          /* the publisher took it for a live member when its orderly stop ended */
+};
+
+struct br_true_feed {
+    uint64_t id;
+    uint32_t publisher;
+    bool is_ended;       /* the process that published it */
+    bool is_handed_over; /* it ended by an orderly stop that reported no loss */
+    uint32_t expired;    /* the messages up to this one had expired at the publisher by then */
+    uint32_t
+        vanished; /* the messages up to this one were at a process that ended without handing them over */
+    struct br_true_message *messages;
+    uint32_t count;
+    uint32_t capacity;
+    struct br_true_progress *at; /* by node */
+};
+
+struct br_true_reader {
+    uint64_t cursor;
+    bruit_time excused_at;            /* messages that were published before this time may be passed over */
+    bruit_time read_at;               /* when it last read a message or a gap */
+    bruit_time looked_at;             /* when it last read all that there was */
+    bruit_time gap_at;                /* when it last read a gap */
+    struct bruit_topic_options least; /* the lowest limits that its process has had */
+    bool has_owned_up;                /* its orderly stop has ended with an error */
+    bool is_reported;
+};
+
+struct br_topic_truth {
+    struct br_alloc alloc;
+    struct br_true_feed *feeds;
+    uint32_t count;
+    uint32_t capacity;
+    uint64_t bytes;           /* of all messages */
+    bruit_time healthy_since; /* all is calm, and all agree; BRUIT_NEVER: not so */
+    uint32_t node_count;
+    struct br_true_reader readers[];
+};
+
+/* What a kept message or gap costs beyond its payload, at most. */
+#define BR_TRUTH_ENTRY_COST 128
+
+/* What `node` lists of a feed; all zero if it does not. */
+struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id);
+
+/*
+ * Each returns NULL if the reason that the manual gives for this kind of gap is true at `node`, and otherwise the end
+ * of a sentence that says why not. `bytes` is the size of all that the reader has read or missed in one go.
+ */
+const char *br_truth_judge_gap(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                               const struct br_true_feed *feed, const struct bruit_topic_message *gap);
+const char *br_truth_judge_overrun(const struct br_run *run, const struct br_topic_truth *truth,
+                                   uint32_t node, uint64_t bytes);
+const char *br_truth_judge_unknown(const struct br_run *run, const struct br_topic_truth *truth);
+
+#endif
