@@ -1,12 +1,13 @@
-"""The names of release 0.2 still exist, and its functions take their parameters in the same order."""
+"""The names of earlier releases still exist, and their functions take their parameters in the same order."""
 import functools
 import inspect
 from pathlib import Path
 
 import bruit
 import bruit.sim
+import pytest
 
-RECORD = Path(__file__).parents[2] / "tests/release/f009fde/python-names.txt"
+RECORDS = Path(__file__).parents[2] / "tests/release"
 
 
 def is_kept(name, parameters):
@@ -23,7 +24,8 @@ def is_kept(name, parameters):
     return by_place[:len(ordered)] == ordered and required <= set(parameters)
 
 
-def test_released_names_are_kept():
-    lines = [line.split() for line in RECORD.read_text().splitlines()]
+@pytest.mark.parametrize("commit", ["f009fde", "4d32ae8"])
+def test_released_names_are_kept(commit):
+    lines = [line.split() for line in (RECORDS / commit / "python-names.txt").read_text().splitlines()]
     assert len(lines) > 100
     assert [name for name, *parameters in lines if not is_kept(name, parameters)] == []

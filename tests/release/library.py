@@ -2,7 +2,7 @@
 import re
 import shutil
 
-from support import HERE, RELEASED, RELEASED_0_2, ROOT, Case, build_unoptimised, output_of
+from support import FIRST, HERE, RELEASES, ROOT, Case, build_unoptimised, output_of
 
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
@@ -15,7 +15,6 @@ SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)
 INCLUDES = "".join(f"#include <{name}.h>\n" for name in ["bruit/bruit", "bruit/sim", "bruit/uv", "stdio"])
 INCLUDES += "#if __has_include(<bruit/thread.h>)\n#include <bruit/thread.h>\n#endif\n"
-PROGRAMS = [HERE / "guarded.c", *sorted((RELEASED / "examples").glob("*.c"))]
 
 
 def declarations(tree):
@@ -38,28 +37,26 @@ class Values(Case):
 
 
 class Interface(Values):
-    released = RELEASED
-
     def assert_unchanged(self, expressions):
-        old, new = self.evaluate(self.released, expressions), self.evaluate(ROOT, expressions)
+        old, new = self.evaluate(self.record, expressions), self.evaluate(ROOT, expressions)
         self.assertEqual({text: (old[text], new[text]) for text in old if old[text] != new[text]}, {})
 
     def test_symbols_are_exported_with_their_version(self):
         exported = {f"lib{name} {line.split()[-1]}" for name in LIBRARIES
                     for line in output_of("nm", "-D", "--defined-only", self.build / f"lib{name}.so.0").splitlines()}
-        released = {line + "@@BRUIT_0" for line in (self.released / "symbols.txt").read_text().splitlines()}
+        released = {line + "@@BRUIT_0" for line in (self.record / "symbols.txt").read_text().splitlines()}
         self.assertEqual(released - exported, set())
 
     def test_functions_keep_their_types(self):
-        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(self.released), re.M))
+        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(self.record), re.M))
         (self.scratch / "types.c").write_text(INCLUDES + re.sub(r"(bruit_\w+)\(", r"(\1)(", prototypes))
         output_of("cc", "-Werror", "-fsyntax-only", "-I", ROOT / "include", self.scratch / "types.c")
 
     def test_constants_keep_their_values(self):
         (self.scratch / "all.c").write_text(INCLUDES)
-        expanded = output_of("cc", "-E", "-I", self.released / "include", self.scratch / "all.c")
+        expanded = output_of("cc", "-E", "-I", self.record / "include", self.scratch / "all.c")
         names = set(re.findall(r"\bBRUIT_\w+", expanded))
-        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.released)))
+        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.record)))
         self.assertGreater(len(names), 200)
         self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT", "BRUIT_VERSION_NUMBER"}))
 
@@ -68,7 +65,7 @@ class Interface(Values):
 
     def test_fields_keep_their_places(self):
         expressions = []
-        for name, body in STRUCT.findall(declarations(self.released)):
+        for name, body in STRUCT.findall(declarations(self.record)):
             shift = ""
             for field in fields_of(body):
                 expressions.append(f"offsetof(struct bruit_{name}, {field}){shift}")
@@ -81,23 +78,21 @@ class Interface(Values):
     def test_new_fields_of_inputs_avoid_the_released_padding(self):
         today = dict(STRUCT.findall(declarations(ROOT)))
         limits = {}
-        for name, body in STRUCT.findall(declarations(self.released)):
+        for name, body in STRUCT.findall(declarations(self.record)):
             shift = " - sizeof(struct bruit_config)" if name == "sim_config" else ""
             if "struct_size" in body or name in FROZEN or name == "event":
                 for field in set(fields_of(today[name])) - set(fields_of(body)):
                     limits[f"offsetof(struct bruit_{name}, {field}){shift}"] = f"sizeof(struct bruit_{name}){shift}"
-        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(self.released, limits.values())
+        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(self.record, limits.values())
         self.assertEqual([offset for offset, size in limits.items() if offsets[offset] < sizes[size]], [])
 
 
-class InterfaceOf02(Interface):
-    released = RELEASED_0_2
-
-
 class Wrappers(Values):
+    releases = [FIRST]
+
     def test_library_knows_the_released_sizes(self):
         names = re.findall(r"#define BR_SIZE_0_1_(\w+)", (ROOT / "src/abi/sizes.h").read_text())
-        sizes = self.evaluate(RELEASED, [f"sizeof(struct bruit_{name})" for name in names]).values()
+        sizes = self.evaluate(self.record, [f"sizeof(struct bruit_{name})" for name in names]).values()
         checks = [f'_Static_assert(BR_SIZE_0_1_{name} == {size}, "{name}");\n'
                   for name, size in zip(names, sizes, strict=True)]
         (self.scratch / "sizes.c").write_text(INCLUDES + '#include "abi/sizes.h"\n' + "".join(checks))
@@ -122,11 +117,15 @@ class Wrappers(Values):
 
     def test_guarded_program_calls_every_released_wrapper(self):
         wrapped = re.findall(r"#define (bruit_\w+\()", (ROOT / "src/abi/br_native.h").read_text())
-        released, program = declarations(RELEASED), (HERE / "guarded.c").read_text()
+        released, program = declarations(self.record), (HERE / "guarded.c").read_text()
         self.assertEqual([call for call in wrapped if call in released and call not in program], [])
 
 
-def run_programs(case, headers, libraries, sources=PROGRAMS):
+def programs_of(tree):
+    return [HERE / "guarded.c", *sorted(tree.glob("examples/*.c"))]
+
+
+def run_programs(case, headers, libraries, sources):
     """Builds the programs with `headers` against the build under test, and runs them with `libraries`."""
     for source in sources:
         with case.subTest(program=source.name, headers=headers.name):
@@ -139,13 +138,13 @@ def run_programs(case, headers, libraries, sources=PROGRAMS):
 
 class Programs(Case):
     def test_released_source_runs_with_todays_headers(self):
-        run_programs(self, ROOT, self.build)
+        earlier = {source.read_bytes() for release in RELEASES[:RELEASES.index(self.release)]
+                   for source in programs_of(release.record)}
+        run_programs(self, ROOT, self.build,
+                     [source for source in programs_of(self.record) if source.read_bytes() not in earlier])
 
     def test_released_binaries_run_with_todays_libraries(self):
-        run_programs(self, RELEASED, self.build)
-
-    def test_binaries_of_0_2_run_with_todays_libraries(self):
-        run_programs(self, RELEASED_0_2, self.build, [HERE / "guarded.c", *sorted(RELEASED_0_2.glob("examples/*.c"))])
+        run_programs(self, self.record, self.build, programs_of(self.record))
 
 
 def grown(struct):
@@ -153,6 +152,8 @@ def grown(struct):
 
 
 class GrownStructs(Case):
+    releases = [FIRST]  # one build of the future serves all releases
+
     def test_binaries_run_with_libraries_whose_structs_have_grown(self):
         future = self.scratch / "future"
         for folder in ["cmake", "include", "src"]:
@@ -162,6 +163,6 @@ class GrownStructs(Case):
             header.write_text(STRUCT.sub(grown, header.read_text()))
         self.assertGreater(declarations(future).count("grown[3]"), 40)
         libraries = build_unoptimised(future, *[name + "-shared" for name in LIBRARIES])
-        run_programs(self, RELEASED, libraries)
-        run_programs(self, ROOT, libraries, [HERE / "guarded.c", *sorted((ROOT / "examples").glob("*.c"))])
+        for tree in [*(release.record for release in RELEASES), ROOT]:
+            run_programs(self, tree, libraries, programs_of(tree))
         run_programs(self, future, libraries, [HERE / "guarded.c"])

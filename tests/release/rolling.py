@@ -1,70 +1,174 @@
-"""A cluster of release 0.2 is upgraded agent by agent, while keys are written and deleted at all others."""
-import os
+"""A cluster of a release is upgraded agent by agent, as docs/operating/upgrade.md says, while its users go on."""
+import http.client
+import json
 import random
 import subprocess
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
+from typing import Any
 
-from agents import Agent, address
-from support import ROOT, Case, build_unoptimised, output_of
+from agents import PATIENCE, Agent, address, wait_until
+from support import RELEASES, Case, since
 
-COMMIT = "f009fde"
 PORTS = range(17001, 17005)
 
 
-class RollingUpgrade(Case):
-    def released_program(self) -> Path:
-        if "BRUIT_RELEASED_0_2" in os.environ:
-            return Path(os.environ["BRUIT_RELEASED_0_2"]).resolve()
-        archive = self.scratch / "released.tar"
-        if subprocess.run(["git", "-C", ROOT, "archive", "--prefix=released/", "-o", archive, COMMIT],
-                          check=False).returncode != 0:
-            self.skipTest(f"git has no commit {COMMIT}: use a full clone, or set BRUIT_RELEASED_0_2 to that program")
-        output_of("tar", "-xf", archive, "-C", self.scratch)
-        return Path(build_unoptimised(self.scratch / "released", "bruit") / "bruit")
+class Cluster(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.agents: dict[int, Agent] = {}
+        self.values: dict[str, str] = {}
+        self.draw = random.Random(1)
+        for port in PORTS:
+            self.start(self.released_program(), port)
+        for agent in self.agents.values():
+            agent.wait(f"-members={len(PORTS)}")
+
+    def put_owned(self, agent: Agent) -> None:
+        self.values[f"owned/{agent.name}"] = agent.name
+        agent.command("kv", "put", f"-owner={agent.name}", f"owned/{agent.name}", agent.name)
 
     def start(self, program: Path, port: int) -> None:
-        seeds = [f"-join={address(other)}" for other in self.agents]
-        self.agents[port] = Agent(self, program, f"n{port}", port, f"-data-dir=n{port}", *seeds)
-        self.agents[port].client = self.build / "bruit"
+        seeds = [f"-join={address(other)}" for other in self.agents if other != port]
+        agent = Agent(self, program, f"n{port}", port, f"-data-dir=n{port}", "-http-addr", address(port + 200), *seeds)
+        agent.client = self.build / "bruit"
+        self.agents[port] = agent
+
+    def change_key(self, agent: Agent) -> None:
+        """A change is only made at an agent that shows the key's last write, so the expected values are exact."""
+        key = f"key-{self.draw.randrange(30):02}"
+        shown = agent.entries().get(key)
+        if (shown and (shown["value"], shown["values"])) != (self.values.get(key) and (self.values[key], 1)):
+            return
+        if shown and self.draw.random() < 0.4:
+            agent.command("kv", "delete", "-timeout=60s", key)
+            del self.values[key]
+        else:
+            self.values[key] = f"{self.draw.random()}" * self.draw.choice([1, 1, 300])
+            agent.command("kv", "put", "-timeout=60s", key, self.values[key])
 
     def change_keys(self, count: int) -> None:
-        """Each change is made at an agent that shows the key's last write, so the expected values are exact."""
         for _ in range(count):
-            agent, key = self.draw.choice(list(self.agents.values())), f"key-{self.draw.randrange(30):02}"
-            shown = agent.entries().get(key)
-            if (shown and (shown["value"], shown["values"])) != (self.values.get(key) and (self.values[key], 1)):
-                continue
-            if shown and self.draw.random() < 0.4:
-                agent.command("kv", "delete", "-timeout=60s", key)
-                del self.values[key]
-            else:
-                self.values[key] = f"{self.draw.random()}" * self.draw.choice([1, 1, 300])
-                agent.command("kv", "put", "-timeout=60s", key, self.values[key])
-
-    def put_large(self, port: int) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([self.build / "bruit", "kv", "put", f"-rpc-addr={self.agents[port].rpc}", "large", "-"],
-                              input="x" * 524288, capture_output=True, text=True, check=False)
+            self.change_key(self.draw.choice(list(self.agents.values())))
 
     def wait_for_all(self) -> None:
         for agent in self.agents.values():
             agent.wait_for_values(self.values)
 
+
+class RollingUpgrade(Cluster):
+    """Nothing is lost, and no reader at any agent ever misses a service or an owned key."""
+
+    releases = since("0.2")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.is_over = threading.Event()
+        self.writable = threading.Lock()  # held during a write, and to change `restarting`
+        self.restarting: int | None = None
+        self.write_count = 0
+        self.last_answers: dict[tuple[int, str], Any] = {}
+
+    def keep_writing(self) -> None:
+        while not self.is_over.wait(0.02):
+            with self.writable:
+                self.change_key(self.agents[self.draw.choice([port for port in PORTS if port != self.restarting])])
+                self.write_count += 1
+
+    def keep_reading(self, port: int, path: str, is_whole: Callable[[Any], bool]) -> None:
+        """A chain of blocking queries. Only its own agent's restart may interrupt it."""
+        index = "0"
+        while not self.is_over.is_set():
+            was_restarting, agent = self.restarting == port, self.agents[port]
+            try:
+                with closing(http.client.HTTPConnection(agent.http, timeout=PATIENCE)) as connection:
+                    connection.request("GET", f"/v1/{path}&wait=2s&index={index}")
+                    answer = connection.getresponse()
+                    status, body = answer.status, answer.read()
+            except (ConnectionError, http.client.HTTPException) as error:
+                status, body = 503, repr(error).encode()
+            if status >= 500 and (was_restarting or self.restarting == port or self.agents[port] is not agent):
+                self.is_over.wait(0.02)
+                continue
+            self.assertTrue(status == 200 and is_whole(json.loads(body)),
+                            f"{agent.name} answers {path} with {status} {body!r:.3000}; restarting: {self.restarting}")
+            index = answer.headers["X-Consul-Index"]
+            self.last_answers[port, path] = json.loads(body)
+
+    def wait_with(self, users: list[Future[None]], condition: Callable[[], bool]) -> None:
+        wait_until(lambda: any(user.done() for user in users) or condition())
+        for user in users:
+            if user.done():
+                user.result()
+
+    def upgrade(self, port: int, users: list[Future[None]]) -> None:
+        with self.writable:
+            self.restarting = port
+        self.agents[port].process.terminate()
+        self.agents[port].process.wait(PATIENCE)
+        self.start(self.build / "bruit", port)
+        self.agents[port].wait("-synced")
+        with self.writable:
+            self.restarting = None
+        enough = self.write_count + 20
+        self.wait_with(users, lambda: self.write_count >= enough)
+        with self.writable:
+            self.wait_for_all()
+            self.values["step"] = str(port)
+            self.agents[port].command("kv", "put", "step", str(port))
+        self.wait_with(users, lambda: all(self.last_answers.get((each, "kv/step?raw")) == port for each in PORTS))
+
+    def test_nothing_is_lost_and_no_service_is_taken_out(self) -> None:
+        # 0.2 saves no results of checks, so its TTL checks are critical after the restart, as the manual says.
+        check = [] if self.release.version == "0.2" else ["-ttl=1h"]
+        for agent in self.agents.values():
+            self.put_owned(agent)
+            agent.command("service", "register", "-name=web", "-port=80", *check)
+            if check:
+                agent.command("check", "pass", "service:web")
+        self.values["step"] = "0"
+        self.agents[PORTS[0]].command("kv", "put", "step", "0")
+        self.wait_for_all()
+        wait_until(lambda: all(len(agent.get("health/service/web?passing")) == len(PORTS)
+                               for agent in self.agents.values()))
+        queries = {"health/service/web?passing": lambda instances: len(instances) == len(PORTS),
+                   "kv/owned/?recurse": lambda entries: len(entries) == len(PORTS),
+                   "kv/step?raw": lambda step: step in (0, *PORTS)}
+        with ThreadPoolExecutor(1 + len(PORTS) * len(queries)) as pool:
+            users = [pool.submit(self.keep_reading, port, *query) for port in PORTS for query in queries.items()]
+            users.append(pool.submit(self.keep_writing))
+            try:
+                self.wait_with(users, lambda: self.write_count >= 40)
+                for port in PORTS:
+                    self.upgrade(port, users)
+            finally:
+                self.is_over.set()
+        for user in users:
+            user.result()
+        self.wait_for_all()
+
+
+class LargeValues(Cluster):
+    """Agents miss writes while they are away, and one is killed. Large values wait for the last old member."""
+
+    releases = [RELEASES[1]]
+
+    def put_large(self, port: int) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([self.build / "bruit", "kv", "put", f"-rpc-addr={self.agents[port].rpc}", "large", "-"],
+                              input="x" * 524288, capture_output=True, text=True, check=False)
+
     def test_every_step_agrees(self) -> None:
-        released, today = self.released_program(), self.build / "bruit"
-        self.assertIn("0.2.0", output_of(released, "version"))
-        self.agents: dict[int, Agent] = {}
-        self.values = {"owned": "by the first"}
-        self.draw = random.Random(1)
-        for port in PORTS:
-            self.start(released, port)
-        self.agents[PORTS[0]].command("kv", "put", f"-owner=n{PORTS[0]}", "owned", self.values["owned"])
+        self.put_owned(self.agents[PORTS[0]])
         self.change_keys(40)
         for port in PORTS:
-            process = self.agents.pop(port).process
-            process.kill() if port == PORTS[1] else process.terminate()
-            process.wait()
+            agent = self.agents.pop(port)
+            agent.process.kill() if port == PORTS[1] else agent.process.terminate()
+            agent.process.wait()
             self.change_keys(15)
-            self.start(today, port)
+            self.start(self.build / "bruit", port)
             self.change_keys(15)
             self.wait_for_all()
             if port == PORTS[-2]:
@@ -72,7 +176,7 @@ class RollingUpgrade(Case):
 
         # An old member that comes after a large value gets all other keys, and takes nothing away.
         self.assertEqual(self.put_large(PORTS[0]).stderr, "")
-        self.start(released, PORTS[-1] + 1)
+        self.start(self.released_program(), PORTS[-1] + 1)
         late = self.agents.pop(PORTS[-1] + 1)
         late.wait_for_values(self.values)
         late.command("kv", "put", "late", "yes")

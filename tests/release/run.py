@@ -1,15 +1,26 @@
 #!/usr/bin/env python3
-"""Tests a build against what releases 0.1 and 0.2 offered and stored. See README.md."""
+"""Tests a build against what the earlier releases offered and stored. See README.md."""
 import argparse
+import importlib
 import sys
 import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-QUICK = ["library.Interface", "library.InterfaceOf02", "library.Wrappers", "library.Programs", "agents.Commands",
-         "agents.StoredData", "agents.StoredServices", "agents.Migration"]
-LONG = ["library.GrownStructs", "agents.MixedCluster", "rolling.RollingUpgrade"]
+QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "agents.Commands", "agents.Routes",
+         "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members", "stored.ConsulAgent",
+         "stored.Migration"]
+LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
+        "rolling.RollingUpgrade", "rolling.LargeValues"]
 CANNOT_RUN = 77
+
+
+def tests_named(name: str) -> list[unittest.TestCase]:
+    """The tests of MODULE.CLASS or MODULE.CLASS.METHOD, once for each release to which the class applies."""
+    module, class_name, *methods = name.split(".")
+    case = getattr(importlib.import_module(module), class_name)
+    return [case(method, release) for method in methods or unittest.defaultTestLoader.getTestCaseNames(case)
+            for release in case.releases]
 
 
 def main():
@@ -17,10 +28,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build folder with the programs and shared libraries")
     parser.add_argument("--long", action="store_true", help="run the long tests instead of the quick ones")
-    parser.add_argument("--only", nargs="+", metavar="TEST", help="for example agents.StoredData")
+    parser.add_argument("--only", nargs="+", metavar="TEST", help="for example stored.State")
+    parser.add_argument("--release", choices=[release.version for release in support.RELEASES], help="only this one")
     arguments = parser.parse_args()
     support.Case.build = arguments.build.resolve()
-    tests = unittest.defaultTestLoader.loadTestsFromNames(arguments.only or (LONG if arguments.long else QUICK))
+    tests = unittest.TestSuite(test for name in arguments.only or (LONG if arguments.long else QUICK)
+                               for test in tests_named(name) if arguments.release in (None, test.release.version))
     result = unittest.TextTestRunner(verbosity=2).run(tests)
     if not result.wasSuccessful():
         return 1

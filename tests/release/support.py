@@ -1,15 +1,42 @@
-"""What the tests of releases share: paths, a scratch folder and child processes."""
+"""What the tests of releases share: the table of releases, a scratch folder and child processes."""
 import os
 import subprocess
 import tempfile
 import unittest
+from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-COMMIT = "704d50f"
-RELEASED = HERE / COMMIT
-RELEASED_0_2 = HERE / "f009fde"
+
+
+@dataclass(frozen=True)
+class Release:
+    version: str
+    commit: str
+    variable: str  # of the environment; it may name a ready program of this release
+    killed: str  # when the agent that wrote stored/ was killed
+
+    @property
+    def record(self) -> Path:
+        return HERE / self.commit
+
+    @property
+    def stored_at(self) -> float:
+        return datetime.fromisoformat(self.killed + "+00:00").timestamp()
+
+
+RELEASES = [
+    Release("0.1", "704d50f", "BRUIT_RELEASED", "2026-12-23T08:35"),
+    Release("0.2", "f009fde", "BRUIT_RELEASED_0_2", "2026-12-25T21:33"),
+    Release("0.3", "4d32ae8", "BRUIT_RELEASED_0_3", "2026-12-26T19:55"),
+]
+FIRST = RELEASES[0]
+
+
+def since(version: str) -> list[Release]:
+    return RELEASES[[release.version for release in RELEASES].index(version):]
 
 
 def output_of(*command, **environment):
@@ -29,8 +56,39 @@ def build_unoptimised(source, *targets):
     return build
 
 
+def program_of(release: Release, builds: Path) -> Path:
+    """The program `bruit` of a release: a ready one, or one that is built once from git's history below `builds`."""
+    source = builds / release.commit
+    program = Path(os.environ.get(release.variable, source / "build/bruit")).resolve()
+    if release.variable not in os.environ and not program.exists():
+        source.mkdir(parents=True, exist_ok=True)
+        if subprocess.run(["git", "-C", ROOT, "archive", "-o", source / "source.tar", release.commit]).returncode != 0:
+            raise unittest.SkipTest(f"git has no commit {release.commit}: use a full clone, or set "
+                                    f"{release.variable} to that program")
+        output_of("tar", "-xf", source / "source.tar", "-C", source)
+        build_unoptimised(source, "bruit")
+    assert f"{release.version}.0" in output_of(program, "version"), f"{program} is not release {release.version}"
+    return program
+
+
 class Case(unittest.TestCase):
+    """run.py runs each test once for each of the class's `releases`."""
+
+    releases = RELEASES
     build = None  # set by run.py
+
+    def __init__(self, method: str, release: Release) -> None:
+        super().__init__(method)
+        self.release, self.record = release, release.record
+
+    def __str__(self) -> str:
+        return f"{self.id()} [{self.release.version}]"
+
+    def shortDescription(self) -> None:
+        return None
+
+    def released_program(self) -> Path:
+        return program_of(self.release, ROOT / "build/released")
 
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix="bruit-release-")

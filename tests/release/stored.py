@@ -1,0 +1,185 @@
+"""Today's agent opens whole what each release stored, and the files have their effect."""
+import json
+import re
+import shutil
+import sqlite3
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+from agents import Agent, address, wait_until
+from support import HERE, RELEASES, Case, output_of, since
+
+DAY = 86400
+
+
+class Stored(Case):
+    """The scratch folder begins as a copy of the release's `folder`."""
+
+    folder = "stored"
+
+    def setUp(self) -> None:
+        super().setUp()
+        shutil.copytree(self.record / self.folder, self.scratch, dirs_exist_ok=True)
+        output_of("cc", "-shared", "-fPIC", HERE / "wall_clock.c", "-o", self.scratch / "wall_clock.so")
+
+    def recorded(self, name: str) -> Any:
+        return json.loads((self.record / self.folder / name).read_bytes())
+
+    def start(self, name: str, port: int, *flags: str, age: int = DAY, as_consul: bool = False) -> Agent:
+        """The agent's clock shows `age` seconds after the recording, whenever the test runs."""
+        return Agent(self, self.build / "bruit", name, port, *flags, as_consul=as_consul,
+                     LD_PRELOAD=self.scratch / "wall_clock.so",
+                     WALL_CLOCK_SHIFT=str(int(self.release.stored_at + age - time.time())))
+
+    def move_members_here(self, path: Path) -> None:
+        """The recorded member at 127.90.0.N becomes the one at this run's port 1700N."""
+        path.write_text(re.sub(r"127\.90\.0\.(\d):7946", lambda old: address(17000 + int(old[1])), path.read_text()))
+
+    def assert_has(self, shown: dict[str, Any], expected: dict[str, Any], *changing: str) -> None:
+        """Both have the same items. Today's may have more fields, and may differ in those of `changing`."""
+        self.assertEqual(shown.keys(), expected.keys())
+        for name, fields in expected.items():
+            kept = {field: value for field, value in fields.items() if field not in changing}
+            self.assertEqual({field: shown[name].get(field) for field in kept}, kept)
+
+    def recorded_entries(self) -> dict[str, Any]:
+        return {entry["key"]: entry for entry in self.recorded("expected-list.json")["entries"]}
+
+    def assert_entries(self, agent: Agent, expected: dict[str, Any]) -> None:
+        self.assert_has(agent.entries(), expected, "ttl_seconds")
+        if "both" in expected:
+            self.assertRegex(agent.command("kv", "get", "-all", "both"), "(?s)from-b.*from-a")
+
+
+class State(Stored):
+    def test_state_opens_whole_and_survives_another_crash(self) -> None:
+        expected = self.recorded_entries()
+        for _ in range(2):
+            agent = self.start("stored-a", 17001, "-data-dir=data-dir")
+            self.assert_entries(agent, expected)
+            self.assertAlmostEqual(agent.entries()["long"]["ttl_seconds"], expected["long"]["ttl_seconds"] - DAY,
+                                   delta=600)
+            agent.command("kv", "put", "new", "value")
+            agent.command("kv", "delete", "new")
+            agent.kill()
+
+    def test_years_later_only_the_expired_value_is_gone(self) -> None:
+        expected = self.recorded_entries()
+        age = int(expected.pop("long")["ttl_seconds"]) + 600 * DAY
+        self.assert_entries(self.start("stored-a", 17001, "-data-dir=data-dir", age=age), expected)
+
+    def test_agent_rejoins_with_its_snapshot_keys_and_tags(self) -> None:
+        snapshot, keys, expected = self.scratch / "snapshot", self.recorded("keyring.json"), self.recorded_entries()
+        self.move_members_here(snapshot)
+        has_peer = "stored-b" in snapshot.read_text()  # only 0.1 was recorded in a cluster, and after an event
+        peer = self.start("stored-b", 17002, "-encrypt", keys[0])
+        agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-snapshot=snapshot", "-tags-file=tags.json",
+                           "-keyring-file=keyring.json", *([] if has_peer else ["-join", address(17002)]))
+        peer.wait("-members=2")
+        self.assertEqual(peer.json("members", "-name=stored-a")["members"][0]["tags"], self.recorded("tags.json"))
+        self.assertEqual(agent.json("info")["serf"]["event_time"], "2" if has_peer else "1")
+        wait_until(lambda: peer.entries().keys() == expected.keys())
+        self.assert_entries(peer, expected)
+        self.assertIn(keys[1], agent.command("keys", "-list"))
+
+
+class Services(Stored):
+    releases = since("0.2")
+
+    def test_services_checks_and_flags_open_whole_and_survive_another_crash(self) -> None:
+        has_results = (self.scratch / "data-dir/checks.state").exists()  # 0.2 saved no results of checks
+        for _ in range(2):
+            agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-http-addr", address(17201))
+            checks = agent.get("agent/checks")
+            self.assert_has(agent.get("agent/services"), self.recorded("expected-services.json"))
+            self.assert_has(checks, self.recorded("expected-checks.json"),
+                            *([] if has_results else ["Status", "Output"]))
+            self.assertEqual(checks["_service_maintenance:db"]["Status"], "critical")
+            self.assertEqual(agent.get("kv/flagged")[0]["Flags"], 42)
+            agent.kill()
+
+
+class Members(Stored):
+    """When stored-a was killed, stored-b was alive, stored-c had failed, and stored-d had left."""
+
+    releases = since("0.3")
+
+    def start_with_members(self) -> Agent:
+        self.move_members_here(self.scratch / "members.state")
+        shutil.move(self.scratch / "members.state", self.scratch / "data-dir")
+        return self.start("stored-a", 17001, "-data-dir=data-dir", age=DAY // 2)  # the failed are kept for a day
+
+    def test_agent_rejoins_the_living_and_remembers_the_failed(self) -> None:
+        self.start("stored-b", 17002, age=DAY // 2)
+        self.start("stored-d", 17004, age=DAY // 2)
+        agent = self.start_with_members()
+        agent.wait("-node=stored-b")
+        agent.wait("-node=stored-c", "-status=failed")
+        self.assertEqual(sorted(member["name"] for member in agent.json("members")["members"]),
+                         ["stored-a", "stored-b", "stored-c"])
+
+    def test_agent_finds_a_member_that_had_failed(self) -> None:
+        self.start("stored-c", 17003, age=DAY // 2)
+        self.start_with_members().wait("-node=stored-c")
+
+
+class ConsulAgent(Stored):
+    releases = since("0.3")
+    folder = "stored/consul"
+
+    def start_server(self, name: str, port: int, key: str, *flags: str) -> Agent:
+        return self.start(name, port, "-server", "-encrypt", key, *flags, as_consul=True)
+
+    def test_folder_opens_whole_and_survives_another_crash(self) -> None:
+        first_key = self.recorded("data-dir/bruit/local.keyring")[1]
+        self.move_members_here(self.scratch / "data-dir/bruit/members.state")
+        for _ in range(2):
+            agent = self.start_server("stored-a", 17001, first_key, "-data-dir=data-dir")
+            self.assert_entries(agent, self.recorded_entries())
+            self.assert_has(agent.get("agent/services"), self.recorded("expected-services.json"))
+            self.assert_has(agent.get("agent/checks"), self.recorded("expected-checks.json"))
+            self.assertEqual(json.loads(agent.command("consul", "kv", "export", "-stale", "-http-addr", agent.http)),
+                             self.recorded("expected-export.json"))
+            agent.kill()
+
+    def test_agent_rejoins_with_the_stored_key_and_shares_its_data(self) -> None:
+        """The cluster had changed its key, so the one of the command line alone would be refused."""
+        primary_key, first_key = self.recorded("data-dir/bruit/local.keyring")
+        self.move_members_here(self.scratch / "data-dir/bruit/members.state")
+        peer = self.start_server("stored-b", 17002, primary_key)
+        self.start_server("stored-a", 17001, first_key, "-data-dir=data-dir")
+        peer.wait("-members=2")
+        wait_until(lambda: peer.entries().keys() == self.recorded_entries().keys())
+        self.assert_entries(peer, self.recorded_entries())
+        wait_until(lambda: peer.get("health/service/web?passing&stale"))
+
+
+class Migration(Stored):
+    releases = RELEASES[:2]  # those that stored format 1
+
+    def rows(self, name: str) -> tuple[int, list[tuple[object, ...]]]:
+        database = sqlite3.connect(self.scratch / name)
+        self.addCleanup(database.close)
+        return database.execute("PRAGMA user_version").fetchone()[0], database.execute("SELECT * FROM state").fetchall()
+
+    def kill_when(self, name: str) -> None:
+        process = subprocess.Popen([self.build / "bruit", "agent", "-node=stored-a", "-bind", address(17001),
+                                    "-rpc-addr", address(17101), "-data-dir=data-dir"],
+                                   cwd=self.scratch, stdout=subprocess.DEVNULL)
+        paths = [self.scratch / "data-dir" / file for file in (name, "state.db.format-1")]
+        while process.poll() is None and not any(path.exists() for path in paths):
+            time.sleep(0.0001)
+        process.kill()
+        process.wait()
+
+    def test_killed_migration_loses_nothing_and_leaves_the_old_file(self) -> None:
+        shutil.copytree(self.scratch / "data-dir", self.scratch / "original")
+        self.kill_when("state.db.format-1.tmp")
+        self.kill_when("state.db.format-1")
+        agent = self.start("stored-a", 17001, "-data-dir=data-dir")
+        self.assert_entries(agent, self.recorded_entries())
+        agent.kill()
+        self.assertEqual(self.rows("data-dir/state.db")[0], 2)
+        self.assertEqual(self.rows("data-dir/state.db.format-1"), self.rows("original/state.db"))
