@@ -1,4 +1,5 @@
 /* The actions of a scenario: the verbs after `at TIME`. */
+#include "sim/scenario/hosts.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/topics.h"
 
@@ -43,7 +44,7 @@ static void end_over(struct br_words *w, struct br_statement *s)
     br_words_end(w, options, 1);
 }
 
-static void end_for(struct br_words *w, struct br_statement *s)
+void br_read_end_for(struct br_words *w, struct br_statement *s)
 {
     static const char *const options[] = {"for"};
     read_for(w, s);
@@ -131,6 +132,10 @@ static void read_seed(struct br_words *w, struct br_statement *s)
 static void read_replace(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
+    if (!br_words_more(w)) {
+        br_read_renew(w, s);
+        return;
+    }
     br_words_expect(w, "by");
     br_words_nodes(w, &s->whom);
     s->has_whom = true;
@@ -140,7 +145,7 @@ static void read_replace(struct br_words *w, struct br_statement *s)
 static void read_who_for(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
-    end_for(w, s);
+    br_read_end_for(w, s);
 }
 
 static void read_who(struct br_words *w, struct br_statement *s)
@@ -153,7 +158,7 @@ static void read_cpu(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
     s->time = br_words_duration(w, "cpu NODES");
-    end_for(w, s);
+    br_read_end_for(w, s);
 }
 
 static void read_starve(struct br_words *w, struct br_statement *s)
@@ -165,7 +170,7 @@ static void read_starve(struct br_words *w, struct br_statement *s)
     s->stall = br_words_duration(w, "stall");
     if (!w->failed && (s->time == 0 || s->stall == 0))
         br_words_fail(w, "a starved process runs for a while and stalls for a while: neither may be 0");
-    end_for(w, s);
+    br_read_end_for(w, s);
 }
 
 static void read_clock(struct br_words *w, struct br_statement *s)
@@ -206,14 +211,14 @@ static void read_memory(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
     s->number = br_words_fraction(w, "memory NODES");
-    end_for(w, s);
+    br_read_end_for(w, s);
 }
 
 static void read_bandwidth(struct br_words *w, struct br_statement *s)
 {
     br_words_nodes(w, &s->who);
     s->size = br_words_size(w, "bandwidth NODES");
-    end_for(w, s);
+    br_read_end_for(w, s);
 }
 
 static void read_proxy(struct br_words *w, struct br_statement *s)
@@ -222,7 +227,7 @@ static void read_proxy(struct br_words *w, struct br_statement *s)
     br_words_nodes(w, &s->who);
     s->number = br_words_accept(w, "dies") ? BRUIT_SIM_PROXY_DEAD : BRUIT_SIM_PROXY_RUNS;
     if (s->number == BRUIT_SIM_PROXY_DEAD)
-        end_for(w, s);
+        br_read_end_for(w, s);
     else
         br_words_end(w, options, 1);
 }
@@ -267,13 +272,21 @@ static void read_throw(struct br_words *w, struct br_statement *s)
     br_words_end(w, options, 1);
 }
 
-static void read_forget(struct br_words *w, struct br_statement *s)
+static void read_force_leave(struct br_words *w, struct br_statement *s)
 {
+    static const char *const options[] = {"prune"};
     br_words_nodes(w, &s->whom);
     br_words_expect(w, "by");
     br_words_nodes(w, &s->who);
     s->has_whom = true;
-    br_words_end(w, NULL, 0);
+    s->prunes = br_words_accept(w, "prune");
+    br_words_end(w, options, 1);
+}
+
+static void read_forget(struct br_words *w, struct br_statement *s)
+{
+    read_force_leave(w, s);
+    s->prunes = true;
 }
 
 static void read_name(struct br_words *w, struct br_statement *s, const char *what)
@@ -452,17 +465,22 @@ const struct br_form br_forms_act[] = {
     {"join", "join NODES to NODES [over D]", "asks them to join", read_join, BR_ACT_JOIN},
     {"seed", "seed NODES with NODES",
      "from now on they join through a name that lists those of the others that run", read_seed, BR_ACT_SEED},
-    {"replace", "replace NODE by NODE", "kills the first; the second restarts at its address, without state",
+    {"replace", "replace NODE [by NODE]",
+     "ends a host for good, and starts one node more; or the second restarts at its address, without state",
      read_replace, BR_ACT_REPLACE},
     {"leave", "leave NODES [over D]", "they say goodbye, and end", read_kill, BR_ACT_LEAVE},
     {"stop", "stop NODES [over D]", "SIGTERM: they announce a restart, and end", read_kill, BR_ACT_STOP},
     {"pause", "pause NODES [for D]", "SIGSTOP, and SIGCONT after D", read_who_for, BR_ACT_PAUSE},
-    {"resume", "resume NODES", "SIGCONT", read_who, BR_ACT_RESUME},
+    {"suspend", "suspend NODES [for D]", "their hosts sleep: nothing passes, and only the wall clocks go on",
+     read_who_for, BR_ACT_SUSPEND},
+    {"resume", "resume NODES", "SIGCONT; their hosts wake", read_who, BR_ACT_RESUME},
     {"cpu", "cpu NODES COST [for D]", "each input takes them this long", read_cpu, BR_ACT_CPU},
     {"starve", "starve NODES run D stall D [for D]", "their CPU is stolen again and again", read_starve,
      BR_ACT_STARVE},
     {"clock", "clock NODES forward D | back D | drift 1% | slow 1%",
      "their clocks jump, or run at another speed", read_clock, BR_ACT_CLOCK},
+    {"wall", "wall NODES ahead D | behind D", "their wall clocks are this wrong from now on; calm leaves them so",
+     br_read_wall, BR_ACT_WALL},
     {"move", "move NODES [to NODE]", "they have new addresses, or that of NODE", read_move, BR_ACT_MOVE},
     {"clone", "clone NODE", "one node more, a copy; not running", read_clone, BR_ACT_CLONE},
     {"wipe", "wipe NODES", "their disks are lost", read_who, BR_ACT_WIPE},
@@ -472,9 +490,14 @@ const struct br_form br_forms_act[] = {
      read_bandwidth, BR_ACT_BANDWIDTH},
     {"proxy", "proxy NODES [dies [for D]]", "a TCP proxy takes their connections; or it dies, and they live",
      read_proxy, BR_ACT_PROXY},
+    {"firewall", "firewall NODES [for D] | firewall NODES forgets [resetting]",
+     "they can only dial out; or what is sent on their open connections vanishes, or is reset",
+     br_read_firewall, BR_ACT_FIREWALL},
     {"meta", "meta NODES TEXT", "they change their metadata", read_meta, BR_ACT_META},
     {"key", "key add|use|remove NODES HEX", "they change their keyrings", read_secret, BR_ACT_KEY},
     {"throw", "throw TEXT at NODES [from NODE]", "a datagram of any bytes", read_throw, BR_ACT_THROW},
+    {"force-leave", "force-leave NODES by NODE [prune]", "the second declares that they have left",
+     read_force_leave, BR_ACT_FORGET},
     {"forget", "forget NODES by NODE", "force-leave with prune", read_forget, BR_ACT_FORGET},
     {"event", "event NODES NAME [BYTES] [every D for D]", "they send a user event, once or again and again",
      read_event, BR_ACT_EVENT},

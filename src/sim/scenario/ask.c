@@ -61,24 +61,27 @@ static void throw_at(struct br_run_statement *st, uint32_t node)
     bruit_sim_kick(run->sim, node);
 }
 
-static void force_leave(struct br_run *run, uint32_t node, struct bruit_engine *engine,
-                        struct bruit_bytes name)
+static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, bool prunes)
 {
+    struct bruit_bytes name = bruit_sim_name(run->sim, subject);
+    bruit_time now = bruit_sim_clock(run->sim, node);
     uint32_t request;
     if (run->recorder != NULL)
-        br_recorder_forget(run->recorder, node, name, bruit_sim_clock(run->sim, node));
-    (void)bruit_force_leave(engine, name, true, &request, bruit_sim_clock(run->sim, node));
+        br_recorder_forget(run->recorder, node, name, prunes, now);
+    run->nodes[subject].forced_out = run->changed = br_run_now(run);
+    if (bruit_sim_engine(run->sim, subject) != NULL)
+        br_run_shock(run, subject); /* It has to refute. */
+    (void)bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);
 }
 
 static void forget(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
     for (uint32_t i = 0; i < run->count; i++)
         if (i != node && br_scenario_has(run->scenario, &st->statement->whom, run->scenario->config.seed, i))
-            force_leave(run, node, engine, bruit_sim_name(run->sim, i));
+            force_leave(run, node, i, st->statement->prunes);
     bruit_sim_kick(run->sim, node);
 }
 

@@ -6,6 +6,7 @@
  * a failed join, and exit after leaving.
  */
 #include "base/check.h"
+#include "sim/scenario/hosts.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
 
@@ -18,21 +19,20 @@
 
 /* ------------------------------------------------------------------ the ledger, written */
 
-static void trouble(struct br_run *run, uint32_t node)
+void br_run_trouble(struct br_run *run, uint32_t node)
 {
     run->nodes[node].troubles++;
     run->nodes[node].well_since = BRUIT_NEVER;
 }
 
-static void relief(struct br_run *run, uint32_t node)
+void br_run_relief(struct br_run *run, uint32_t node)
 {
     struct br_run_node *entry = &run->nodes[node];
     if (entry->troubles > 0 && --entry->troubles == 0)
         entry->well_since = br_run_now(run);
 }
 
-/* Something happened to it that is over as it happens, but has consequences. */
-static void shock(struct br_run *run, uint32_t node)
+void br_run_shock(struct br_run *run, uint32_t node)
 {
     if (run->nodes[node].troubles == 0)
         run->nodes[node].well_since = br_run_now(run);
@@ -177,7 +177,7 @@ static void note_join(struct br_run_statement *run_statement, uint32_t node)
     run->nodes[node].target = s->join == BR_JOIN_WHOM ? br_run_first(run, &s->whom, node) : BRUIT_SIM_NOBODY;
 }
 
-static void start(struct br_run_statement *st, uint32_t node)
+void br_run_start(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     note_join(st, node);
@@ -185,8 +185,7 @@ static void start(struct br_run_statement *st, uint32_t node)
         begin_program(run, node);
 }
 
-/* An address that nobody ever had. */
-static struct bruit_addr new_address(struct br_run *run)
+struct bruit_addr br_run_new_address(struct br_run *run)
 {
     uint32_t number = run->addresses++;
     return (struct bruit_addr){
@@ -211,11 +210,11 @@ static void restart(struct br_run_statement *st, uint32_t node)
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
     if (s->new_addresses) {
-        struct bruit_addr addr = new_address(run);
+        struct bruit_addr addr = br_run_new_address(run);
         bruit_sim_kill(run->sim, node);
         (void)bruit_sim_set_addr(run->sim, node, &addr);
         run->nodes[node].has_moved = true;
-        shock(run, node);
+        br_run_shock(run, node);
     }
     note_join(st, node);
     take_settings(st, node);
@@ -251,18 +250,18 @@ static void announce_restart(struct br_run *run, uint32_t node)
 static void move(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    struct bruit_addr addr = new_address(run);
+    struct bruit_addr addr = br_run_new_address(run);
     uint32_t loser =
         st->statement->has_whom ? br_run_first(run, &st->statement->whom, node) : BRUIT_SIM_NOBODY;
     if (loser != BRUIT_SIM_NOBODY) {
         addr = bruit_sim_addr(run->sim, loser);
         br_run_note_takeover(run, node, loser);
         run->nodes[loser].is_odd = true;
-        shock(run, loser);
+        br_run_shock(run, loser);
     }
     (void)bruit_sim_set_addr(run->sim, node, &addr);
     run->nodes[node].is_odd = true;
-    shock(run, node);
+    br_run_shock(run, node);
 }
 
 /* To the cluster of `old`, this is a new name at a known address. `old` may start again, at a new one. */
@@ -270,8 +269,8 @@ static void replace(struct br_run_statement *st, uint32_t old)
 {
     struct br_run *run = st->run;
     uint32_t heir = br_run_first(run, &st->statement->whom, old);
-    struct bruit_addr addr = bruit_sim_addr(run->sim, old), elsewhere = new_address(run);
-    if (heir == BRUIT_SIM_NOBODY || addr.size == 0)
+    struct bruit_addr addr = bruit_sim_addr(run->sim, old), elsewhere = br_run_new_address(run);
+    if (heir == BRUIT_SIM_NOBODY || addr.size == 0 || run->nodes[heir].is_retired)
         return;
     bruit_sim_kill(run->sim, old);
     bruit_sim_kill(run->sim, heir);
@@ -279,8 +278,8 @@ static void replace(struct br_run_statement *st, uint32_t old)
     (void)bruit_sim_set_addr(run->sim, heir, &addr);
     br_run_note_takeover(run, heir, old);
     run->nodes[old].has_moved = run->nodes[heir].has_moved = true;
-    shock(run, old);
-    shock(run, heir);
+    br_run_shock(run, old);
+    br_run_shock(run, heir);
     note_join(st, heir);
     if (bruit_sim_restart(run->sim, heir, false) == 0)
         begin_program(run, heir);
@@ -338,13 +337,20 @@ static void set_machines(struct br_run_statement *st, bool begins)
             node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
             bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
         } else if (begins) {
-            trouble(run, i);
+            br_run_trouble(run, i);
             bruit_sim_pause(run->sim, i);
         } else {
-            relief(run, i);
+            br_run_relief(run, i);
             bruit_sim_resume(run->sim, i);
         }
     }
+}
+
+/* `all` includes the nodes that are added while the rule is in force. */
+static struct bruit_sim_set with_later_nodes(struct bruit_sim_set nodes, const struct br_node_set *set)
+{
+    bool is_all = set->count == 1 && set->items[0].kind == BR_SET_ALL;
+    return is_all && !nodes.complement ? (struct bruit_sim_set){.complement = true} : nodes;
 }
 
 static void add_rule(struct br_run_statement *st)
@@ -364,7 +370,12 @@ static void add_rule(struct br_run_statement *st)
     }
     if (rule.clog != 0)
         rule.clog = br_run_now(run) + s->length;
-    if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &rule, &st->rule) == 0) {
+    struct bruit_sim_rule wide = rule;
+    if (s->has_whom) {
+        wide.from = with_later_nodes(rule.from, &s->who);
+        wide.to = with_later_nodes(rule.to, &s->whom);
+    }
+    if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &wide, &st->rule) == 0) {
         st->has_rule = true;
         br_run_note_rule(st, &rule);
         set_machines(st, true);
@@ -437,8 +448,12 @@ static void restore_network(struct br_run *run)
 static void undo(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
+    if (node >= run->count)
+        return; /* a node that was not made */
     switch (st->statement->verb) {
     case BR_ACT_PAUSE: bruit_sim_resume(run->sim, node); break;
+    case BR_ACT_SUSPEND: bruit_sim_suspend(run->sim, node, false); break;
+    case BR_ACT_FIREWALL: bruit_sim_set_firewall(run->sim, node, false); break;
     case BR_ACT_CPU: bruit_sim_set_cpu(run->sim, node, 0); break;
     case BR_ACT_STARVE: bruit_sim_starve(run->sim, node, 0, 0); break;
     case BR_ACT_CLOCK:
@@ -457,7 +472,7 @@ static void undo(struct br_run_statement *st, uint32_t node)
         return;
     default: return;
     }
-    relief(run, node);
+    br_run_relief(run, node);
 }
 
 /* What this statement did and has not been set right yet. */
@@ -481,7 +496,7 @@ static void resume(struct br_run *run, uint32_t node)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         struct br_run_statement *st = &run->statements[i];
-        if (st->statement->verb != BR_ACT_PAUSE)
+        if (st->statement->verb != BR_ACT_PAUSE && st->statement->verb != BR_ACT_SUSPEND)
             continue;
         for (uint32_t k = st->undone; k < st->next; k++)
             if (st->nodes[k] == node) { /* it trades places with the next to be set right */
@@ -500,7 +515,7 @@ static void impair(struct br_run_statement *st, uint32_t node)
 {
     struct bruit_sim *sim = st->run->sim;
     const struct br_statement *s = st->statement;
-    trouble(st->run, node);
+    br_run_trouble(st->run, node);
     switch (s->verb) {
     case BR_ACT_PAUSE: bruit_sim_pause(sim, node); break;
     case BR_ACT_CPU: bruit_sim_set_cpu(sim, node, s->time); break;
@@ -511,7 +526,7 @@ static void impair(struct br_run_statement *st, uint32_t node)
     default: break;
     }
     if (s->verb == BR_ACT_CLOCK && s->drift == 0)
-        relief(st->run, node); /* it is right again, but for what the jump has done */
+        br_run_relief(st->run, node); /* it is right again, but for what the jump has done */
 }
 
 static void join(struct br_run_statement *st, uint32_t node)
@@ -526,11 +541,11 @@ static void join(struct br_run_statement *st, uint32_t node)
 static void do_to(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    if (node >= run->count)
-        return; /* a clone that was not made */
+    if (node >= run->count || run->nodes[node].is_retired)
+        return; /* a clone that was not made, or a host that is gone */
     br_run_note_act(st, node);
     switch (st->statement->verb) {
-    case BR_ACT_START: start(st, node); break;
+    case BR_ACT_START: br_run_start(st, node); break;
     case BR_ACT_KILL: bruit_sim_kill(run->sim, node); break;
     case BR_ACT_RESTART: restart(st, node); break;
     case BR_ACT_JOIN: join(st, node); break;
@@ -545,6 +560,11 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_MEMORY:
     case BR_ACT_BANDWIDTH: impair(st, node); break;
     case BR_ACT_PROXY: set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
+    case BR_ACT_FIREWALL:
+    case BR_ACT_FLUSH:
+    case BR_ACT_SUSPEND:
+    case BR_ACT_WALL:
+    case BR_ACT_RENEW: br_run_host_act(st, node); break;
     case BR_ACT_RESUME: resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
     case BR_ACT_CLONE: clone(run, node); break;
@@ -669,5 +689,5 @@ int br_run_schedule(struct br_run *run)
         run->statements[i].statement = &run->scenario->statements[i];
         status = schedule(run, &run->statements[i]);
     }
-    return status;
+    return status == 0 ? br_run_set_up_wall_clocks(run) : status;
 }

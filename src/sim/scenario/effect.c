@@ -17,6 +17,8 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_START: return !runs;
     case BR_ACT_KILL:
     case BR_ACT_PAUSE:
+    case BR_ACT_SUSPEND:
+    case BR_ACT_FLUSH:
     case BR_ACT_KEY: return runs;
     case BR_ACT_RESUME: return runs && !is_awake;
     case BR_ACT_THROW: return is_awake;

@@ -280,7 +280,10 @@ static void set_node(struct br_words *w)
     if (w->count == 2)
         br_words_fail(w, "\"nodes N\" sets how many nodes there are; \"node n3 KEY VALUE\" configures one");
     br_words_nodes(w, &setting.who);
-    br_read_node_setting(w, setting);
+    if (br_words_accept(w, "like"))
+        br_read_older(w, &setting.who);
+    else
+        br_read_node_setting(w, setting);
 }
 
 static void set_without(struct br_words *w)
@@ -315,7 +318,8 @@ static const struct setting settings[] = {
      set_profile},
     {"like", "like agent", "the agent's defaults, all its modules and a disk; stands before single keys",
      set_like},
-    {"node", "node NODES KEY VALUE", "a key of the engine's configuration, for these alone", set_node},
+    {"node", "node NODES KEY VALUE | like serf | like 0.2",
+     "a key of the engine's configuration, for these alone; or they act as Serf, or as that release", set_node},
     {"modules",
      "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
@@ -424,6 +428,9 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
             return false;
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!check_set(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, error))
+            return false;
+    for (uint32_t i = 0; i < scenario->older_count; i++)
+        if (!check_set(scenario, &scenario->older[i].who, scenario->older[i].line, error))
             return false;
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];

@@ -45,6 +45,12 @@ size_t br_link_names(const char **names, size_t most);
 /* One form of setting and what it means; NULL past the last. */
 const char *br_link_usage(size_t index, const char **meaning);
 
+/* Reads `[for D]` and the end of the line. */
+void br_read_end_for(struct br_words *w, struct br_statement *s);
+
+/* Reads what stands behind `node NODES like`. */
+void br_read_older(struct br_words *w, const struct br_node_set *who);
+
 /* A copy of a text in the statement. */
 void br_statement_text(struct br_words *w, struct br_statement *s, const uint8_t *text, size_t size);
 

@@ -179,8 +179,7 @@ void br_recorder_stopped(struct br_recorder *r, uint32_t node, const struct brui
 void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
 {
     uint32_t count = bruit_sim_count(sim);
-    bool watches = br_core_watches(&bruit_sim_engine(sim, r->node)->core);
-    put_head(r, BR_RECORD_KNOWN, bruit_sim_clock(sim, r->node));
+    put_head(r, BR_RECORD_KNOWN_LIVES, bruit_sim_clock(sim, r->node));
     put_u32(r, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct br_core *core = &bruit_sim_engine(sim, i)->core;
@@ -192,8 +191,7 @@ void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
         put_bytes(r, alive.addr);
         put_bytes(r, alive.meta);
         put_bytes(r, alive.vsn);
-        if (watches)
-            put_u32(r, core->life);
+        put_u32(r, core->life);
     }
 }
 
@@ -297,12 +295,27 @@ void br_recorder_key(struct br_recorder *r, uint32_t node, uint32_t how, struct 
     put_bytes(r, key);
 }
 
-void br_recorder_forget(struct br_recorder *r, uint32_t node, struct bruit_bytes name, bruit_time now)
+void br_recorder_forget(struct br_recorder *r, uint32_t node, struct bruit_bytes name, bool prunes,
+                        bruit_time now)
 {
     if (node != r->node)
         return;
-    put_head(r, BR_RECORD_FORGET, now);
+    put_head(r, prunes ? BR_RECORD_FORGET : BR_RECORD_FORCE_LEAVE, now);
     put_bytes(r, name);
+}
+
+void br_recorder_wall(struct br_recorder *r, uint32_t node, uint64_t wall, bruit_time now)
+{
+    if (node != r->node)
+        return;
+    put_head(r, BR_RECORD_WALL, now);
+    put_u64(r, wall);
+}
+
+void br_recorder_older(struct br_recorder *r, uint32_t node, bruit_time now)
+{
+    if (node == r->node)
+        put_head(r, BR_RECORD_OLDER, now);
 }
 
 void br_recorder_seeds(struct br_recorder *r, const struct bruit_sim *sim, uint32_t node,

@@ -35,7 +35,10 @@ void br_recorder_trace(struct br_recorder *recorder, uint32_t node, const struct
 void br_recorder_meta(struct br_recorder *recorder, uint32_t node, struct bruit_bytes meta, bruit_time now);
 void br_recorder_key(struct br_recorder *recorder, uint32_t node, uint32_t how, struct bruit_bytes key,
                      bruit_time now);
-void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, bruit_time now);
+void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, bool prunes,
+                        bruit_time now);
+void br_recorder_wall(struct br_recorder *recorder, uint32_t node, uint64_t wall, bruit_time now);
+void br_recorder_older(struct br_recorder *recorder, uint32_t node, bruit_time now);
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);
 void br_recorder_offer(struct br_recorder *recorder, uint32_t node, bool will_join, bruit_time now);

@@ -8,6 +8,9 @@
  *                the other keys of the configuration: a text, one "name value" a line
  *     KNOWN      u32, and for each member: incarnation u32, port u16, carries u8, name, address, metadata,
  *                versions: bytes; and life u32, if the recorded node watches
+ *     KNOWN_LIVES  the same, always with the life; since 0.4 it is written in the place of KNOWN
+ *     OLDER      nothing: the process acts as an older release
+ *     WALL       the wall clock u64                FORCE_LEAVE  bytes: FORGET without pruning
  *     CLOCKS     member u64, event u64: what the disk remembered
  *     INPUT      enum bruit_sim_input_type u8, and its parts (STORED: token u64, error u32; LOADED: three times bytes)
  *     META       bytes          KEY        enum br_secret_how u8, bytes         FORGET     bytes
@@ -46,6 +49,10 @@ enum br_record_type {
     BR_RECORD_OFFER,
     BR_RECORD_TOPIC,
     BR_RECORD_PUT_ENDING,
+    BR_RECORD_FORCE_LEAVE,
+    BR_RECORD_WALL,
+    BR_RECORD_OLDER,
+    BR_RECORD_KNOWN_LIVES,
 };
 
 #endif

@@ -1,4 +1,5 @@
 /* Reads a recording and runs its engine again; see record.h and record_parts.h. */
+#include "sim/scenario/older.h"
 #include "sim/scenario/record_parts.h"
 #include "sim/scenario/topics.h"
 
@@ -32,6 +33,7 @@ struct replay {
     uint64_t nonce;
     bool is_fresh;   /* an input came, and nothing was pulled since */
     bool is_pulling; /* stream operations are being pulled: datagrams were */
+    bool has_lives;  /* the entry that is being read gives the life of each member */
     uint8_t buffer[65600];
     const char *mistake; /* what is wrong with the file; NULL: nothing yet */
 };
@@ -222,7 +224,7 @@ static bool meet(struct replay *p, uint32_t *record, uint32_t *incarnation, uint
     alive.addr = get_bytes(r);
     alive.meta = get_bytes(r);
     alive.vsn = get_bytes(r);
-    *life = br_core_watches(&p->engine->core) ? br_read_u32(r) : *capabilities != 0 ? BR_TRAIT_LINKS : 0;
+    *life = p->has_lives ? br_read_u32(r) : *capabilities != 0 ? BR_TRAIT_LINKS : 0;
     if (r->failed || !br_alive_is_sane(&alive) || alive.vsn.size != BR_VSN_SIZE ||
         alive.meta.size > BRUIT_META_MAX)
         return false;
@@ -485,7 +487,13 @@ static void replay_entry(struct replay *p)
     } else {
         struct bruit_bytes bytes;
         switch (type) {
-        case BR_RECORD_KNOWN: know(p); break;
+        case BR_RECORD_KNOWN:
+        case BR_RECORD_KNOWN_LIVES:
+            p->has_lives = type == BR_RECORD_KNOWN_LIVES || br_core_watches(&p->engine->core);
+            know(p);
+            break;
+        case BR_RECORD_OLDER: br_scenario_make_older(p->engine); break;
+        case BR_RECORD_WALL: bruit_kv_wall_time(p->engine, br_read_u64(r), now); break;
         case BR_RECORD_CLOCKS: set_clocks(p); break;
         case BR_RECORD_INPUT: input(p, now); break;
         case BR_RECORD_META:
@@ -494,8 +502,9 @@ static void replay_entry(struct replay *p)
             break;
         case BR_RECORD_KEY: change_key(p); break;
         case BR_RECORD_FORGET:
+        case BR_RECORD_FORCE_LEAVE:
             bytes = get_bytes(r);
-            (void)bruit_force_leave(p->engine, bytes, true, &request, now);
+            (void)bruit_force_leave(p->engine, bytes, type == BR_RECORD_FORGET, &request, now);
             break;
         case BR_RECORD_PUT:
         case BR_RECORD_PUT_ENDING: put_value(p, type == BR_RECORD_PUT_ENDING, now); break;

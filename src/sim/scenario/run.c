@@ -4,6 +4,8 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "sim/tool/machine.h"
+#include "sim/scenario/hosts.h"
+#include "sim/scenario/older.h"
 #include "sim/scenario/record.h"
 
 #include <bruit/cipher.h>
@@ -187,6 +189,7 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
         if (number != 0)
             br_scenario_key_copy(engine, &scenario->node_settings[number - 1].value, key);
     }
+    br_run_configure_older(run, node, engine);
     if (run->recorder != NULL)
         br_recorder_configured(run->recorder, node, engine);
     return 0;
@@ -201,6 +204,8 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
         run->observer.on_life(run->observer.context, node, true);
     if (run->recorder != NULL)
         br_recorder_started(run->recorder, node, bruit_sim_clock(sim, node));
+    br_run_begin_older(run, node);
+    br_run_tell_wall_time(run, node);
     br_run_note_start(run, node);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (is_on(run, i) && br_checks[i]->on_start != NULL)

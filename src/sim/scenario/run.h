@@ -44,6 +44,9 @@ struct br_run_node {
     uint32_t troubles;     /* how many things are wrong with it */
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
+    bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
+    bruit_time wall_told;  /* by its own clock: when its process last read the wall clock */
+    bool is_retired;       /* a new host has replaced it, and it never starts again */
     bool has_left;         /* it said goodbye */
     bool has_announced;    /* it has announced a restart */
     bool has_ended_in_order; /* after one of these two it ended by itself, and was not killed */
@@ -116,6 +119,7 @@ struct br_run {
     struct bruit_cipher cipher;
     bool has_cipher;
     const struct bruit_module **modules; /* what the world's configuration points to */
+    const struct bruit_module *older_modules[16]; /* of the older member that is being started */
     bruit_time end;                      /* when it is over, as far as that is known */
     bool wants_stop;                     /* at the first finding */
     bool is_stopping;
@@ -191,6 +195,14 @@ uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, u
 /* do.c */
 int br_run_schedule(struct br_run *run);
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event);
+/* A fault of the node begins, or ends; or one is over as it happens, but has consequences. */
+void br_run_trouble(struct br_run *run, uint32_t node);
+void br_run_relief(struct br_run *run, uint32_t node);
+void br_run_shock(struct br_run *run, uint32_t node);
+/* Starts a process without state, which joins as the statement says. */
+void br_run_start(struct br_run_statement *st, uint32_t node);
+/* An address that nobody ever had. */
+struct bruit_addr br_run_new_address(struct br_run *run);
 void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
 

@@ -24,6 +24,7 @@
 #define BR_SCENARIO_GROUPS_MAX 32
 #define BR_SCENARIO_TEXT_MAX 2048 /* what is thrown at a port, and metadata */
 #define BR_SCENARIO_NAME_MAX 32   /* of groups, checks and trace records */
+#define BR_SCENARIO_OLDER_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
 
@@ -78,6 +79,11 @@ enum br_verb {
     BR_ACT_MEMORY,
     BR_ACT_BANDWIDTH,
     BR_ACT_PROXY,
+    BR_ACT_FIREWALL,
+    BR_ACT_FLUSH, /* firewall NODES forgets */
+    BR_ACT_SUSPEND,
+    BR_ACT_WALL,
+    BR_ACT_RENEW, /* replace NODE, by a new one */
     BR_ACT_META,
     BR_ACT_KEY,
     BR_ACT_THROW,
@@ -135,6 +141,8 @@ struct br_statement {
     bool with_state; /* restart */
     bool new_addresses;
     bool if_absent; /* PUT, whose `text` is the key (`size` bytes) and then the value */
+    bool resets;    /* FLUSH */
+    bool prunes;    /* FORGET */
     bool unplugs;   /* RULE: sends of `who` fail too */
     bool freezes;   /* RULE: `who` are paused too */
     enum br_join_how join;
@@ -144,7 +152,7 @@ struct br_statement {
     struct bruit_sim_link across;
     bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after; PUT: ttl */
     bruit_time stall;
-    int64_t jump; /* CLOCK */
+    int64_t jump; /* CLOCK; WALL: its error */
     int32_t drift;
     uint32_t number; /* state, change bits, record id, drop reason, parts of a million, proxy, lifetime */
     uint64_t size;   /* bytes */
@@ -160,6 +168,15 @@ struct br_node_setting {
     uint32_t key;              /* index into the engine's keys */
     struct bruit_config value; /* only that key of it counts */
     bool is_of_restart;        /* applies from the restart in its line on */
+};
+
+enum br_release { BR_RELEASE_CURRENT, BR_RELEASE_0_2, BR_RELEASE_SERF };
+
+/* What `node NODES like serf` says. */
+struct br_older_nodes {
+    uint32_t line;
+    struct br_node_set who;
+    enum br_release release;
 };
 
 enum br_begin {
@@ -180,7 +197,9 @@ struct br_scenario {
     bruit_time retry_join; /* a start that reached nobody asks again after this */
     uint32_t checks_off;   /* bits of enum br_check_id */
     uint32_t modules;      /* bits: see br_scenario_modules */
-    uint32_t clones;       /* how many `clone` statements there are */
+    uint32_t clones;       /* how many statements add a node: `clone`, and `replace` without `by` */
+    struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
+    uint32_t older_count;
     char label[64];
     uint8_t keys[8][BRUIT_KEY_MAX];
     struct bruit_bytes key_bytes[8];
@@ -216,6 +235,9 @@ char *br_scenario_read(const char *path, size_t *size, struct br_scenario_error 
 /* Whether node `node` is in the set; who belongs to 5% of them depends on the seed. */
 bool br_scenario_has(const struct br_scenario *scenario, const struct br_node_set *set, uint64_t seed,
                      uint32_t node);
+
+/* What the node acts as. Serf has none of bruit's own modules, and 0.2 has no topics; neither watches. */
+enum br_release br_scenario_release(const struct br_scenario *scenario, uint32_t node);
 
 /* The engine's keys, for printing them: name and value of number `index`; false past the last. */
 bool br_scenario_key(const struct bruit_config *config, size_t index, const char **name, char *value,

@@ -1,4 +1,5 @@
 /* Writes of replicated keys in a scenario: the action `put`. */
+#include "sim/scenario/hosts.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
@@ -47,6 +48,7 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
         return;
     if (owner != node)
         how.owner = bruit_sim_name(run->sim, owner);
+    br_run_tell_wall_time(run, node);
     if (run->recorder != NULL)
         br_recorder_put(run->recorder, node, key, value, &how, now);
     run->nodes[node].refused += bruit_kv_put(engine, key, value, &how, NULL, now) != 0;

@@ -8,7 +8,8 @@
  *     shard.c    time, on one or several threads       look.c     counters, hashes, events
  *     clock.h    the clock of a node                   packet.c   memory of packets
  *     store.c    the disk of a node                    slab.c     memory of the shared roster
- *     path.c     the truth about the network
+ *     path.c     the truth about the network           firewall.c a node that can only dial out
+ *     suspend.c  a host that sleeps
  *
  * Nothing may depend on the distribution of nodes over shards. Each node has its own random stream and counts what it
  * sends. It learns of other nodes only through packets, whose order is time, sender, counter.
@@ -77,6 +78,9 @@ struct br_sim_packet {
     uint8_t bytes[];
 };
 
+/* What a firewall on its way does to the segments of a connection. */
+enum br_sim_passage { BR_SIM_PASSES, BR_SIM_VANISHES, BR_SIM_IS_RESET };
+
 /* One end of a connection, at the node it belongs to. */
 struct br_sim_line {
     uint64_t number; /* the dialler's number and count: the same at both ends */
@@ -87,6 +91,9 @@ struct br_sim_line {
     uint32_t unread;         /* of what we sent, as far as the peer has told us */
     uint32_t read;           /* by our engine, since we last told the peer */
     uint8_t tries;
+    uint8_t passage; /* enum br_sim_passage */
+    bool is_open;    /* the dialler has had an answer */
+    bool is_doomed;  /* a segment has vanished, and the kernel will give up */
     bool is_full; /* the engine waits for the window to open */
     bool is_dialler;
     bool is_watched; /* it has keepalive */
@@ -107,6 +114,7 @@ struct br_sim_clock {
     bruit_time since; /* true time */
     bruit_time shown; /* the latest it ever showed, as far as we know: it does not go back */
     int32_t drift;
+    bool stands_still; /* at `base` */
 };
 
 struct br_sim_shard;
@@ -125,6 +133,8 @@ struct br_sim_node {
     bool is_moved;  /* its address is not the one its number says */
     bool is_astray; /* its engine advertises an address that it no longer has */
     bool is_doomed; /* killed from one of its own callbacks: when that returns */
+    bool is_suspended;
+    bool has_firewall;
     uint8_t proxy;  /* enum bruit_sim_proxy */
     bruit_time due; /* when its engine wants its tick, in true time */
     bruit_time alarm;
@@ -162,6 +172,11 @@ struct br_sim_node {
     uint32_t fail_memory; /* threshold of a 32-bit draw */
     int send_error;       /* of each datagram; 0: none */
     struct br_rng fail_rng;
+    int64_t wall_error;
+    bruit_time *flows; /* owned; by peer: until when the firewall lets its datagrams in */
+    uint32_t flow_count;
+    struct br_sim_packet *held; /* owned: what came due while it was suspended */
+    struct br_sim_packet *held_last;
 };
 
 /* A link, with its fractions as thresholds of a 32-bit draw. */
@@ -266,6 +281,7 @@ struct bruit_sim {
     bool has_chosen_names; /* some node is not called "n" and its number */
     struct br_sim_rule *rules;
     uint32_t rule_last;
+    uint32_t suspended; /* nodes */
     struct br_sim_act *acts; /* a heap */
     size_t act_count;
     size_t act_capacity;
@@ -366,6 +382,24 @@ bool br_sim_rule_applies(const struct bruit_sim *sim, const struct br_sim_rule *
                          uint32_t to);
 void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, struct br_sim_effect *effect);
 void br_sim_rules_fini(struct bruit_sim *sim);
+/* False: br_sim_effect_of() has nothing to say about any pair. */
+static inline bool br_sim_has_effects(const struct bruit_sim *sim)
+{
+    return sim->rules != NULL || sim->suspended > 0;
+}
+
+/* ---- firewall.c ---- */
+
+/* A datagram leaves a node that has a firewall; answers may follow. */
+void br_sim_firewall_note(struct br_sim_node *node, uint32_t peer);
+/* Whether the firewall of `node` lets a packet in that has come over the network. */
+bool br_sim_firewall_admits(struct br_sim_node *node, const struct br_sim_packet *packet);
+
+/* ---- suspend.c ---- */
+
+/* Takes over a packet that has come due at a suspended node. */
+void br_sim_hold(struct br_sim_node *node, struct br_sim_packet *packet);
+void br_sim_held_clear(struct br_sim_node *node);
 
 /* ---- stream.c ---- */
 
@@ -384,6 +418,10 @@ void br_sim_take_knock(struct br_sim_node *node, struct br_sim_packet *packet);
 void br_sim_knock(struct br_sim_node *node, uint32_t to, uint64_t token);
 /* Nobody listens there any more. */
 void br_sim_stream_refuse(struct br_sim_node *node, const struct br_sim_packet *packet);
+/* The host has woken: its keepalive finds the connections that the other ends have given up meanwhile. */
+void br_sim_streams_wake(struct br_sim_node *node);
+/* Marks both ends of all open connections of `node`. */
+void br_sim_streams_forget(struct br_sim_node *node, enum br_sim_passage passage);
 /* The process is gone: its kernel resets what was open. */
 void br_sim_streams_reset(struct br_sim_node *node);
 

@@ -186,6 +186,23 @@ void bruit_sim_set_clock(struct bruit_sim *sim, uint32_t index, int64_t jump, in
     br_sim_rearm(node);
 }
 
+/* 2026-01-01T00:00:00Z. Nothing is special about it, except that real dates are of this size. */
+#define WALL_START (UINT64_C(1767225600) * BRUIT_SECOND)
+
+uint64_t bruit_sim_wall_clock(const struct bruit_sim *sim, uint32_t index)
+{
+    const struct br_sim_node *node = br_sim_node(sim, index);
+    bruit_time right = br_time_add(WALL_START, node->shard->now);
+    if (node->wall_error >= 0)
+        return br_time_add(right, (bruit_time)node->wall_error);
+    return br_time_since(-(bruit_time)node->wall_error, right);
+}
+
+void bruit_sim_set_wall_clock(struct bruit_sim *sim, uint32_t index, int64_t error)
+{
+    br_sim_node(sim, index)->wall_error = error;
+}
+
 void bruit_sim_set_bandwidth(struct bruit_sim *sim, uint32_t index, uint64_t up, uint64_t down)
 {
     struct br_sim_node *node = br_sim_node(sim, index);

@@ -181,7 +181,7 @@ void br_sim_settle(struct br_sim_node *node)
 
 static bool is_halted(const struct br_sim_node *node)
 {
-    return node->is_paused || node->is_stolen;
+    return node->is_paused || node->is_stolen || node->is_suspended;
 }
 
 static bruit_time first_due(const struct br_sim_node *node)
@@ -281,9 +281,28 @@ static bool has_passed_line(struct br_sim_node *node, struct br_sim_packet *pack
     return false;
 }
 
+/* False: the packet is dealt with. */
+static bool has_reached_kernel(struct br_sim_node *node, struct br_sim_packet *packet)
+{
+    if (BR_LIKELY(!node->is_suspended && !node->has_firewall))
+        return true;
+    if (node->is_suspended) {
+        br_sim_hold(node, packet);
+        return false;
+    }
+    if (br_sim_firewall_admits(node, packet))
+        return true;
+    if (packet->kind == BR_SIM_DATAGRAM)
+        br_sim_lose(node->shard, BRUIT_SIM_LOST_RULE);
+    br_sim_packet_free(node->shard, packet);
+    return false;
+}
+
 void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
 {
     node->shard->in_flight--;
+    if (!has_reached_kernel(node, packet))
+        return;
     if (packet->kind == BR_SIM_RETRY) {
         br_sim_stream_transmit(node, packet);
         return;

@@ -226,6 +226,8 @@ static void free_nodes(struct bruit_sim *sim)
 {
     for (uint32_t i = 0; i < sim->count; i++) {
         struct br_sim_node *node = br_sim_node(sim, i);
+        br_sim_held_clear(node);
+        free(node->flows);
         free(node->lines);
         free(node->name);
         free(node->disk);

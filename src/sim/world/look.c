@@ -35,7 +35,7 @@ enum bruit_sim_condition bruit_sim_condition(const struct bruit_sim *sim, uint32
     const struct br_sim_node *node = br_sim_node(sim, index);
     if (node->engine == NULL)
         return BRUIT_SIM_STOPPED;
-    return node->is_paused ? BRUIT_SIM_PAUSED : BRUIT_SIM_RUNNING;
+    return node->is_paused || node->is_suspended ? BRUIT_SIM_PAUSED : BRUIT_SIM_RUNNING;
 }
 
 struct bruit_bytes bruit_sim_name(const struct bruit_sim *sim, uint32_t index)

@@ -277,8 +277,10 @@ void br_sim_send(struct br_sim_node *node, const struct bruit_datagram *datagram
         br_sim_lose(shard, leaves == BRUIT_NEVER ? BRUIT_SIM_LOST_QUEUE : BRUIT_SIM_LOST_NOBODY);
         return;
     }
+    if (BR_UNLIKELY(node->has_firewall))
+        br_sim_firewall_note(node, to);
     const struct br_sim_way *way = br_sim_way_of(sim, node->index, to);
-    if (sim->rules == NULL && way->is_plain) {
+    if (!br_sim_has_effects(sim) && way->is_plain) {
         send_plainly(node, to, bytes, datagram->size, way, leaves);
         return;
     }

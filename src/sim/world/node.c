@@ -331,6 +331,7 @@ int br_sim_start(struct br_sim_node *node, bool has_state)
     struct bruit_sim *sim = node->sim;
     if (node->engine != NULL)
         return BRUIT_EEXIST;
+    bruit_sim_suspend(sim, node->index, false);
     if (!has_state)
         br_sim_store_wipe(node);
     node->starts++;
@@ -424,7 +425,7 @@ int bruit_sim_announce_restart(struct bruit_sim *sim, uint32_t index)
 void bruit_sim_kick(struct bruit_sim *sim, uint32_t index)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
-    if (node->is_paused || node->is_stolen)
+    if (node->is_paused || node->is_stolen || node->is_suspended)
         return; /* its requests wait in memory until it runs again */
     br_sim_settle(node);
     br_sim_rearm(node);

@@ -30,14 +30,16 @@ static void add_rules(const struct bruit_sim *sim, uint32_t from, uint32_t to, s
 
 static void add_ends(const struct br_sim_node *from, const struct br_sim_node *to, struct harm *harm)
 {
-    if (from->addr.size == 0 || to->addr.size == 0)
+    if (from->addr.size == 0 || to->addr.size == 0 || from->is_suspended || to->is_suspended)
         harm->blocked |= BRUIT_SIM_ALL;
     if (from->send_error != 0)
         harm->blocked |= BRUIT_SIM_DATAGRAMS;
     if (from->bandwidth_up != 0 || to->bandwidth_down != 0 || from->is_astray || to->is_astray)
         harm->touched |= BRUIT_SIM_ALL;
-    /* The connections that a node dials itself pass its proxy, and carry bytes both ways. */
-    if (from->proxy == BRUIT_SIM_PROXY_DEAD || to->proxy == BRUIT_SIM_PROXY_DEAD)
+    if (to->has_firewall)
+        harm->touched |= BRUIT_SIM_ALL;
+    /* The connections that a node dials itself pass its proxy and its firewall, and carry bytes both ways. */
+    if (from->proxy == BRUIT_SIM_PROXY_DEAD || to->proxy == BRUIT_SIM_PROXY_DEAD || from->has_firewall)
         harm->touched |= BRUIT_SIM_STREAMS;
     if (from->proxy == BRUIT_SIM_PROXY_DEAD && to->proxy == BRUIT_SIM_PROXY_DEAD)
         harm->blocked |= BRUIT_SIM_STREAMS;

@@ -69,6 +69,10 @@ void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, s
 {
     const struct bruit_sim *sim = from->sim;
     *effect = (struct br_sim_effect){0};
+    if (sim->suspended > 0 && (from->is_suspended || br_sim_node(sim, to)->is_suspended)) {
+        effect->block = true;
+        return;
+    }
     for (const struct br_sim_rule *rule = sim->rules; rule != NULL; rule = rule->next)
         if ((rule->rule.traffic & traffic) && br_sim_rule_applies(sim, rule, from->index, to))
             add_effect(from, &rule->rule, effect);

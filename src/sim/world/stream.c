@@ -9,6 +9,8 @@
  * A connection has a window: the kernel takes no further chunk while WINDOW bytes are on their way or unread. So a
  * paused or slow reader slows its sender. The reader's kernel opens the window in steps.
  *
+ * A firewall may have forgotten a connection. The kernel then takes chunks until the window is full, and none arrives.
+ *
  * An engine may close a stream before all data is sent. The end then remains, without the engine's number, until its
  * last data has been sent.
  */
@@ -21,6 +23,7 @@
 
 #define RETRY_FIRST (200 * BRUIT_MILLISECOND)
 #define GIVE_UP (15 * BRUIT_SECOND)
+#define GIVE_UP_UNHEARD (925 * BRUIT_SECOND) /* tcp(7): 15 retransmissions, the default of tcp_retries2 */
 #define WINDOW 524288 /* Linux lets its windows grow from 64 KiB to some MiB */
 #define WINDOW_STEP (WINDOW / 4)
 #define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
@@ -161,6 +164,27 @@ static void let_go(struct br_sim_node *node, struct br_sim_line *line, struct br
         line_free(node, line);
 }
 
+/* It leaves, and meets a firewall that does not know its connection. */
+static void lose_at_firewall(struct br_sim_node *node, struct br_sim_line *line, struct br_sim_packet *packet)
+{
+    bool was_waiting = packet->kind == BR_SIM_RETRY, is_reset = line->passage == BR_SIM_IS_RESET;
+    uint8_t kind = was_waiting ? packet->is : packet->kind;
+    bruit_time soon = node->shard->now + 1, leaves = br_sim_depart(node, packet->size, false);
+    br_sim_packet_free(node->shard, packet);
+    if (kind == BR_SIM_END) {
+        line_free(node, line);
+        return;
+    }
+    if (kind == BR_SIM_BYTES && (was_waiting || leaves >= soon))
+        tell_ourselves(node, line->number, BR_SIM_SENT, 0, br_time_max(leaves, soon));
+    if (line->is_doomed || (kind == BR_SIM_WINDOW && !is_reset)) /* Nobody waits for the ack of an ack. */
+        return;
+    line->is_doomed = true;
+    node->shard->stats.streams_reset++;
+    tell_ourselves(node, line->number, BR_SIM_END, is_reset ? BRUIT_ERESET : BRUIT_ETIMEOUT,
+                   is_reset ? soon : soon + GIVE_UP_UNHEARD);
+}
+
 static void refuse_by_rule(struct br_sim_node *node, struct br_sim_line *line, struct br_sim_packet *packet)
 {
     node->shard->stats.streams_refused++;
@@ -180,15 +204,20 @@ void br_sim_stream_transmit(struct br_sim_node *node, struct br_sim_packet *pack
         wait_for_retry(node, line, packet);
         return;
     }
+    if (line->passage != BR_SIM_PASSES) {
+        lose_at_firewall(node, line, packet);
+        return;
+    }
     const struct br_sim_way *way = br_sim_way_of(node->sim, node->index, packet->to);
-    if (node->sim->rules != NULL)
+    if (br_sim_has_effects(node->sim))
         br_sim_effect_of(node, packet->to, BRUIT_SIM_STREAMS, &effect);
     enum br_sim_kind kind = (enum br_sim_kind)(packet->kind == BR_SIM_RETRY ? packet->is : packet->kind);
     if (effect.block && effect.refuse && kind == BR_SIM_CONNECT) {
         refuse_by_rule(node, line, packet);
         return;
     }
-    bool is_stuck = effect.block || effect.lose || node->addr.size == 0;
+    bool is_unasked = kind == BR_SIM_CONNECT && br_sim_node(node->sim, packet->to)->has_firewall;
+    bool is_stuck = effect.block || effect.lose || node->addr.size == 0 || is_unasked;
     if (is_stuck && packet->kind == BR_SIM_CONNECT && ends_at_proxy(node, line))
         tell_ourselves(node, line->number, BR_SIM_OPENED, 0, node->shard->now + 1);
     if (!is_stuck && !br_sim_chance(&node->rng, way->loss)) {
@@ -326,7 +355,7 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
         return;
     }
     br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
-    if (line->is_probe_lost || (effect.block && effect.refuse)) {
+    if (line->is_probe_lost || (effect.block && effect.refuse) || line->passage == BR_SIM_IS_RESET) {
         give_up(node, line, line->is_probe_lost ? BRUIT_ETIMEOUT : BRUIT_ERESET);
         br_sim_packet_free(node->shard, packet);
         return;
@@ -334,7 +363,7 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
     uint64_t loss = br_sim_way_of(node->sim, node->index, line->peer)->loss;
     bool is_unplugged = node->addr.size == 0 || br_sim_node(node->sim, line->peer)->addr.size == 0;
     bool is_cut = (effect.block || effect.lose || is_unplugged) && !ends_at_proxy(node, line);
-    line->is_probe_lost = is_cut || br_sim_chance(&node->rng, 2 * loss);
+    line->is_probe_lost = is_cut || line->passage == BR_SIM_VANISHES || br_sim_chance(&node->rng, 2 * loss);
     br_sim_launch(node, packet, node->index, node->shard->now + KEEPALIVE);
 }
 
@@ -383,6 +412,7 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
     struct bruit_sim_input input = {.stream = line->stream};
     switch ((enum br_sim_kind)packet->kind) {
     case BR_SIM_OPENED:
+        line->is_open = true;
         input.type = BRUIT_SIM_IN_OPENED;
         br_sim_input(node, input);
         break;
@@ -410,7 +440,7 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
 static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line)
 {
     struct br_sim_effect effect;
-    if (line->peer == BRUIT_SIM_NOBODY)
+    if (line->peer == BRUIT_SIM_NOBODY || line->passage != BR_SIM_PASSES)
         return;
     br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
     struct br_sim_packet *packet =
@@ -432,6 +462,36 @@ void br_sim_streams_reset(struct br_sim_node *node)
     for (uint32_t i = 0; i < node->line_count; i++)
         end_at_peer(node, &node->lines[i]);
     node->line_count = 0;
+}
+
+/* ---- faults that know both ends, and so run on the caller's thread ---- */
+
+static bool has_other_end(const struct br_sim_node *node, const struct br_sim_line *line)
+{
+    return line->peer != BRUIT_SIM_NOBODY && find_line(br_sim_node(node->sim, line->peer), line->number) != NULL;
+}
+
+void br_sim_streams_wake(struct br_sim_node *node)
+{
+    for (uint32_t i = 0; i < node->line_count; i++) {
+        const struct br_sim_line *line = &node->lines[i];
+        if (line->is_watched && line->passage == BR_SIM_PASSES && !has_other_end(node, line))
+            tell_ourselves(node, line->number, BR_SIM_END, BRUIT_ERESET, node->shard->now + KEEPALIVE);
+    }
+}
+
+/* A dial that nobody has accepted yet is sent again, and makes a new entry in the table. */
+void br_sim_streams_forget(struct br_sim_node *node, enum br_sim_passage passage)
+{
+    for (uint32_t i = 0; i < node->sim->count; i++) {
+        struct br_sim_node *owner = br_sim_node(node->sim, i);
+        for (uint32_t k = 0; k < owner->line_count; k++) {
+            struct br_sim_line *line = &owner->lines[k];
+            bool is_established = !line->is_dialler || line->is_open || has_other_end(owner, line);
+            if (is_established && (owner == node || line->peer == node->index))
+                line->passage = (uint8_t)passage;
+        }
+    }
 }
 
 void bruit_sim_set_proxy(struct bruit_sim *sim, uint32_t index, enum bruit_sim_proxy proxy)
