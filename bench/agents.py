@@ -18,8 +18,8 @@ import time
 import common
 from common import now
 
-sys.path.insert(0, os.path.join(common.HERE, "..", "tests", "interop"))
-import msgpack  # noqa: E402  the one that the interop tests speak RPC with
+sys.path.insert(0, os.path.join(common.HERE, "..", "tests"))
+from rig import msgpack  # noqa: E402  the one that the interop tests speak RPC with
 
 GOSSIP_PORT = 7946
 RPC_PORT = 7373

@@ -7,9 +7,8 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("interop", "discovery")]
 
-import msgpack  # noqa: E402
 from harness import Node, becomes, write_file  # noqa: E402
-from support import Lab  # noqa: E402
+from support import Lab, msgpack  # noqa: E402
 
 __all__ = ["ZONES", "Crowd", "Node", "open_lab", "write_file"]
 

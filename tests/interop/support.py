@@ -9,9 +9,6 @@ Each test runs in a process of its own (run.py), whose children die with it (PR_
 """
 import base64
 import contextlib
-import ctypes
-import glob
-import ipaddress
 import os
 import random
 import re
@@ -19,34 +16,24 @@ import selectors
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 
-import msgpack
+sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-GOSSIP_PORT = 7946
-RPC_PORT = 7373
-LIBC = ctypes.CDLL(None, use_errno=True)
-PR_SET_PDEATHSIG = 1
-CLONE_NEWUSER = 0x10000000
-CLONE_NEWNET = 0x40000000
-
-# Multiplies every deadline: a slow machine (sanitizers, a busy CI host) sets it above 1, run.py at a second try.
-PATIENCE = float(os.environ.get("INTEROP_PATIENCE", "1"))
+# The tests take these names from here, also those that this file does not use.
+import rig.agent  # noqa: E402
+from rig import msgpack  # noqa: E402
+from rig.agent import GOSSIP_PORT, RPC_PORT  # noqa: E402
+from rig.linux import (LIBC, PR_SET_PDEATHSIG, become_root_of_own_namespace, die_with_parent, enter,  # noqa: E402,F401
+                       inside, new_namespace)
+from rig.rpc import Member, Rpc, RpcError, plain_address  # noqa: E402,F401
+from rig.waiting import PATIENCE, Failure, Skip, now, until  # noqa: E402
 
 # What gossip has lost, only the periodic sync of a real agent repairs: every 30 s with a peer drawn by lot, so that one
 # missed join took up to 87 s. Tests about something else than speed wait this long for agreement.
 SYNC_SECONDS = 100
-
-now = time.monotonic
-
-
-class Failure(AssertionError):
-    """The thing under test did not hold."""
-
-
-class Skip(Exception):
-    """This machine or this build cannot run the test; the text says why."""
 
 
 # ------------------------------------------------------------------------------------------------- the test registry
@@ -87,20 +74,6 @@ def interop(cases=None, **options):
 
 # ------------------------------------------------------------------------------------------------------------ waiting
 
-def until(question, seconds, what):
-    """Asks until the answer is true, and returns it. `what` says what was awaited; callable for a late text."""
-    started = now()
-    while True:
-        answer = question()
-        if answer:
-            return answer
-        waited = now() - started
-        if waited > seconds * PATIENCE:
-            raise Failure("not within %.0f s: %s" % (seconds * PATIENCE, what() if callable(what) else what))
-        # What takes long is asked for less often: six tests that ask six agents each would keep a slow machine busy.
-        time.sleep(min(0.25, 0.05 + waited / 20))
-
-
 def hold(seconds, check):
     """Lets time pass while `check` (which raises when something is wrong) goes on holding."""
     end = now() + seconds
@@ -116,88 +89,6 @@ def step(text):
 
 
 step.start = now()
-
-
-# ---------------------------------------------------------------------------------------------------------------- RPC
-
-class RpcError(Exception):
-    """The agent answered with an error text."""
-
-
-class Rpc:
-    """One blocking connection to an agent's RPC port (Serf's protocol, version 1)."""
-
-    def __init__(self, address, namespace=None, timeout=15.0):
-        with inside(namespace):
-            self.socket = socket.create_connection(address, timeout and timeout * PATIENCE)
-        self.buffer = b""
-        self.sequence = 0
-        self.call("handshake", {"Version": 1})
-
-    def send(self, command, body=None):
-        self.sequence += 1
-        request = msgpack.pack({"Command": command, "Seq": self.sequence})
-        self.socket.sendall(request + (msgpack.pack(body) if body is not None else b""))
-        return self.sequence
-
-    def read(self):
-        while True:
-            try:
-                value, used = msgpack.unpack(self.buffer)
-                self.buffer = self.buffer[used:]
-                return value
-            except msgpack.Incomplete:
-                data = self.socket.recv(65536)
-                if not data:
-                    raise ConnectionError("the agent closed the RPC connection")
-                self.buffer += data
-
-    def call(self, command, body=None, has_answer=False):
-        sequence = self.send(command, body)
-        header = self.read()
-        if header.get("Seq") != sequence:
-            raise Failure("%s was answered with sequence %r, not %d" % (command, header, sequence))
-        if header["Error"] and not command.endswith(("-key", "-keys")):  # theirs have a body even then
-            raise RpcError(header["Error"])
-        answer = self.read() if has_answer else None
-        if header["Error"]:
-            raise RpcError(header["Error"])
-        return answer
-
-    def follow(self, kinds, take):
-        """Starts a stream of events; take(header) gets what comes at once. An agent of Serf's answers first and listens
-        then: it does when it has answered another command, here one that stops nothing."""
-        self.call("stream", {"Type": kinds})
-        mark = self.send("stop", {"Stop": 0})
-        header = self.read()
-        while header["Seq"] != mark:
-            take(header)
-            header = self.read()
-
-    def close(self):
-        self.socket.close()
-
-
-class Member:
-    """One row of an agent's member list."""
-
-    def __init__(self, row):
-        self.name = row["Name"]
-        self.status = row["Status"]
-        self.tags = row["Tags"] or {}
-        self.port = row["Port"]
-        self.address_bytes = row["Addr"]
-        self.address = plain_address(row["Addr"])
-        self.memberlist_versions = row["ProtocolMin"], row["ProtocolMax"], row["ProtocolCur"]
-        self.serf_versions = row["DelegateMin"], row["DelegateMax"], row["DelegateCur"]
-
-
-def plain_address(raw):
-    """IPv4 travels in 4 bytes or, from agents bound to 0.0.0.0, in the 16-byte mapped form: both are one address."""
-    if len(raw) not in (4, 16):
-        raise Failure("an address of %d bytes in a member list: %r" % (len(raw), raw))
-    address = ipaddress.ip_address(raw)
-    return str(getattr(address, "ipv4_mapped", None) or address)
 
 
 # ----------------------------------------------------------------------------------------------- logs and event streams
@@ -322,39 +213,19 @@ class Watcher(threading.Thread):
 
 # ------------------------------------------------------------------------------------------------------------- agents
 
-def die_with_parent():
-    LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-
-
-class Agent:
-    """One agent process: how it is started, what it was told to be, and what it has said."""
+class Agent(rig.agent.Agent):
+    """An agent of a Lab: what it was told to be, and what it has said."""
 
     def __init__(self, lab, kind, name, address, port, rpc_address, tags, flags, namespace, bind):
-        self.lab, self.kind, self.name = lab, kind, name
-        self.address, self.port, self.rpc_address = address, port, rpc_address
-        self.tags, self.flags, self.namespace = dict(tags), list(flags), namespace
+        super().__init__(lab.binaries[kind], name, address, flags, port, rpc_address, namespace)
+        self.lab, self.kind, self.tags = lab, kind, dict(tags)
         self.bind = bind or self.gossip_address
         self.expected = "alive"     # how everybody should see it; None: not in the list at all
         self.never_met = set()
-        self.is_paused = False
-        self.process = None
         self.lines = []
-        self.rpc_connection = None
 
     def __str__(self):
         return "%s (%s)" % (self.name, self.kind)
-
-    @property
-    def gossip_address(self):
-        return ("[%s]:%d" if ":" in self.address else "%s:%d") % (self.address, self.port)
-
-    @property
-    def rpc_text(self):
-        return ("[%s]:%d" if ":" in self.rpc_address[0] else "%s:%d") % self.rpc_address
-
-    @property
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
 
     def argv(self, join):
         tags = ["-tag=%s=%s" % pair for pair in self.tags.items()]
@@ -364,16 +235,10 @@ class Agent:
 
     def start(self, join=None, wait=True):
         """Starts the process, by default until its RPC answers."""
-        def prepare():
-            die_with_parent()
-            if self.namespace is not None:
-                enter(self.namespace)
-        self.drop_rpc()
-        self.process = subprocess.Popen(self.argv(join), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                        stderr=subprocess.STDOUT, preexec_fn=prepare)
+        self.spawn(self.argv(join), stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.note("started: " + " ".join(self.process.args))
         os.set_blocking(self.process.stdout.fileno(), False)
-        self.expected, self.is_paused = "alive", False
+        self.expected = "alive"
         # memberlist takes nobody into its list who is dead or left when first heard of.
         self.never_met = {other.name for other in self.lab.agents if other.expected != "alive"}
         for other in self.lab.agents:
@@ -382,17 +247,6 @@ class Agent:
         if wait:
             self.wait_ready()
         return self
-
-    def wait_ready(self):
-        def answers():
-            if not self.is_running:
-                raise Failure("%s ended with exit code %s" % (self, self.process.returncode))
-            try:
-                self.rpc()
-                return True
-            except OSError:
-                return False
-        until(answers, 20, "%s answers at %s" % (self, self.rpc_text))
 
     def take_log(self, process):
         rest = [b""]
@@ -430,30 +284,17 @@ class Agent:
 
     def kill(self):
         """kill -9; everybody is to see it failed."""
-        self.process.kill()
-        self.process.wait()
+        super().kill()
         self.note("killed with SIGKILL")
         self.expected = "failed"
-        self.drop_rpc()
 
     def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        until(self.is_stopped, 10, "%s is stopped" % self)
+        super().pause()
         self.note("stopped with SIGSTOP")
-        self.is_paused = True
-
-    def is_stopped(self):
-        """On a busy machine other threads work on until the one that got the signal has had its turn."""
-        states = []
-        for path in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
-            with contextlib.suppress(OSError), open(path, encoding="ascii", errors="replace") as file:
-                states.append(file.read().rpartition(")")[2].split()[0])
-        return set(states) == {"T"}
 
     def resume(self):
-        self.process.send_signal(signal.SIGCONT)
+        super().resume()
         self.note("continued with SIGCONT")
-        self.is_paused = False
 
     def leave(self, how):
         """Leaves by "signal" (SIGINT) or "rpc"; everybody is to see it left. Returns the exit code."""
@@ -472,23 +313,6 @@ class Agent:
         return code
 
     # ---- questions
-
-    def rpc(self):
-        if self.rpc_connection is None:
-            self.rpc_connection = Rpc(self.rpc_address, self.namespace)
-        return self.rpc_connection
-
-    def drop_rpc(self):
-        if self.rpc_connection is not None:
-            self.rpc_connection.close()
-            self.rpc_connection = None
-
-    def members(self):
-        rows = self.rpc().call("members", has_answer=True)["Members"]
-        view = {row["Name"]: Member(row) for row in rows}
-        if len(view) != len(rows):
-            raise Failure("%s lists a name twice: %s" % (self, sorted(row["Name"] for row in rows)))
-        return view
 
     def stream(self, kinds="*"):
         """Follows the agent's events over RPC; they become reports of source "stream"."""
@@ -728,37 +552,6 @@ def is_serf(program):
 
 # ----------------------------------------------------------------------------------------------------------- namespaces
 
-def enter(namespace):
-    if LIBC.setns(namespace, CLONE_NEWNET) != 0:
-        raise OSError(ctypes.get_errno(), "setns: " + os.strerror(ctypes.get_errno()))
-
-
-@contextlib.contextmanager
-def inside(namespace):
-    """This thread looks at the network from inside the namespace; sockets made there stay there."""
-    if namespace is None:
-        yield
-        return
-    home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-    enter(namespace)
-    try:
-        yield
-    finally:
-        enter(home)
-        os.close(home)
-
-
-def become_root_of_own_namespace():
-    """Somebody who is not root may still own a network, if the kernel lets him have a user namespace of his own."""
-    uid, gid = os.geteuid(), os.getegid()
-    if LIBC.unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0:
-        raise Skip("no network namespaces: not root, and no user namespaces (%s)" % os.strerror(ctypes.get_errno()))
-    for name, text in (("setgroups", "deny"), ("uid_map", "0 %d 1" % uid), ("gid_map", "0 %d 1" % gid)):
-        with open("/proc/self/" + name, "w", encoding="ascii") as file:
-            file.write(text)
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-
-
 class Network:
     """Two networks, 10.81.1.0/24 and 10.81.2.0/24, and a router between them that can stop forwarding.
 
@@ -775,15 +568,7 @@ class Network:
             self.connect(number, side)
         self.heal()
 
-    @staticmethod
-    def new_namespace():
-        home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-        if LIBC.unshare(CLONE_NEWNET) != 0:
-            raise Skip("no network namespaces: " + os.strerror(ctypes.get_errno()))
-        made = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-        enter(home)
-        os.close(home)
-        return made
+    new_namespace = staticmethod(new_namespace)
 
     def connect(self, number, side):
         try:

@@ -7,8 +7,7 @@ import subprocess
 import tempfile
 import threading
 
-import msgpack
-from support import LIBC, RPC_PORT, Agent, Rpc, die_with_parent, inside, interop, random_key, until
+from support import LIBC, RPC_PORT, Agent, Rpc, die_with_parent, inside, interop, msgpack, random_key, until
 
 OURS = {"ours_only": True, "needs_serf": False}
 

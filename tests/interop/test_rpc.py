@@ -13,8 +13,7 @@ import tempfile
 import time
 import zlib
 
-import msgpack
-from support import LIBC, PR_SET_PDEATHSIG, Failure, Rpc, hold, interop, now, step, until
+from support import LIBC, PR_SET_PDEATHSIG, Failure, Rpc, hold, interop, msgpack, now, step, until
 
 VECTORS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "vectors", "serf")
 

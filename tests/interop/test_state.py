@@ -11,7 +11,6 @@ import tempfile
 import threading
 import time
 
-import msgpack
 from story import kill_and_see_failed, restart_and_see_alive
 from support import (PATIENCE, Failure, Rpc, RpcError, die_with_parent, hold, interop, now, step, until)
 

@@ -1,5 +1,4 @@
 """Today's agent has the released commands and routes."""
-import http.client
 import json
 import os
 import re
@@ -9,6 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 from support import Case, output_of, since
+
+import rig.agent
+from rig.waiting import until
 
 PATIENCE = 120  # seconds; ends only a test that hangs
 
@@ -31,11 +33,11 @@ class Routes(Case):
     releases = since("0.2")
 
     def test_released_routes_answer(self):
-        Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201), "-encrypt=" + "A" * 22 + "==")
+        a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201), "-encrypt=" + "A" * 22 + "==")
         Agent(self, self.build / "bruit", "b", 17002, "-encrypt=" + "AQEB" * 5 + "AQ==")  # the routes install this key
         for line in (self.record / "routes.txt").read_text().replace("{b}", address(17002)).splitlines():
-            with self.subTest(request=line), closing(http.client.HTTPConnection(address(17201))) as connection:
-                connection.request(*line.split(" ", 2))
+            # Only the head is read, because the body of a stream has no end.
+            with self.subTest(request=line), closing(a.send(*line.split(" ", 2)).connection) as connection:
                 self.assertEqual(connection.getresponse().status, 200)
 
 
@@ -50,10 +52,8 @@ class DirectRoutes(Case):
         a.wait("-node=b")
 
         def put(agent, path, body):
-            with closing(http.client.HTTPConnection(agent.http, timeout=PATIENCE)) as connection:
-                connection.request("PUT", "/v1/bruit/direct/" + path, body)
-                answer = connection.getresponse()
-                return answer.status, answer.read()
+            answer = agent.request("PUT", "bruit/direct/" + path, body)
+            return answer.status, answer.body
 
         def respond():
             message = json.loads(put(b, "receive", "")[1])
@@ -69,47 +69,37 @@ class DirectRoutes(Case):
 
 
 def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline, "the time is up"
-        time.sleep(0.1)
+    until(condition, PATIENCE, "the condition at the end of this traceback")
+
+
+# Each run has its own loopback address, so that several can run at once.
+HOST = f"127.91.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}"
 
 
 def address(port):
-    """Each run has its own loopback address, so that several can run at once."""
-    return f"127.91.{os.getpid() // 250 % 250}.{os.getpid() % 250 + 1}:{port}"
+    return f"{HOST}:{port}"
 
 
-class Agent:
+class Agent(rig.agent.Agent):
+    """An agent in the scratch folder of a test. It is asked with the commands of `client`, as scripts would."""
+
+    http_timeout = PATIENCE
+
     def __init__(self, case, program, name, port, *flags, as_consul=False, **environment):
-        self.client, self.name = program, name
-        self.rpc, self.http = address(port + 100), address(port + 200)
-        host = self.rpc.split(":")[0]
-        words = ["agent", "-bind", address(port), "-rpc-addr", self.rpc]
-        if as_consul:
-            words = ["consul", "agent", "-bind", host, "-client", host, f"-serf-lan-port={port}", "-dns-port=-1",
-                     f"-http-port={port + 200}", f'-hcl=rpc_addr = "{self.rpc}"']
-        self.process = subprocess.Popen([program, *words, "-node", name, *flags], cwd=case.scratch,
-                                        env={**os.environ, **environment}, stdout=subprocess.DEVNULL)
+        super().__init__(program, name, HOST, flags, port, (HOST, port + 100))
+        self.client, self.http_address = program, (HOST, port + 200)
+        consul = [program, "consul", "agent", "-node", name, "-bind", HOST, "-client", HOST,
+                  f"-serf-lan-port={port}", f"-http-port={port + 200}", "-dns-port=-1",
+                  f'-hcl=rpc_addr = "{self.rpc_text}"', *flags]
+        self.spawn(consul if as_consul else None, cwd=case.scratch, env={**os.environ, **environment})
         case.addCleanup(self.kill)
         self.wait("-node", name)
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
     def command(self, *words):
-        return output_of(self.client, *words, SERF_RPC_ADDR=self.rpc)
+        return output_of(self.client, *words, SERF_RPC_ADDR=self.rpc_text)
 
     def json(self, *words):
         return json.loads(self.command(*words, "-format=json"))
-
-    def get(self, path):
-        with closing(http.client.HTTPConnection(self.http, timeout=PATIENCE)) as connection:
-            connection.request("GET", "/v1/" + path)
-            answer = connection.getresponse()
-            assert answer.status == 200, f"{path}: {answer.status} {answer.read()}"
-            return json.load(answer)
 
     def wait(self, *condition):
         self.command("wait", f"-timeout={PATIENCE}s", *condition)
@@ -118,7 +108,6 @@ class Agent:
         return {entry["key"]: entry for entry in self.json("kv", "list", "-values")["entries"]}
 
     def wait_for_values(self, expected):
-        deadline = time.monotonic() + PATIENCE
-        while (values := {key: entry["value"] for key, entry in self.entries().items()}) != expected:
-            assert time.monotonic() < deadline, f"{self.rpc} has {values!r:.500}"
-            time.sleep(0.2)
+        def values():
+            return {key: entry["value"] for key, entry in self.entries().items()}
+        until(lambda: values() == expected, PATIENCE, lambda: f"{self} has {values()!r:.500}")

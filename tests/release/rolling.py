@@ -2,15 +2,15 @@
 import http.client
 import json
 import random
+import signal
 import subprocess
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from agents import PATIENCE, Agent, address, wait_until
+from agents import Agent, address, wait_until
 from support import RELEASES, Case, since
 
 PORTS = range(17001, 17005)
@@ -80,14 +80,12 @@ class RollingUpgrade(Cluster):
 
     def keep_reading(self, port: int, path: str, is_whole: Callable[[Any], bool]) -> None:
         """A chain of blocking queries. Only its own agent's restart may interrupt it."""
-        index = "0"
+        index = 0
         while not self.is_over.is_set():
             was_restarting, agent = self.restarting == port, self.agents[port]
             try:
-                with closing(http.client.HTTPConnection(agent.http, timeout=PATIENCE)) as connection:
-                    connection.request("GET", f"/v1/{path}&wait=2s&index={index}")
-                    answer = connection.getresponse()
-                    status, body = answer.status, answer.read()
+                answer = agent.get(f"{path}&wait=2s&index={index}")
+                status, body = answer.status, answer.body
             except (ConnectionError, http.client.HTTPException) as error:
                 status, body = 503, repr(error).encode()
             if status >= 500 and (was_restarting or self.restarting == port or self.agents[port] is not agent):
@@ -95,7 +93,7 @@ class RollingUpgrade(Cluster):
                 continue
             self.assertTrue(status == 200 and is_whole(json.loads(body)),
                             f"{agent.name} answers {path} with {status} {body!r:.3000}; restarting: {self.restarting}")
-            index = answer.headers["X-Consul-Index"]
+            index = answer.index
             self.last_answers[port, path] = json.loads(body)
 
     def wait_with(self, users: list[Future[None]], condition: Callable[[], bool]) -> None:
@@ -107,8 +105,7 @@ class RollingUpgrade(Cluster):
     def upgrade(self, port: int, users: list[Future[None]]) -> None:
         with self.writable:
             self.restarting = port
-        self.agents[port].process.terminate()
-        self.agents[port].process.wait(PATIENCE)
+        self.agents[port].stop(signal.SIGTERM)
         self.start(self.build / "bruit", port)
         self.agents[port].wait("-synced")
         with self.writable:
@@ -132,7 +129,7 @@ class RollingUpgrade(Cluster):
         self.values["step"] = "0"
         self.agents[PORTS[0]].command("kv", "put", "step", "0")
         self.wait_for_all()
-        wait_until(lambda: all(len(agent.get("health/service/web?passing")) == len(PORTS)
+        wait_until(lambda: all(len(agent.read("health/service/web?passing")) == len(PORTS)
                                for agent in self.agents.values()))
         queries = {"health/service/web?passing": lambda instances: len(instances) == len(PORTS),
                    "kv/owned/?recurse": lambda entries: len(entries) == len(PORTS),
@@ -157,16 +154,14 @@ class LargeValues(Cluster):
     releases = [RELEASES[1]]
 
     def put_large(self, port: int) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([self.build / "bruit", "kv", "put", f"-rpc-addr={self.agents[port].rpc}", "large", "-"],
-                              input="x" * 524288, capture_output=True, text=True, check=False)
+        return subprocess.run([self.build / "bruit", "kv", "put", f"-rpc-addr={self.agents[port].rpc_text}", "large",
+                               "-"], input="x" * 524288, capture_output=True, text=True, check=False)
 
     def test_every_step_agrees(self) -> None:
         self.put_owned(self.agents[PORTS[0]])
         self.change_keys(40)
         for port in PORTS:
-            agent = self.agents.pop(port)
-            agent.process.kill() if port == PORTS[1] else agent.process.terminate()
-            agent.process.wait()
+            self.agents.pop(port).stop(signal.SIGKILL if port == PORTS[1] else signal.SIGTERM)
             self.change_keys(15)
             self.start(self.build / "bruit", port)
             self.change_keys(15)

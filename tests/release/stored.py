@@ -92,12 +92,12 @@ class Services(Stored):
         has_results = (self.scratch / "data-dir/checks.state").exists()  # 0.2 saved no results of checks
         for _ in range(2):
             agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-http-addr", address(17201))
-            checks = agent.get("agent/checks")
-            self.assert_has(agent.get("agent/services"), self.recorded("expected-services.json"))
+            checks = agent.read("agent/checks")
+            self.assert_has(agent.read("agent/services"), self.recorded("expected-services.json"))
             self.assert_has(checks, self.recorded("expected-checks.json"),
                             *([] if has_results else ["Status", "Output"]))
             self.assertEqual(checks["_service_maintenance:db"]["Status"], "critical")
-            self.assertEqual(agent.get("kv/flagged")[0]["Flags"], 42)
+            self.assertEqual(agent.read("kv/flagged")[0]["Flags"], 42)
             agent.kill()
 
 
@@ -138,10 +138,10 @@ class ConsulAgent(Stored):
         for _ in range(2):
             agent = self.start_server("stored-a", 17001, first_key, "-data-dir=data-dir")
             self.assert_entries(agent, self.recorded_entries())
-            self.assert_has(agent.get("agent/services"), self.recorded("expected-services.json"))
-            self.assert_has(agent.get("agent/checks"), self.recorded("expected-checks.json"))
-            self.assertEqual(json.loads(agent.command("consul", "kv", "export", "-stale", "-http-addr", agent.http)),
-                             self.recorded("expected-export.json"))
+            self.assert_has(agent.read("agent/services"), self.recorded("expected-services.json"))
+            self.assert_has(agent.read("agent/checks"), self.recorded("expected-checks.json"))
+            export = agent.command("consul", "kv", "export", "-stale", "-http-addr", address(17201))
+            self.assertEqual(json.loads(export), self.recorded("expected-export.json"))
             agent.kill()
 
     def test_agent_rejoins_with_the_stored_key_and_shares_its_data(self) -> None:
@@ -153,7 +153,7 @@ class ConsulAgent(Stored):
         peer.wait("-members=2")
         wait_until(lambda: peer.entries().keys() == self.recorded_entries().keys())
         self.assert_entries(peer, self.recorded_entries())
-        wait_until(lambda: peer.get("health/service/web?passing&stale"))
+        wait_until(lambda: peer.read("health/service/web?passing&stale"))
 
 
 class Migration(Stored):

@@ -1,6 +1,7 @@
 """What the tests of releases share: the table of releases, a scratch folder and child processes."""
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 from dataclasses import dataclass
@@ -9,6 +10,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+sys.path.append(str(HERE.parent))  # for the rig
 
 
 @dataclass(frozen=True)
