@@ -66,17 +66,20 @@ static inline bool br_canon_u8(struct br_reader *r, uint8_t *value)
 
 /* The keys of bruit in a map that begins with the byte `header` and has `fields` keys of Go besides. */
 static inline bool br_canon_own_keys(struct br_reader *r, uint8_t header, uint8_t fields,
-                                     uint8_t *capabilities, uint32_t *life)
+                                     uint8_t *capabilities, uint32_t *life, uint32_t *more)
 {
     int own = header - (0x80 | fields);
     *capabilities = 0;
-    *life = 0;
+    *life = *more = 0;
     if (own > 0 && br_canon_literal(r, "\245Bruit")) {
         if (!br_canon_u8(r, capabilities))
             return false;
         own--;
     }
-    return own == 0 || (own == 1 && br_canon_literal(r, "\244Life") && br_canon_uint(r, life));
+    if (own == 0)
+        return true;
+    return br_canon_literal(r, "\244Life") && br_canon_uint(r, life) &&
+           (own == 1 || (own == 2 && br_canon_literal(r, "\244More") && br_canon_uint(r, more)));
 }
 
 /* Text or bytes of the raw family up to 65,535, or nil. */

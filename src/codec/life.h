@@ -1,10 +1,14 @@
 /*
- * The values of two keys that only bruit has (docs/internals/wire/watch.md).
+ * The values of three keys that only bruit has (docs/internals/wire/watch.md).
  *
  * "Life", in alives, pings, acks and syncs, describes a member's process. It is omitted if it is 0.
  *
  *     bits 31..8  the life's number; 0 without watching
  *     bits  7..0  traits
+ *
+ * "More" stands beside "Life", and has the traits for which that has no room. It is omitted if it is 0.
+ *
+ * Only member/ looks into either.
  *
  * "Cause", in suspect and dead messages, says why a member is accused.
  *
@@ -25,12 +29,25 @@ enum br_trait {
     BR_TRAIT_CONTINUED = 128,   /* it has taken the number of a predecessor that announced its restart */
 };
 
+/* The bits of "More" that this release knows. It neither keeps nor passes on others. */
+#define BR_MORE_KNOWN 0u
+/* The bytes of "More" for each member in a sync. A reader takes any width. */
+#define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
+_Static_assert(BR_MORE_KNOWN <= UINT16_MAX, "widen br_view.more and BR_MORE_WIDTH");
+
+/* All that a message says of a process. */
+struct br_life {
+    uint32_t word; /* "Life" */
+    uint32_t more; /* "More" */
+};
+
 #define BR_TRAITS 255u
 #define BR_PATIENCE_SHIFT 3
 #define BR_LIFE_NUMBER_MAX 0xffffffu
 
 /* What each key takes at most, with its value. */
 #define BR_LIFE_SIZE 10
+#define BR_MORE_SIZE (6u + BR_MORE_WIDTH)
 #define BR_CAUSE_SIZE 7
 
 static inline uint32_t br_life_number(uint32_t life)

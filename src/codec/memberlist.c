@@ -23,6 +23,7 @@ static void encode_memberlist(struct br_writer *w, enum br_message_type type,
 static const struct br_mp_field ping_fields[] = {
     BR_MP_FIELD(struct br_ping, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ping, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct br_ping, more, "More", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ping, node, "Node", BR_MP_TEXT, 1, false),
     BR_MP_FIELD(struct br_ping, seq, "SeqNo", BR_MP_U32, 0, false),
     BR_MP_FIELD(struct br_ping, source_addr, "SourceAddr", BR_MP_BYTES, 2, true),
@@ -35,7 +36,7 @@ static bool decode_canonical_ping(struct br_ping *out, struct bruit_bytes body)
 {
     struct br_reader r;
     br_reader_init(&r, body);
-    return br_canon_own_keys(&r, br_read_u8(&r), 5, &out->capabilities, &out->life) &&
+    return br_canon_own_keys(&r, br_read_u8(&r), 5, &out->capabilities, &out->life, &out->more) &&
            br_canon_literal(&r, "\244Node") && br_canon_bytes(&r, &out->node) &&
            br_canon_literal(&r, "\245SeqNo") && br_canon_uint(&r, &out->seq) &&
            br_canon_literal(&r, "\252SourceAddr") && br_canon_bytes(&r, &out->source_addr) &&
@@ -83,6 +84,7 @@ void br_indirect_ping_encode(struct br_writer *w, const struct br_indirect_ping 
 static const struct br_mp_field ack_fields[] = {
     BR_MP_FIELD(struct br_ack, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ack, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct br_ack, more, "More", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_ack, payload, "Payload", BR_MP_BYTES, 1, false),
     BR_MP_FIELD(struct br_ack, seq, "SeqNo", BR_MP_U32, 0, false),
 };
@@ -91,7 +93,7 @@ static bool decode_canonical_ack(struct br_ack *out, struct bruit_bytes body)
 {
     struct br_reader r;
     br_reader_init(&r, body);
-    return br_canon_own_keys(&r, br_read_u8(&r), 2, &out->capabilities, &out->life) &&
+    return br_canon_own_keys(&r, br_read_u8(&r), 2, &out->capabilities, &out->life, &out->more) &&
            br_canon_literal(&r, "\247Payload") && br_canon_bytes(&r, &out->payload) &&
            br_canon_literal(&r, "\245SeqNo") && br_canon_uint(&r, &out->seq);
 }
@@ -168,6 +170,7 @@ static const struct br_mp_field alive_fields[] = {
     BR_MP_FIELD(struct br_alive, incarnation, "Incarnation", BR_MP_U32, 0, false),
     BR_MP_FIELD(struct br_alive, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_alive, meta, "Meta", BR_MP_BYTES, 4, false),
+    BR_MP_FIELD(struct br_alive, more, "More", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_alive, node, "Node", BR_MP_TEXT, 1, false),
     BR_MP_FIELD(struct br_alive, port, "Port", BR_MP_U16, 3, false),
     BR_MP_FIELD(struct br_alive, vsn, "Vsn", BR_MP_BYTES, 5, false),
@@ -179,7 +182,7 @@ static bool decode_canonical_alive(struct br_alive *out, struct bruit_bytes body
     br_reader_init(&r, body);
     uint8_t header = br_read_u8(&r);
     return br_canon_identity(&r, "\244Node", out) && br_canon_vsn(&r, out) &&
-           br_canon_own_keys(&r, header, 6, &out->capabilities, &out->life);
+           br_canon_own_keys(&r, header, 6, &out->capabilities, &out->life, &out->more);
 }
 
 int br_alive_decode(struct br_alive *out, struct bruit_bytes body)

@@ -65,6 +65,7 @@ struct br_ping {
     uint8_t capabilities;
     struct bruit_bytes source_node;
     uint32_t life;
+    uint32_t more;
 };
 
 /* A request to probe target:port, named `node`, for somebody. port 0: the receiver's own bind port. */
@@ -84,6 +85,7 @@ struct br_ack {
     uint8_t capabilities;
     struct bruit_bytes payload; /* empty: nil */
     uint32_t life;
+    uint32_t more;
 };
 
 struct br_nack {
@@ -118,7 +120,13 @@ struct br_alive {
     struct bruit_bytes meta; /* empty: nil */
     struct bruit_bytes vsn;
     uint32_t life; /* no part of the identity either */
+    uint32_t more;
 };
+
+static inline struct br_life br_alive_life(const struct br_alive *alive)
+{
+    return (struct br_life){alive->life, alive->more};
+}
 
 /* What the key "Bruit" with its value takes at most. */
 #define BR_CAPABILITIES_SIZE 8

@@ -20,6 +20,7 @@ struct wire_header {
     struct bruit_bytes sums;
     struct bruit_bytes capabilities;
     struct bruit_bytes lives;
+    struct bruit_bytes mores;
     struct bruit_bytes datacenter;
 };
 
@@ -28,6 +29,7 @@ static const struct br_mp_field header_fields[] = {
     BR_MP_FIELD(struct wire_header, datacenter, "Datacenter", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, join, "Join", BR_MP_FLAG, 2, false),
     BR_MP_FIELD(struct wire_header, lives, "Life", BR_MP_BYTES, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct wire_header, mores, "More", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, nodes, "Nodes", BR_MP_I64, 0, false),
     BR_MP_FIELD(struct wire_header, sums, "Sums", BR_MP_BYTES, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct wire_header, user_state_size, "UserStateLen", BR_MP_I64, 1, false),
@@ -48,6 +50,7 @@ static int decode_header(struct br_pushpull_header *out, struct bruit_bytes byte
     out->join = wire.join;
     out->capabilities = wire.capabilities;
     out->lives = wire.lives;
+    out->mores = wire.mores;
     out->datacenter = wire.datacenter;
     return 0;
 }
@@ -60,6 +63,7 @@ void br_pushpull_header_encode(struct br_writer *w, const struct br_pushpull_hea
                                .join = header->join,
                                .capabilities = header->capabilities,
                                .lives = header->lives,
+                               .mores = header->mores,
                                .datacenter = header->datacenter};
     br_write_u8(w, BR_PUSHPULL);
     br_mp_write_struct(w, header_fields, BR_MP_COUNT(header_fields), &wire);
@@ -86,7 +90,7 @@ static size_t decode_canonical_entry(struct br_entry *out, struct bruit_bytes by
     struct br_reader r;
     br_reader_init(&r, bytes);
     out->alive.capabilities = 0;
-    out->alive.life = 0;
+    out->alive.life = out->alive.more = 0;
     if (!br_canon_literal(&r, "\207") || !br_canon_identity(&r, "\244Name", &out->alive) ||
         !br_canon_literal(&r, "\245State"))
         return 0;
@@ -106,7 +110,7 @@ static int decode_any_entry(struct br_entry *out, struct bruit_bytes bytes, size
         return BRUIT_EFORMAT;
     out->alive = wire.alive;
     out->alive.capabilities = 0;
-    out->alive.life = 0;
+    out->alive.life = out->alive.more = 0;
     out->state = wire.state < 0 || wire.state > BR_ENTRY_LEFT ? BR_ENTRY_UNKNOWN : (uint8_t)wire.state;
     *size = bytes.size - br_reader_left(&r);
     return 0;
@@ -305,15 +309,16 @@ static uint8_t *put_head(uint8_t *p, const struct br_fragment *fragment)
 }
 
 void br_fragment_write_alive(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
-                             uint8_t capabilities, uint32_t life)
+                             uint8_t capabilities, struct br_life life)
 {
-    size_t own_size =
-        (capabilities == 0 ? 0 : 6 + uint_size(capabilities)) + (life == 0 ? 0 : 5 + uint_size(life));
+    size_t own_size = (capabilities == 0 ? 0 : 6 + uint_size(capabilities)) +
+                      (life.word == 0 ? 0 : 5 + uint_size(life.word)) +
+                      (life.more == 0 ? 0 : 5 + uint_size(life.more));
     uint8_t *p = br_write_space(w, br_fragment_alive_size(fragment, incarnation) + own_size);
     if (p == NULL)
         return;
     *p++ = BR_ALIVE;
-    *p++ = (uint8_t)(0x86 + (capabilities != 0) + (life != 0));
+    *p++ = (uint8_t)(0x86 + (capabilities != 0) + (life.word != 0) + (life.more != 0));
     p = put_uint(put_head(p, fragment), incarnation);
     size_t rest = (size_t)fragment->size - fragment->body;
     memcpy(p, fragment->bytes + fragment->body, rest);
@@ -322,9 +327,13 @@ void br_fragment_write_alive(struct br_writer *w, const struct br_fragment *frag
         memcpy(p, "\245Bruit", 6);
         p = put_uint(p + 6, capabilities);
     }
-    if (life != 0) {
+    if (life.word != 0) {
         memcpy(p, "\244Life", 5);
-        (void)put_uint(p + 5, life);
+        p = put_uint(p + 5, life.word);
+    }
+    if (life.more != 0) {
+        memcpy(p, "\244More", 5);
+        (void)put_uint(p + 5, life.more);
     }
 }
 

@@ -37,6 +37,7 @@ struct br_pushpull_header {
      */
     struct bruit_bytes capabilities;
     struct bruit_bytes lives; /* the same for "Life", with four bytes for each entry */
+    struct bruit_bytes mores; /* the same for "More", with equally many bytes for each entry */
     /* bruit's own key, "Datacenter": engine/datacenter.c; left out when empty. Borrowed likewise. */
     struct bruit_bytes datacenter;
     /* bruit's own key, "Sums": spread/partial.h; left out when empty. Borrowed likewise. */
@@ -137,10 +138,10 @@ size_t br_fragment_total(const struct br_fragment *fragment);
 
 /*
  * Write an alive message (with its type byte), and an entry of a push/pull. `capabilities` and `life` are left out if
- * they are 0; else they take at most BR_CAPABILITIES_SIZE and BR_LIFE_SIZE bytes more.
+ * they are 0; else they take at most BR_CAPABILITIES_SIZE, BR_LIFE_SIZE and BR_MORE_SIZE bytes more.
  */
 void br_fragment_write_alive(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
-                             uint8_t capabilities, uint32_t life);
+                             uint8_t capabilities, struct br_life life);
 void br_fragment_write_entry(struct br_writer *w, const struct br_fragment *fragment, uint32_t incarnation,
                              uint8_t state);
 

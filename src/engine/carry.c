@@ -10,9 +10,6 @@
 /* The courier leaves the other streams of modules to the modules. */
 #define COURIER_STREAMS_MAX (BRUIT_MODULE_STREAMS_MAX * 3 / 4)
 
-/* The prober's sequence numbers are even, so it ignores the result. */
-#define GREETING_SEQ 1
-
 size_t br_carry_room(const struct bruit_engine *engine)
 {
     size_t budget = br_packet_budget(&engine->wire, engine->path.size);
@@ -120,7 +117,8 @@ void br_carry_tick(struct bruit_engine *engine)
         br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), core->now);
     }
     for (uint32_t slot; (slot = br_path_next_greeting(&engine->path)) != 0;) /* without memory: in the next round */
-        (void)br_stream_ping(engine, slot, GREETING_SEQ, br_time_add(core->now, core->config.stream_timeout));
+        (void)br_stream_ping(engine, slot, BR_SEQ_GREETING,
+                             br_time_add(core->now, core->config.stream_timeout));
 }
 
 /* A delivery whose receiver has all its streams in use must not hold up the others, so each gets its turn. */

@@ -15,6 +15,7 @@
 #include "engine/engine.h"
 #include "engine/veto.h"
 #include "member/cause.h"
+#include "member/reach.h"
 #include "member/transition.h"
 
 /* ---- who belongs ---- */
@@ -187,20 +188,6 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
     br_hosts_conflict(engine, slot, &event.addr);
 }
 
-/* Do we reach less than half of the members that we know and that have not crashed or left? */
-static bool is_in_minority(const struct br_core *core)
-{
-    const struct br_view *view = &core->view;
-    uint32_t reached = 0, total = 0;
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        uint32_t evidence = br_cause_evidence(view->cause[slot]);
-        reached += br_view_is_live(view, slot) && !(evidence & BRUIT_EVIDENCE_ABSENT);
-        total += view->state[slot] != BRUIT_LEFT && !(evidence & BRUIT_EVIDENCE_REFUSED);
-    }
-    return 2 * (uint64_t)reached < total;
-}
-
 /*
  * May this name move to another address (section 6.3 step 5)? At once if its holder left or crashed, and after a while
  * if it failed otherwise. A minority cannot tell a failure from a cut.
@@ -212,7 +199,7 @@ static bool may_move(const struct br_core *core, uint32_t slot)
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
     return (is_overdue || br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED) &&
-           !is_in_minority(core);
+           !br_view_is_minority(core);
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */
@@ -277,8 +264,8 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     int status = prepare_alive(engine, slot, alive, kind, &record);
     if (status != 0)
         return status;
-    if (slot != 0)
-        br_life_end_if_replaced(engine, slot, alive->life);
+    if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, br_alive_life(alive)) == BR_PROCESS_END)
+        br_life_end(engine, slot);
     uint64_t checksum_before = core->view.checksum;
     if (slot == 0) {
         br_roster_hold(core->roster, record);
@@ -292,11 +279,12 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     br_suspicion_cancel(&engine->suspicion, slot);
     br_view_identify(&core->view, slot, record);
     if (changes & BRUIT_CHANGE_JOINED)
-        br_life_forget(engine, slot);
+        br_process_forget(core, slot);
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
     core->view.cause[slot] = 0;
-    bool lacked_life = br_core_life(core, slot) == 0 && !(changes & BRUIT_CHANGE_JOINED);
-    br_life_replace(engine, slot, alive->life);
+    core->view.has_answered[slot] = false;
+    bool lacked_life = !br_has_trait(core, slot, BRUIT_TRAIT_LINKS) && !(changes & BRUIT_CHANGE_JOINED);
+    br_life_store(engine, slot, br_alive_life(alive));
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_sync_grant(&engine->sync, engine->gossip.saved_bytes);
@@ -305,8 +293,9 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_joins_repair(engine, kind);
     br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
-    if (has_new_capabilities || (lacked_life && br_core_life(core, slot) != 0))
+    if (has_new_capabilities || (lacked_life && br_has_trait(core, slot, BRUIT_TRAIT_LINKS)))
         tell_peer(engine, slot);
+    br_life_tell_modules(engine, slot);
     return 0;
 }
 
@@ -385,12 +374,15 @@ int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_aliv
         return 0;
     int status = slot == 0 ? alive_about_unknown(engine, alive) : alive_about_known(engine, slot, alive);
     /* Not from an alive about another member of the same name at another address. */
-    if (BR_UNLIKELY((alive->capabilities | alive->life) != 0) && slot != 0 &&
+    bool has_own_keys =
+        alive->capabilities != 0 || br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_LINKS);
+    if (BR_UNLIKELY(has_own_keys) && slot != 0 &&
         br_fragment_same_address(br_core_fragment(&engine->core, slot), alive)) {
         br_claim_capabilities(engine, slot, alive->incarnation, alive->capabilities);
-        if (br_core_life(&engine->core, slot) == 0 &&
-            (!has_spoken(&engine->core, slot) || br_life_tells_of_restart(engine, slot, alive->life)))
-            br_life_from_rumour(engine, slot, alive->incarnation, alive->life);
+        if (engine->core.view.state[slot] == BRUIT_ALIVE &&
+            engine->core.view.incarnation[slot] == alive->incarnation)
+            br_life_heard(engine, slot, has_spoken(&engine->core, slot) ? BR_HEARD_LATE_COPY : BR_HEARD_COPY,
+                          br_alive_life(alive));
     }
     return status;
 }
@@ -577,9 +569,8 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
 /* The verdict may be about an earlier process, or come from the other side of a partition. */
 static bool is_doubtful(const struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
 {
-    const struct br_view *view = &engine->core.view;
-    uint32_t known = br_life_number(view->life[slot]), examined = br_life_number(dead->life);
-    if (known != 0 && examined != 0 && known != examined)
+    if (br_process_step(&engine->core, slot, BR_HEARD_VERDICT, (struct br_life){.word = dead->life}) ==
+        BR_PROCESS_DOUBT)
         return true;
     return br_cause_kind(dead->cause) == BRUIT_CAUSE_UNREACHABLE &&
            br_watch_vouches_for(&engine->watch, slot);

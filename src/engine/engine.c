@@ -80,7 +80,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     bool beats = core->config.detector == BRUIT_DETECTOR_HEARTBEAT;
     engine->detector = beats ? &br_heartbeat_detector : &br_swim_detector;
     engine->stall_threshold = engine->detector->stall_threshold(&core->config);
-    br_life_begin(engine);
+    br_process_begin(core, core->config.watch != BRUIT_WATCH_OFF && engine->detector->has_lives);
     br_rng_init(&engine->rng, core->config.seed, "members");
     br_engine_heartbeat_init(engine, now);
     br_awareness_init(&engine->awareness, core);
@@ -131,7 +131,7 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
     warn_of_taken_capability(engine, module);
     engine->core.capabilities |= module->capability;
     if (module->capability != 0)
-        engine->core.life |= BR_TRAIT_LINKS;
+        br_life_take_links(engine);
     return module->init == NULL ? 0 : module->init(state, host);
 }
 
@@ -153,7 +153,7 @@ static int add_modules(struct bruit_engine *engine, const struct bruit_config *c
 static int create_self(struct bruit_engine *engine, const struct bruit_config *config)
 {
     uint8_t highest =
-        engine->detector->has_lives || engine->core.life == 0 ? BR_PROTOCOL_MAX : BR_PROTOCOL_LINKS;
+        engine->detector->has_lives ? BR_PROTOCOL_MAX : br_process_version(&engine->core, BR_PROTOCOL_MAX);
     const uint8_t vsn[BR_VSN_SIZE] = {BR_PROTOCOL_MIN,      highest,
                                       config->protocol,     config->delegate_min,
                                       config->delegate_max, config->delegate_current};

@@ -36,7 +36,8 @@
 #include "engine/seeds.h"
 #include "engine/stream.h"
 #include "link/link.h"
-#include "member/core.h"
+#include "member/process.h"
+#include "member/traits.h"
 #include "module/host.h"
 #include "spread/broadcast.h"
 #include "spread/courier.h"
@@ -55,8 +56,6 @@
  * 11.1). */
 #define BR_PROTOCOL_MIN 1
 #define BR_PROTOCOL_MAX 5
-/* Heartbeats have no place for a life. A member that takes links says so with this as its highest protocol. */
-#define BR_PROTOCOL_LINKS 6
 
 /*
  * The most events that wait for the program. Not counted are news of members, of which each member has one at most, and
@@ -321,25 +320,22 @@ void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream,
 
 /* ---- life.c ---- */
 
-/* Draws our own life, if we watch. */
-void br_life_begin(struct bruit_engine *engine);
-/* Before a member becomes alive with `life`: fails it if that is another process. */
-void br_life_end_if_replaced(struct bruit_engine *engine, uint32_t slot, uint32_t life);
-/* Before a dead or left member becomes alive. */
-void br_life_forget(struct bruit_engine *engine, uint32_t slot);
-/* Stores the life of a new incarnation. */
-void br_life_replace(struct bruit_engine *engine, uint32_t slot, uint32_t life);
-/* Does `life` show a restart, done or announced, that the view does not know? The member's own word cannot. */
-bool br_life_tells_of_restart(const struct bruit_engine *engine, uint32_t slot, uint32_t life);
-/* Completes a life that the view lacks: from an alive, or from the member's own ping, ack or hello. */
-void br_life_from_rumour(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation, uint32_t life);
-/* The same for a detector without lives, after the identity of the member has changed. */
-void br_life_from_versions(struct bruit_engine *engine, uint32_t slot);
-void br_life_from_member(struct bruit_engine *engine, uint32_t slot, uint32_t life);
-/* Others know us with `life`. Returns true if it is that of an earlier process, so that we have to refute. */
-bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t life);
-/* Changes our traits in `mask` and tells all members. Returns 0, or an error of br_claim_self(). */
-int br_life_set_traits(struct bruit_engine *engine, uint32_t mask, uint32_t traits);
+/* Looks up what hearing `life` of this member means, carries it out, and tells the modules. */
+void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life);
+/* The steps of that. For a new alive, claim.c takes them between its own. */
+void br_life_end(struct bruit_engine *engine, uint32_t slot);
+void br_life_store(struct bruit_engine *engine, uint32_t slot, struct br_life life);
+void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
+/* br_process_meet_predecessor(), and tells the modules if our life changes. */
+bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
+/* The member has acked a probe, so it has told us its life if it has one. */
+void br_life_answered(struct bruit_engine *engine, uint32_t slot);
+/* For a detector without lives, after the identity of the member has changed. */
+void br_life_follow_version(struct bruit_engine *engine, uint32_t slot);
+/* Changes our traits and tells all members. Returns 0, or an error of br_claim_self(). */
+int br_life_announce(struct bruit_engine *engine, struct br_life life);
+/* At the start: a module needs links. */
+void br_life_take_links(struct bruit_engine *engine);
 
 /* ---- engine/heartbeat/round.c ---- */
 

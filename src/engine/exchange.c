@@ -139,9 +139,16 @@ static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t
     return index < header->capabilities.size ? header->capabilities.data[index] : 0;
 }
 
-static uint32_t life_at(const struct br_pushpull_header *header, uint32_t index)
+static struct br_life life_at(const struct br_pushpull_header *header, uint32_t index)
 {
-    return index < header->lives.size / 4 ? br_load_u32(header->lives.data + 4 * (size_t)index) : 0;
+    struct br_life life = {0};
+    BR_ASSERT_SLOW(index < header->nodes);
+    if (index < header->lives.size / 4)
+        life.word = br_load_u32(header->lives.data + 4 * (size_t)index);
+    size_t width = header->mores.size == header->nodes ? 1 : header->mores.size / header->nodes;
+    for (size_t byte = 0; byte < width; byte++)
+        life.more = life.more << 8 | header->mores.data[width * index + byte];
+    return life;
 }
 
 /*
@@ -156,8 +163,9 @@ static uint32_t skip_agreed(const struct br_core *core, uint32_t slot, struct br
     uint32_t count = 0;
     while (br_view_is_listed(view, ++slot) && slot != core->self && view->state[slot] == BRUIT_ALIVE) {
         uint32_t index = header->nodes - reader->entries_left;
-        if ((core->capabilities != 0 && capabilities_at(header, index) != view->capabilities[slot]) ||
-            (core->life != 0 && life_at(header, index) != br_core_life(core, slot)))
+        if (reader->entries_left == 0 ||
+            (core->capabilities != 0 && capabilities_at(header, index) != view->capabilities[slot]) ||
+            !br_core_tells_life(core, slot, life_at(header, index)))
             break;
         size_t size = br_pushpull_skip_alive(reader, br_reader_rest(r), br_core_fragment(core, slot),
                                              view->incarnation[slot]);
@@ -191,7 +199,9 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
             continue;
         uint32_t index = reader.header.nodes - reader.entries_left - 1;
         entry.alive.capabilities = capabilities_at(&reader.header, index);
-        entry.alive.life = life_at(&reader.header, index);
+        struct br_life life = life_at(&reader.header, index);
+        entry.alive.life = life.word;
+        entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         int status = known == 0 && is_worth_adding(engine, &reader.header, &entry)
                          ? br_claim_alive_of(engine, 0, &entry.alive)

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "engine/engine.h"
 #include "engine/progress.h"
-#include "spread/release.h"
+#include "member/traits.h"
 
 /* A member with another key or detector sends us something unreadable all the time. The log is told once in this. */
 #define WARNING_INTERVAL (60 * BRUIT_SECOND)
@@ -172,7 +172,7 @@ static void tick_partial(struct bruit_engine *engine)
     while ((slot = br_partial_tick(&engine->partial, &sum_count)) != 0) {
         struct bruit_addr to = br_core_addr(&engine->core, slot);
         BR_TRACE(&engine->core.tracer, syncing, .name = br_core_name(&engine->core, slot), .addr = to);
-        if (br_release_is_current(&engine->core, slot))
+        if (br_has_trait(&engine->core, slot, BRUIT_TRAIT_PARTIAL_SYNCS))
             (void)br_stream_partial(engine, slot, sum_count, br_bytes(NULL, 0)); /* periodic syncs remain */
         else
             (void)br_stream_sync_with(engine, slot);

@@ -3,7 +3,7 @@
  * misses (docs/internals/decisions/0042-forming.md).
  */
 #include "engine/engine.h"
-#include "spread/release.h"
+#include "member/traits.h"
 
 /* Two seconds of gossip packets. A further join would arrive later than the partial sync that carries it. */
 #define STORM_QUEUE_MAX 128
@@ -12,8 +12,9 @@ enum br_join_kind br_joins_classify(struct bruit_engine *engine, const struct br
 {
     const struct br_core *core = &engine->core;
     bool is_storm = br_gossip_count_join(&engine->gossip, core->now);
-    if (core->config.early_sync_budget == 0 || !br_release_of_alive_is_current(alive) ||
-        !br_release_are_current(core, BR_PARTIAL_OLDER_MAX))
+    if (core->config.early_sync_budget == 0 ||
+        !br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_PARTIAL_SYNCS) ||
+        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_OLDER_MAX))
         return BR_JOIN_PLAIN;
     if (engine->is_catching_up)
         return BR_JOIN_CAUGHT_UP;
@@ -67,7 +68,8 @@ void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message)
     struct bruit_engine *engine = host->engine;
     const struct br_core *core = &engine->core;
     if (!br_gossip_is_storm(&engine->gossip, core->now) || core->view.count < BR_PARTIAL_MEMBERS_MIN ||
-        core->config.early_sync_budget == 0 || !br_release_are_current(core, BR_PARTIAL_OLDER_MAX) ||
+        core->config.early_sync_budget == 0 ||
+        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_OLDER_MAX) ||
         message.size > br_carry_room(engine)) {
         (void)bruit_host_broadcast(host, message, 0);
         return;

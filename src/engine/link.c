@@ -80,16 +80,16 @@ static void learn_from_hello(struct bruit_engine *engine, const struct br_link_h
     if (!br_bytes_equal(hello->to, known.node))
         return;
     if (slot != 0 && slot != core->self)
-        br_life_from_member(engine, slot, hello->life);
+        br_life_heard(engine, slot, BR_HEARD_MEMBER, (struct br_life){hello->life, hello->more});
     known.life = hello->known_life;
-    if (br_life_number(known.life) != 0 && br_life_number(known.life) != br_life_number(core->life))
+    if (br_process_is_mistaken(core, known.life))
         (void)br_claim_alive_of(engine, core->self, &known); /* without memory, the next hello repeats it */
 }
 
 void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes body)
 {
     struct br_link_hello hello;
-    if (engine->core.life == 0) {
+    if (!br_core_keeps_lives(&engine->core)) {
         br_stream_drop(engine, stream, BRUIT_DROP_UNKNOWN_TYPE, BRUIT_EFORMAT);
         return;
     }
@@ -125,7 +125,8 @@ bool bruit_host_can_link(const struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;
     return host->hooks.on_link_message != NULL && !core->leaving && br_view_is_listed(&core->view, node) &&
-           br_view_is_live(&core->view, node) && node != core->self && br_core_life(core, node) != 0;
+           br_view_is_live(&core->view, node) && node != core->self &&
+           br_has_trait(core, node, BRUIT_TRAIT_LINKS);
 }
 
 int bruit_host_link_open(struct bruit_host *host, bruit_node node)

@@ -32,7 +32,8 @@ static struct br_ping ping_of(const struct bruit_engine *engine, uint32_t seq, s
                             .source_addr = br_fragment_addr(self),
                             .source_port = self->port,
                             .capabilities = engine->core.capabilities,
-                            .life = engine->core.life,
+                            .life = br_core_own_life(&engine->core).word,
+                            .more = br_core_own_life(&engine->core).more,
                             .source_node = self_name(&engine->core)};
 }
 
@@ -92,7 +93,8 @@ static void write_ack(struct bruit_engine *engine, const struct br_send *send, s
     struct bruit_bytes payload = send->payload ? ack_payload(engine) : br_bytes(NULL, 0);
     br_ack_encode(w, &(struct br_ack){.seq = send->seq,
                                       .capabilities = engine->core.capabilities,
-                                      .life = engine->core.life,
+                                      .life = br_core_own_life(&engine->core).word,
+                                      .more = br_core_own_life(&engine->core).more,
                                       .payload = payload});
 }
 

@@ -97,11 +97,11 @@ void br_engine_preload_lives(struct bruit_engine *engine, const uint32_t *record
                              uint32_t count)
 {
     const struct br_core *core = &engine->core;
-    for (uint32_t i = 0; i < count && core->life != 0; i++) {
+    for (uint32_t i = 0; i < count && br_core_keeps_lives(core); i++) {
         uint32_t slot = br_view_find(&core->view, br_roster_name_of(core->roster, records[i]));
         if (slot == 0 || slot == core->self)
             continue;
-        br_life_replace(engine, slot, lives[i]);
+        br_life_store(engine, slot, (struct br_life){lives[i], core->more}); /* It runs our release. */
         br_engine_member_changed(engine, slot);
     }
 }

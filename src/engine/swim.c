@@ -17,11 +17,12 @@ static int malformed(struct bruit_engine *engine)
 
 static bool cares_for_peers(const struct bruit_engine *engine)
 {
-    return engine->core.capabilities != 0 || engine->core.life != 0;
+    return engine->core.capabilities != 0 || br_core_keeps_lives(&engine->core);
 }
 
 /* Takes over what a ping or ack says of its sender, if the packet came from the address of the member itself. */
-static void learn_from_sender(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities, uint32_t life)
+static void learn_from_sender(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities,
+                              struct br_life life)
 {
     if (slot == 0 || slot == engine->core.self)
         return;
@@ -30,7 +31,7 @@ static void learn_from_sender(struct bruit_engine *engine, uint32_t slot, uint8_
         return;
     if (engine->core.capabilities != 0)
         br_claim_own_capabilities(engine, slot, capabilities);
-    br_life_from_member(engine, slot, life);
+    br_life_heard(engine, slot, BR_HEARD_MEMBER, life);
 }
 
 static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
@@ -41,7 +42,7 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
     if (cares_for_peers(engine))
         learn_from_sender(engine, br_view_find_text(&engine->core.view, ping.source_node), ping.capabilities,
-                          ping.life);
+                          (struct br_life){ping.life, ping.more});
     return 0;
 }
 
@@ -80,10 +81,11 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     }
     if (cares_for_peers(engine))
-        learn_from_sender(engine, slot, ack.capabilities, ack.life);
+        learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     if (rtt == 0)
         return 0;
     br_path_acked(&engine->path, slot);
+    br_life_answered(engine, slot);
     tell_ack(engine, slot, rtt, &ack);
     return 0;
 }

@@ -80,12 +80,11 @@ int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
 
 void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link_report *report)
 {
-    struct br_view *view = &engine->core.view;
     uint32_t slot = report->slot;
     switch (report->end) {
     case BR_LINK_END_ORDERLY: return;
-    case BR_LINK_END_RESTART: /* its alive may come later than its end */
-        br_view_set_life(view, slot, (view->life[slot] & ~(uint32_t)BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING);
+    case BR_LINK_END_RESTART:
+        br_process_expect_restart(&engine->core, slot);
         br_watch_member_changed(&engine->watch, slot);
         return;
     case BR_LINK_END_FIN:
@@ -103,12 +102,12 @@ void br_engine_watch_refuted(struct bruit_engine *engine, uint8_t cause)
     struct br_core *core = &engine->core;
     if (br_cause_kind(cause) != BRUIT_CAUSE_UNREACHABLE || !br_watch_is_on(&engine->watch))
         return;
-    uint32_t life = core->life;
-    if ((life & BR_TRAIT_PATIENCE) != BR_TRAIT_PATIENCE)
-        life += 1u << BR_PATIENCE_SHIFT;
-    if (br_watch_window_for(&engine->watch, life) > br_watch_window_for(&engine->watch, core->life)) {
-        core->life = life; /* the refutation reads it when it is sent */
-        BR_TRACE(&core->tracer, patience, .window = br_watch_window_for(&engine->watch, life));
+    unsigned patience = br_patience_of(core, core->self);
+    bruit_time longer = br_watch_window_for(&engine->watch, patience + (patience < BR_PATIENCE_MAX));
+    if (longer > br_watch_window_for(&engine->watch, patience)) {
+        /* The refutation reads our life when it is sent. */
+        br_process_set_own(core, br_life_with_patience(br_core_own_life(core), patience + 1));
+        BR_TRACE(&core->tracer, patience, .window = longer);
     }
     engine->patient_until = br_time_add(core->now, PATIENCE_TIME);
 }
@@ -118,7 +117,8 @@ void br_engine_watch_tick(struct bruit_engine *engine)
     const struct br_core *core = &engine->core;
     br_watch_tick(&engine->watch);
     br_engine_watch_settle(engine);
-    if (core->life & BR_TRAIT_PATIENCE && core->now >= engine->patient_until &&
+    /* Without memory, the next tick tries again. */
+    if (br_patience_of(core, core->self) > 0 && core->now >= engine->patient_until &&
         br_watch_is_on(&engine->watch))
-        (void)br_life_set_traits(engine, BR_TRAIT_PATIENCE, 0); /* without memory, at the next tick */
+        (void)br_life_announce(engine, br_life_with_patience(br_core_own_life(core), 0));
 }

@@ -39,7 +39,8 @@ static int write_hello(struct br_links *links, struct br_link *link, enum br_lin
     memcpy(link->receiving.nonces + BR_LINK_NONCE_SIZE, nonce, BR_LINK_NONCE_SIZE);
     struct br_link_hello hello = {.from = br_core_name(core, core->self),
                                   .nonce = br_bytes(nonce, BR_LINK_NONCE_SIZE),
-                                  .life = core->life,
+                                  .life = br_core_own_life(core).word,
+                                  .more = br_core_own_life(core).more,
                                   .purpose = link->purpose,
                                   .refusal = (uint8_t)refusal};
     struct bruit_addr home = br_core_addr(core, core->self);
@@ -170,7 +171,7 @@ static enum br_link_refusal judge_hello(const struct br_links *links, uint32_t s
         return BR_LINK_UNKNOWN;
     bool is_watch = hello->purpose == BR_LINK_WATCH;
     if (hello->purpose > BR_LINK_DATA || core->leaving ||
-        (is_watch ? !(core->life & BR_TRAIT_WATCH) : links->channel_count == 0))
+        (is_watch ? !br_has_own_trait(core, BRUIT_TRAIT_WATCHING) : links->channel_count == 0))
         return BR_LINK_UNWANTED;
     uint32_t accepted = 0;
     for (uint32_t i = 0; i < links->count; i++) {

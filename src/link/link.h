@@ -22,7 +22,7 @@
 
 #include "codec/frame.h"
 #include "link/wire.h"
-#include "member/core.h"
+#include "member/traits.h"
 
 #include <bruit/module.h>
 

@@ -470,7 +470,7 @@ bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out)
 static void dial_link(struct br_links *links, struct br_link_want *want)
 {
     const struct br_core *core = links->core;
-    bool takes_links = core->view.life[want->slot] & BR_TRAIT_LINKS;
+    bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
     struct br_link *link = takes_links ? br_link_new(links, want->slot, want->purpose) : NULL;
     if (link == NULL) {
         plan_redial(links, want, takes_links ? BRUIT_EFULL : BRUIT_ENOENT);

@@ -16,6 +16,7 @@ static const struct br_mp_field hello_fields[] = {
     HELLO_FIELD(known_incarnation, "KnownIncarnation", BR_MP_U32),
     HELLO_FIELD(known_life, "KnownLife", BR_MP_U32),
     HELLO_FIELD(life, "Life", BR_MP_U32),
+    HELLO_FIELD(more, "More", BR_MP_U32),
     HELLO_FIELD(nonce, "Nonce", BR_MP_BYTES),
     HELLO_FIELD(port, "Port", BR_MP_U16),
     HELLO_FIELD(purpose, "Purpose", BR_MP_U8),

@@ -44,6 +44,7 @@ struct br_link_hello {
     struct bruit_bytes channels; /* number:u8 size:u8 name[size], for each */
     struct bruit_bytes addr;     /* that the dialler advertises, with `port`; may be empty */
     uint32_t life;               /* of `from` */
+    uint32_t more;               /* of `from` */
     uint32_t known_life;         /* of `to`, as `from` knows it */
     uint32_t known_incarnation;
     uint16_t port;

@@ -34,6 +34,7 @@ struct br_core {
     uint32_t self;        /* our own slot in the view; stays ours even after we left */
     uint32_t incarnation; /* the highest number we ever used for ourselves */
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
+    uint32_t more;        /* our further traits, which we tell only beside a life */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
     struct br_counters counters;
@@ -52,8 +53,13 @@ int br_core_describe(const struct br_core *core, bruit_node node, struct bruit_m
 /* One of the six version bytes of a member (enum br_vsn_index). */
 static inline uint8_t br_core_version(const struct br_core *core, uint32_t slot, unsigned index);
 
-/* The "Life" of a member as we tell it, or 0. */
-static inline uint32_t br_core_life(const struct br_core *core, uint32_t slot);
+/* Do we have a life? Otherwise we neither keep nor pass on those of others. */
+static inline bool br_core_keeps_lives(const struct br_core *core);
+/* The life of a member, and our own, as we tell them; zeros if we tell none. */
+static inline struct br_life br_core_life(const struct br_core *core, uint32_t slot);
+static inline struct br_life br_core_own_life(const struct br_core *core);
+/* Would we tell exactly this of the member? */
+static inline bool br_core_tells_life(const struct br_core *core, uint32_t slot, struct br_life life);
 /* The "Cause" that goes with an accusation of a member, or 0. */
 static inline uint8_t br_core_cause(const struct br_core *core, uint32_t slot);
 /* Do we take part in watching, or did we until we began to leave or restart? */
@@ -78,11 +84,29 @@ static inline uint8_t br_core_version(const struct br_core *core, uint32_t slot,
     return br_fragment_vsn(br_core_fragment(core, slot)).data[index];
 }
 
-static inline uint32_t br_core_life(const struct br_core *core, uint32_t slot)
+static inline bool br_core_keeps_lives(const struct br_core *core)
+{
+    return core->life != 0;
+}
+
+static inline struct br_life br_core_own_life(const struct br_core *core)
+{
+    return (struct br_life){core->life, core->life & BR_TRAIT_LINKS ? core->more : 0};
+}
+
+static inline struct br_life br_core_life(const struct br_core *core, uint32_t slot)
 {
     if (core->life == 0 || slot == core->self)
-        return core->life;
-    return core->view.life[slot] & BR_TRAIT_LINKS ? core->view.life[slot] : 0;
+        return br_core_own_life(core);
+    if (!(core->view.life[slot] & BR_TRAIT_LINKS))
+        return (struct br_life){0};
+    return (struct br_life){core->view.life[slot], core->view.more[slot]};
+}
+
+static inline bool br_core_tells_life(const struct br_core *core, uint32_t slot, struct br_life life)
+{
+    struct br_life ours = br_core_life(core, slot);
+    return core->life == 0 || (ours.word == life.word && ours.more == life.more);
 }
 
 static inline uint8_t br_core_cause(const struct br_core *core, uint32_t slot)

@@ -7,6 +7,8 @@
 #ifndef BR_MEMBER_SEND_H
 #define BR_MEMBER_SEND_H
 
+#include "member/ping.h"
+
 #include <bruit/types.h>
 
 enum br_send_kind {

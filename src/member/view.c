@@ -24,6 +24,8 @@ void br_view_init(struct br_view *view, struct br_alloc *alloc, struct br_roster
     act(suspicion);      \
     act(dirty_next);     \
     act(life);           \
+    act(more);           \
+    act(has_answered);   \
     act(cause);          \
     act(state);          \
     act(news);           \
@@ -166,6 +168,8 @@ static void fill_view_slot(struct br_view *view, uint32_t slot, uint32_t record,
     view->suspicion[slot] = 0;
     view->news[slot] = 0;
     view->life[slot] = 0;
+    view->more[slot] = 0;
+    view->has_answered[slot] = false;
     view->cause[slot] = 0;
     view->capabilities[slot] = 0;
     view->dirty_next[slot] = NOWHERE;

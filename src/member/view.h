@@ -3,7 +3,7 @@
  *
  * Each member has a slot, whose number is the bruit_node that programs see; slot 0 is nobody. There is an array for
  * each fact, since the hot paths need one or two facts about many members. A member takes at most 48 bytes, indexes
- * included (tests/member/test_view.c adds them up): 44 here, and 4 for each name in the roster.
+ * included (tests/member/test_view.c adds them up): 43 here, and 4 for each name in the roster.
  *
  * The view only stores. transition.h decides which changes are allowed, and the engine who is told of them.
  */
@@ -26,6 +26,8 @@ struct br_view {
     uint32_t *suspicion;   /* the index of its suspicion (detect/swim/suspicion.h), or 0 */
     uint32_t *dirty_next;  /* the queue of members with news; see br_view_take_news */
     uint32_t *life;        /* codec/life.h; without BR_TRAIT_LINKS, only what an earlier incarnation said */
+    uint16_t *more;        /* codec/life.h */
+    bool *has_answered;    /* it has acked a probe of ours since its latest alive */
     uint8_t *cause;        /* codec/life.h; of a live member: what is known against it so far */
     uint8_t *state;        /* enum bruit_state */
     uint8_t *news;         /* enum bruit_change bits that the program has not been told of yet */

@@ -57,6 +57,11 @@ uint32_t br_host_slowness(const struct bruit_host *host);
 /* During on_member() with BRUIT_CHANGE_JOINED: the member was here before, so one of us may have missed events. */
 void br_host_member_returned(struct bruit_host *host);
 
+/* The life of a member or of ourselves, to be noted for bruit_member_succession(); 0 while it is unknown or none. */
+uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
+/* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */
+int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_set);
+
 /* Adds the module's state to the checks of engine/verify.c. `verify` asserts, and returns how many items it visited. */
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self));
 

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "member/pick.h"
-#include "spread/release.h"
+#include "member/traits.h"
 
 /* With two, a broadcast reaches n members in about log n steps instead of n / 2. */
 #define SHORTCUTS 2
@@ -66,7 +66,7 @@ static bool is_member(const struct audience *audience, uint32_t slot)
 static bool passes_on(const struct audience *audience, uint32_t slot)
 {
     return is_member(audience, slot) && audience->core->view.state[slot] == BRUIT_ALIVE &&
-           br_release_is_current(audience->core, slot);
+           br_has_trait(audience->core, slot, BRUIT_TRAIT_COURIER);
 }
 
 static uint64_t find_reach(const struct audience *audience)

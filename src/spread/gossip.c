@@ -326,8 +326,8 @@ static int put_alive(struct br_gossip *g, uint32_t record, uint32_t incarnation,
     size_t size = br_fragment_alive_size(br_roster_fragment(roster, record), incarnation);
     if (g->core->capabilities != 0)
         size += BR_CAPABILITIES_SIZE; /* which write_rumour() may add */
-    if (g->core->life != 0)
-        size += BR_LIFE_SIZE;
+    if (br_core_keeps_lives(g->core))
+        size += BR_LIFE_SIZE + (g->core->more != 0 ? BR_MORE_SIZE : 0);
     if (size > UINT16_MAX)
         return BRUIT_ETOOBIG;
     struct br_rumour news = {

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "member/pick.h"
-#include "spread/release.h"
+#include "member/traits.h"
 
 #include <string.h>
 
@@ -46,7 +46,8 @@ void br_partial_heard_join(struct br_partial *partial, enum br_join_kind kind, b
 static bool is_random_partner(const void *context, uint32_t slot)
 {
     const struct br_core *core = context;
-    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE && br_release_is_current(core, slot);
+    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE &&
+           br_has_trait(core, slot, BRUIT_TRAIT_PARTIAL_SYNCS);
 }
 
 static uint32_t count_sums(const struct br_partial *partial)
@@ -72,7 +73,8 @@ uint32_t br_partial_tick(struct br_partial *partial, uint32_t *sum_count)
     }
     /* An older member passes nothing on, so the one behind it is ours too. */
     slot = br_successors_find(partial->successors)[partial->older_served];
-    if (slot != 0 && !br_release_is_current(core, slot) && partial->older_served < BR_PARTIAL_OLDER_MAX) {
+    if (slot != 0 && !br_has_trait(core, slot, BRUIT_TRAIT_PARTIAL_SYNCS) &&
+        partial->older_served < BR_PARTIAL_OLDER_MAX) {
         partial->older_served++;
         return slot;
     }

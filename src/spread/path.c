@@ -4,7 +4,8 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
-#include "spread/release.h"
+#include "member/ping.h"
+#include "member/traits.h"
 
 /*
  * The sizes below the top. 1,340 and 1,220 fit an MTU of 1,400 and 1,280 with IPv6, UDP and a checksum, and 500 fits
@@ -30,9 +31,6 @@ static const uint16_t ladder[] = {0, 1400, 1340, 1220, 1000, 750, 500, 0};
 #define GREETINGS_LATER 2
 #define GREETING_GAP (5 * BRUIT_SECOND)
 
-/* Probes and relayed pings count from any random number, so the engine offers each ack to us last. */
-#define SEQ_FIRST 0xf0000000u
-
 void br_path_init(struct br_path *path, struct br_core *core, struct br_successors *successors)
 {
     *path = (struct br_path){.core = core,
@@ -40,7 +38,7 @@ void br_path_init(struct br_path *path, struct br_core *core, struct br_successo
                              .size = core->config.packet_size_max,
                              .size_confirmed = core->config.packet_size_max,
                              .widen_at = BRUIT_NEVER,
-                             .seq = SEQ_FIRST,
+                             .seq = BR_SEQ_PATH_FIRST,
                              .greet_at = BRUIT_NEVER};
     br_ring_init(&path->silent, &core->alloc, sizeof(struct bruit_addr), BR_PATH_SILENT_MAX);
 }
@@ -137,7 +135,7 @@ uint32_t br_path_next_greeting(struct br_path *path)
         uint32_t slot = view->order[place];
         uint64_t behind = 0 - br_successors_distance(path->core, slot);
         if (behind > path->greeted && behind < nearest_behind && may_check(path, slot) &&
-            br_release_is_current(path->core, slot)) {
+            br_has_trait(path->core, slot, BRUIT_TRAIT_GREETINGS)) {
             nearest = slot;
             nearest_behind = behind;
         }
@@ -197,7 +195,7 @@ static void begin_check(struct br_path *path, enum br_path_check check, uint32_t
     path->check = (uint8_t)check;
     path->slot = slot;
     path->top = top;
-    path->seq = (path->seq + RUNGS) | SEQ_FIRST;
+    path->seq = (path->seq + RUNGS) | BR_SEQ_PATH_FIRST;
     path->round = path->best_count = 0;
     path->best = RUNGS;
     path->owed = 1;
@@ -215,7 +213,8 @@ bool br_path_ack(struct br_path *path, uint32_t seq)
 {
     uint32_t rung = seq - path->seq;
     if (path->check == BR_PATH_IDLE || rung >= RUNGS || !may_check(path, path->slot))
-        return seq >= SEQ_FIRST && path->seq != SEQ_FIRST; /* a late one is no fault of the peer */
+        return seq >= BR_SEQ_PATH_FIRST &&
+               path->seq != BR_SEQ_PATH_FIRST; /* a late one is no fault of the peer */
     br_path_acked(path, path->slot);
     if (path->check == BR_PATH_SIZE && rung == 0)
         confirm_size(path, path->top);

@@ -179,7 +179,8 @@ static inline uint32_t next_listed(const struct br_view *view, uint32_t slot)
 
 static size_t header_size_per_member(const struct br_core *core)
 {
-    return (core->capabilities != 0 ? 1u : 0u) + (core->life != 0 ? 4u : 0u);
+    return (core->capabilities != 0 ? 1u : 0u) + (br_core_keeps_lives(core) ? 4u : 0u) +
+           (br_core_own_life(core).more != 0 ? BR_MORE_WIDTH : 0u);
 }
 
 /* The same among the members of `part`; NULL: all. */
@@ -221,11 +222,18 @@ static void write_pushpull_header(struct br_writer *w, const struct br_core *cor
              slot = next_carried(view, part, slot))
             *at++ = view->capabilities[slot];
     }
-    if (fits && core->life != 0) {
+    if (fits && br_core_keeps_lives(core)) {
         header->lives = br_bytes(at, 4 * (size_t)header->nodes);
         for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
              slot = next_carried(view, part, slot), at += 4)
-            br_store_u32(at, br_core_life(core, slot));
+            br_store_u32(at, br_core_life(core, slot).word);
+    }
+    if (fits && br_core_own_life(core).more != 0) {
+        header->mores = br_bytes(at, BR_MORE_WIDTH * (size_t)header->nodes);
+        for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
+             slot = next_carried(view, part, slot))
+            for (unsigned byte = BR_MORE_WIDTH; byte-- > 0;)
+                *at++ = (uint8_t)(br_core_life(core, slot).more >> 8 * byte);
     }
     br_pushpull_header_encode(w, header);
 }

@@ -237,7 +237,8 @@ static void test_a_member_costs_at_most_48_bytes_and_its_record_200(void **state
     const struct br_view *v = &w->view;
     size_t slot_bytes = sizeof *v->record + sizeof *v->incarnation + sizeof *v->since + sizeof *v->place +
                         sizeof *v->suspicion + sizeof *v->dirty_next + sizeof *v->state + sizeof *v->news +
-                        sizeof *v->capabilities + sizeof *v->order + sizeof *v->slot_of;
+                        sizeof *v->capabilities + sizeof *v->order + sizeof *v->slot_of + sizeof *v->life +
+                        sizeof *v->more + sizeof *v->has_answered + sizeof *v->cause;
     assert_true(slot_bytes <= 48);
     size_t before = w->alloc.in_use;
     uint32_t records[1000];

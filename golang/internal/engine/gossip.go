@@ -21,7 +21,7 @@ package engine
 // #include "detect/watch/exam.c"
 // #include "detect/watch/message.c"
 // #include "detect/watch/ring.c"
-// #include "detect/watch/roll.c"
+// #include "detect/watch/roll_call.c"
 // #include "detect/watch/verdicts.c"
 // #include "spread/broadcast.c"
 // #include "spread/courier.c"

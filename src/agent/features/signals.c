@@ -23,7 +23,8 @@ static void stop_for_restart(struct br_agent *agent, struct signals *signals)
     struct bruit_engine *engine = bruit_uv_engine(agent->uv);
     struct bruit_member self;
     if (bruit_announce_restart(engine, bruit_uv_now(agent->uv)) != 0 ||
-        bruit_member_get(engine, bruit_member_self(engine), &self) != 0 || self.life == 0 ||
+        bruit_member_get(engine, bruit_member_self(engine), &self) != 0 ||
+        bruit_member_succession(engine, self.node, self.life) == BRUIT_PROCESS_UNNUMBERED ||
         bruit_member_alive_count(engine) == 1) {
         br_agent_stop(agent, 1);
         return;

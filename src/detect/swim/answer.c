@@ -15,7 +15,7 @@ void br_answer_init(struct br_answer *a, struct br_core *core)
     br_ring_init(&a->relays, &core->alloc, sizeof(struct br_relay), BR_ANSWER_RELAYS_MAX);
     struct br_rng rng;
     br_rng_init(&rng, core->config.seed, "relay");
-    a->seq = (uint32_t)br_rng_u64(&rng) | 1;
+    a->seq = br_seq_first_relay((uint32_t)br_rng_u64(&rng));
 }
 
 static void drop_name(struct br_answer *a, struct br_relay *relay)
@@ -176,7 +176,7 @@ enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect
         .nack = request->nack,
     };
     find_asker(core, &source, from, &relay->to, &relay->their_slot);
-    a->seq += 2;
+    a->seq += BR_SEQ_STRIDE;
     return owe(a, &(struct br_send){
                       .kind = BR_SEND_RELAYED,
                       .to = target,

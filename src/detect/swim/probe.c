@@ -22,7 +22,7 @@ void br_probe_init(struct br_probe *p, struct br_core *core, struct br_awareness
     *p = (struct br_probe){.core = core, .awareness = awareness, .next_tick = BRUIT_NEVER};
     br_rng_init(&p->rng, core->config.seed, "probe");
     /* A number that strangers cannot guess: acks are matched by it alone. */
-    p->seq = (uint32_t)br_rng_u64(&p->rng) & ~UINT32_C(1);
+    p->seq = br_seq_first_probe((uint32_t)br_rng_u64(&p->rng));
     bruit_time interval = core->config.probe_interval;
     if (interval != 0)
         p->next_tick = br_time_add(now, br_rng_time_below(&p->rng, interval));
@@ -54,7 +54,7 @@ static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
     BR_ASSERT_SLOW(br_view_is_live(&p->core->view, slot));
     struct br_core *core = p->core;
     p->stage = BR_PROBE_OWED;
-    p->seq += 2;
+    p->seq += BR_SEQ_STRIDE;
     p->slot = slot;
     p->name = br_roster_name_of(core->roster, core->view.record[slot]);
     br_roster_name_hold(core->roster, p->name);

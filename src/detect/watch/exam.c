@@ -42,7 +42,7 @@ static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
 
 static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
 {
-    return br_watch_window_for(w, w->core->view.life[slot]);
+    return br_watch_window_for(w, br_patience_of(w->core, slot));
 }
 
 static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
@@ -138,7 +138,7 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
         return NULL;
     }
     w->exams = exams;
-    w->last_number += w->last_number + 1 == BR_CALL_DIAL ? 2 : 1;
+    w->last_number += w->last_number + 1 == BR_ROLL_CALL_DIAL ? 2 : 1;
     struct br_exam *exam = &exams[w->exam_count++];
     bruit_time now = w->core->now;
     *exam = (struct br_exam){.slot = slot, .number = w->last_number, .started = now, .silent_since = now};
@@ -180,7 +180,7 @@ static bool fits_witness(const void *context, uint32_t slot)
         if (choice->exam->witnesses[i].slot == slot)
             return false;
     return slot != choice->exam->slot && br_watch_takes_part(w, slot) &&
-           w->core->view.state[slot] == BRUIT_ALIVE && br_call_admits_witness(w, slot);
+           w->core->view.state[slot] == BRUIT_ALIVE && br_roll_call_admits_witness(w, slot);
 }
 
 /* Keeps the witnesses that have reported, and replaces the others. */
@@ -198,7 +198,7 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
     for (uint32_t i = 0; i < count; i++)
         exam->witnesses[exam->witness_count++] = (struct br_witness){.slot = slots[i]};
     exam->asked_at = br_time_max(w->core->now, 1);
-    exam->roll = w->roll.stage == BR_CALL_MAJORITY ? w->roll.number : 0;
+    exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
 }
 
 static bool fits_stand_in(const void *context, uint32_t slot)
@@ -223,7 +223,7 @@ static void ask_relays(struct br_watch *w, const struct br_exam *exam)
 
 static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
 {
-    if (exam->asked_at == 0 || (w->roll.stage == BR_CALL_MAJORITY && exam->roll != w->roll.number))
+    if (exam->asked_at == 0 || (w->roll.stage == BR_ROLL_CALL_MAJORITY && exam->roll != w->roll.number))
         choose_witnesses(w, exam);
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (br_watch_takes_part(w, exam->witnesses[i].slot))
@@ -278,11 +278,11 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
 
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
 {
-    if (br_call_is_cut_off(w))
+    if (br_roll_call_is_cut_off(w))
         return false;
-    if (w->roll.stage == BR_CALL_MAJORITY)
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
         return exam->roll == w->roll.number;
-    return w->roll.stage == BR_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam);
+    return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam);
 }
 
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
@@ -431,7 +431,8 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             judge(w, exam);
             return;
         }
-        exam->asker_count = 0; /* they asked what we find ourselves */
+        /* Do not pass a witness's finding on to those who asked for our own. */
+        exam->asker_count = 0;
         end_exam(w, exam, (enum br_testimony)note->flag);
         return;
     }
@@ -458,7 +459,7 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         ask_for_icmp(w, exam);
     ask_witnesses(w, exam);
     if (br_time_since(exam->asked_at, now) >= w->window / 4 && !have_all_reported(w, exam) && !exam->is_open)
-        br_call_begin(w, false);
+        br_roll_call_begin(w, false);
 }
 
 bruit_time br_exams_tick(struct br_watch *w)

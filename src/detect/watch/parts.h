@@ -48,27 +48,27 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
 /* These and the two ticks below return their next deadline. */
 bruit_time br_exams_tick(struct br_watch *w);
 
-/* ---- roll.c ---- */
+/* ---- roll_call.c ---- */
 
 /* Connections of a roll call have this number, which no examination has. */
-#define BR_CALL_DIAL 0
+#define BR_ROLL_CALL_DIAL 0
 
-static inline bool br_call_is_cut_off(const struct br_watch *w)
+static inline bool br_roll_call_is_cut_off(const struct br_watch *w)
 {
     return w->roll.fail_at != BRUIT_NEVER;
 }
 /* Calls the roll, unless we or another member are doing so. */
-void br_call_begin(struct br_watch *w, bool is_follower);
-void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
-void br_call_ack(struct br_watch *w, uint32_t slot);
+void br_roll_call_begin(struct br_watch *w, bool is_follower);
+void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
+void br_roll_call_ack(struct br_watch *w, uint32_t slot);
 /* A member is alive anew: calls the roll if most are back after a cut. */
-void br_call_review_cut(struct br_watch *w);
-void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
-void br_call_forget(struct br_watch *w, uint32_t slot);
+void br_roll_call_review_cut(struct br_watch *w);
+void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
+void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
-bool br_call_admits_witness(const struct br_watch *w, uint32_t slot);
-void br_call_stop(struct br_watch *w);
-bruit_time br_call_tick(struct br_watch *w);
+bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
+void br_roll_call_stop(struct br_watch *w);
+bruit_time br_roll_call_tick(struct br_watch *w);
 
 /* ---- verdicts.c ---- */
 

@@ -45,7 +45,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
                            .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
     w->step = br_time_min(STEP_MAX, w->window / 6);
     br_rng_init(&w->rng, core->config.seed, "watch");
-    w->seq = (uint32_t)br_rng_u64(&w->rng) >> 1; /* below the numbers of spread/path.c */
+    w->seq = br_seq_watch_base((uint32_t)br_rng_u64(&w->rng));
     w->last_number = (uint32_t)br_rng_u64(&w->rng);
     br_token_bucket_init(&w->asks, ASKS_PER_SECOND, BR_EXAMS_MAX, core->now);
     br_ring_init(&w->acts, &core->alloc, sizeof(struct br_watch_act), WATCH_ACTS_MAX);
@@ -56,7 +56,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
 void br_watch_fini(struct br_watch *w)
 {
     br_verdicts_fini(w);
-    br_call_stop(w);
+    br_roll_call_stop(w);
     br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
     br_ring_fini(&w->acts);
     br_ring_fini(&w->sends);
@@ -66,16 +66,16 @@ void br_watch_stop(struct br_watch *w, bool restarts)
 {
     BR_ASSERT(!br_watch_is_on(w));
     br_exams_abandon(w);
-    br_call_stop(w);
+    br_roll_call_stop(w);
     br_links_end_all(w->links, BR_LINK_WATCH, restarts);
     w->successors[0] = w->successors[1] = 0;
     w->deadline = BRUIT_NEVER;
 }
 
-bruit_time br_watch_window_for(const struct br_watch *w, uint32_t life)
+bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings)
 {
     const struct bruit_config *config = &w->core->config;
-    unsigned doublings = (life & BR_TRAIT_PATIENCE) >> BR_PATIENCE_SHIFT;
+    BR_ASSERT(doublings <= BR_PATIENCE_MAX);
     if (doublings == 0)
         return w->window;
     bruit_time most =
@@ -87,7 +87,7 @@ bool br_watch_takes_part(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
     return br_view_is_known(view, slot) && slot != w->core->self && br_view_is_live(view, slot) &&
-           view->life[slot] & BR_TRAIT_WATCH;
+           br_has_trait(w->core, slot, BRUIT_TRAIT_WATCHING);
 }
 
 /* ---- the ring ---- */
@@ -142,9 +142,9 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     if (!br_watch_is_on(w) || slot == w->core->self)
         return;
     br_exam_end(w, slot, br_view_is_live(&w->core->view, slot) ? BR_FOUND_ALIVE : BR_FOUND_NO_REPORT);
-    br_call_forget(w, slot);
+    br_roll_call_forget(w, slot);
     if (br_view_is_live(&w->core->view, slot))
-        br_call_review_cut(w);
+        br_roll_call_review_cut(w);
     bool is_successor = slot == w->successors[0] || slot == w->successors[1];
     if (is_successor && !br_watch_takes_part(w, slot))
         br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */
@@ -197,7 +197,7 @@ static void recall(struct br_watch *w)
             br_watch_ping(w, slot);
     }
     w->recall_at = BRUIT_NEVER;
-    if (w->core->now < w->recall_until || br_call_is_cut_off(w))
+    if (w->core->now < w->recall_until || br_roll_call_is_cut_off(w))
         br_watch_set_timer(w, &w->recall_at, RECALL_INTERVAL);
 }
 
@@ -219,7 +219,7 @@ bool br_watch_ack(struct br_watch *w, uint32_t seq)
     if (slot == w->beaten)
         w->beaten = 0;
     br_exam_end(w, slot, BR_FOUND_ALIVE);
-    br_call_ack(w, slot);
+    br_roll_call_ack(w, slot);
     if (is_missed(w, slot) && w->core->now >= w->sync_after &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
         w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
@@ -230,8 +230,8 @@ void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int
 {
     BR_ASSERT(w->dials > 0);
     w->dials--;
-    if (number == BR_CALL_DIAL)
-        br_call_dial_ended(w, slot, error, was_open);
+    if (number == BR_ROLL_CALL_DIAL)
+        br_roll_call_dial_ended(w, slot, error, was_open);
     else
         br_exam_dial_ended(w, slot, number, error, was_open);
 }
@@ -253,7 +253,7 @@ bool br_watch_note(struct br_watch *w, const struct br_note *note)
     if (note->kind == BR_NOTE_REPORT && subject != 0)
         br_exam_report(w, from, subject, note);
     if (note->kind == BR_NOTE_CALL)
-        br_call_heard(w, from, note->flag == 1);
+        br_roll_call_heard(w, from, note->flag == 1);
     if (note->kind == BR_NOTE_RECEIPT)
         br_verdicts_received(w, from, note->number);
     if (note->kind != BR_NOTE_VERDICTS)
@@ -283,7 +283,7 @@ void br_watch_tick(struct br_watch *w)
         beat(w);
     if (w->recall_at <= now)
         recall(w);
-    bruit_time next = br_call_tick(w);
+    bruit_time next = br_roll_call_tick(w);
     next = br_time_min(next, br_exams_tick(w));
     next = br_time_min(next, br_time_min(br_verdicts_tick(w), w->second_at));
     next = br_time_min(next, br_time_min(w->relink_at, br_time_min(w->beat_at, w->recall_at)));

@@ -14,8 +14,8 @@
 /* A random target that does not answer twice may be on the other side of the partition. */
 #define RANDOM_TRIES_MAX 2
 #define RANDOM_TARGET 2
-#define VERDICT_LIFE_MIN BRUIT_SECOND
-#define CRASH_LIFE_FACTOR 3
+#define VERDICT_LIFETIME_MIN BRUIT_SECOND
+#define CRASH_LIFETIME_FACTOR 3
 
 struct logged_verdict {
     bruit_time expires;
@@ -105,9 +105,10 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     if (br_ring_count(&log->entries) == 0)
         memset(log->targets, 0, sizeof log->targets);
     bool is_crash = br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED;
-    bruit_time life = br_time_mul(br_time_max(w->window, VERDICT_LIFE_MIN), is_crash ? CRASH_LIFE_FACTOR : 1);
+    bruit_time lifetime =
+        br_time_mul(br_time_max(w->window, VERDICT_LIFETIME_MIN), is_crash ? CRASH_LIFETIME_FACTOR : 1);
     struct logged_verdict *verdict = br_ring_push(&log->entries);
-    *verdict = (struct logged_verdict){.expires = br_time_add(core->now, life),
+    *verdict = (struct logged_verdict){.expires = br_time_add(core->now, lifetime),
                                        .subject = br_roster_name_of(core->roster, core->view.record[slot]),
                                        .accuser = name,
                                        .incarnation = core->view.incarnation[slot]};

@@ -6,8 +6,8 @@
  * *witnesses* do the same. If witnesses do not answer, it holds a *roll call*, to learn whether it is cut off itself.
  *
  *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
- *     exam.c      examinations, as watcher and as witness        roll.c     the roll call
- *     verdicts.c  passes verdicts on until they are received     message.c  the bytes
+ *     exam.c      examinations, as watcher and as witness        roll_call.c  the roll call
+ *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -58,7 +58,7 @@ struct br_exam {
     bool has_dialled;
 };
 
-enum br_roll_call_stage { BR_CALL_IDLE, BR_CALL_SAMPLE, BR_CALL_ALL, BR_CALL_MAJORITY };
+enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
 
 struct br_roll_call {
     bruit_time started;
@@ -66,7 +66,7 @@ struct br_roll_call {
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
-    uint8_t *marks;            /* by slot: roll.c */
+    uint8_t *marks;            /* by slot: roll_call.c */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; 0 if there are several */
     uint32_t number;
@@ -146,7 +146,7 @@ void br_watch_stop(struct br_watch *w, bool restarts);
 
 static inline bool br_watch_is_on(const struct br_watch *w)
 {
-    return w->core->life & BR_TRAIT_WATCH && !w->core->leaving;
+    return br_has_own_trait(w->core, BRUIT_TRAIT_WATCHING) && !w->core->leaving;
 }
 
 static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
@@ -154,8 +154,8 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
     return br_cause_evidence(w->core->view.cause[slot]) & BRUIT_EVIDENCE_ABSENT;
 }
 
-/* The window for a member with this life: ours, doubled as often as it asks, up to the shortest suspicion. */
-bruit_time br_watch_window_for(const struct br_watch *w, uint32_t life);
+/* The window for a member: ours, doubled as often as it asks, up to the shortest suspicion. */
+bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
 
 /* ---- inputs ---- */
 

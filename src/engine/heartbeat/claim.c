@@ -267,7 +267,7 @@ static int add_member(struct bruit_engine *engine, const struct br_heartbeat_ent
     br_digest_tell(&engine->digest, slot);
     br_hosts_changed(engine, slot, BRUIT_CHANGE_JOINED);
     br_claim_own_capabilities(engine, slot, identity->capabilities);
-    br_life_from_versions(engine, slot);
+    br_life_follow_version(engine, slot);
     return status == BRUIT_EFULL ? 0 : status;
 }
 

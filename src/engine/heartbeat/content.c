@@ -93,7 +93,7 @@ int br_heartbeat_take_identity(struct bruit_engine *engine, uint32_t slot,
     if (!is_same)
         br_hosts_changed(engine, slot, BRUIT_CHANGE_UPDATED);
     br_claim_own_capabilities(engine, slot, identity.capabilities);
-    br_life_from_versions(engine, slot);
+    br_life_follow_version(engine, slot);
     return 0;
 }
 

@@ -16,7 +16,6 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "module/trait.h"
 
 /* Keeps the size of all runs within 32 bits. */
 #define RUN_KEYS_MAX (1u << 25)
@@ -235,7 +234,8 @@ int bruit_kv_configure(struct bruit_engine *engine, const struct bruit_kv_option
         return BRUIT_EBUSY;
     if (!is_sane(options))
         return BRUIT_EINVAL;
-    int status = br_host_set_trait(kv->host, BR_TRAIT_LARGE_VALUES, options->value_max > BRUIT_KV_VALUE_MAX);
+    int status =
+        br_host_set_trait(kv->host, BRUIT_TRAIT_LARGE_VALUES, options->value_max > BRUIT_KV_VALUE_MAX);
     if (status != 0)
         return status;
     kv->options = *options;

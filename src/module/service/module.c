@@ -92,11 +92,9 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
         schedule_service_sweep(services);
 }
 
-static void on_service_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+static void on_service_process(void *self, bruit_node node)
 {
-    (void)rtt;
-    (void)payload;
-    br_service_follow_ack(self, node);
+    br_service_follow_process(self, node);
 }
 
 /* Serf agents drop the capabilities from gossip, so only a member's own ack proves that it lacks the module. */
@@ -155,7 +153,8 @@ static int init_services(void *self, struct bruit_host *host)
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
-                                                        .on_non_peer = on_serviceless});
+                                                        .on_non_peer = on_serviceless,
+                                                        .on_process = on_service_process});
 }
 
 static void fini_services(void *self)
@@ -177,7 +176,6 @@ const struct bruit_module bruit_service_module = {
     .init = init_services,
     .fini = fini_services,
     .on_member = on_service_member,
-    .on_ack = on_service_ack,
     .deadline = service_deadline,
     .on_time = on_service_time,
     .on_leave = on_service_leave,

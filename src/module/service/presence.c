@@ -13,7 +13,6 @@
  */
 #include "base/num.h"
 #include "module/service/core.h"
-#include "module/trait.h"
 
 /* A new life rewrites its records at once. If we took the new ones for old, they count after this time. */
 #define RENEWAL_TIME_MAX (30 * BRUIT_SECOND)
@@ -149,8 +148,9 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 static bool may_be_new_life(const struct br_services *services, const struct br_absence *absence,
                             const struct bruit_member *member)
 {
-    return absence->life != 0 && (!br_host_has_trait(services->host, member->node, BR_TRAIT_LINKS) ||
-                                  (member->life != 0 && member->life != absence->life));
+    enum bruit_succession succession =
+        bruit_member_succession(bruit_host_engine(services->host), member->node, absence->life);
+    return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
 }
 
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
@@ -166,23 +166,18 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         remove_absence(services, absence);
 }
 
-/* `has_answered`: the member's own ack has told us its life, if it has one. */
-static void review_life(struct br_services *services, const struct bruit_member *member, bool has_answered)
-{
-    struct br_absence *absence = find_absence(services, member->name, NULL);
-    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
-        return;
-    br_service_note_change(services, member->name);
-    if (!may_be_new_life(services, absence, member) || (has_answered && member->life == 0))
-        remove_absence(services, absence);
-}
-
-void br_service_follow_ack(struct br_services *services, bruit_node node)
+void br_service_follow_process(struct br_services *services, bruit_node node)
 {
     struct bruit_member member;
-    if (services->absence_count > 0 &&
-        bruit_member_get(bruit_host_engine(services->host), node, &member) == 0)
-        review_life(services, &member, true);
+    if (services->absence_count == 0 ||
+        bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
+        return;
+    struct br_absence *absence = find_absence(services, member.name, NULL);
+    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
+        return;
+    br_service_note_change(services, member.name);
+    if (!may_be_new_life(services, absence, &member))
+        remove_absence(services, absence);
 }
 
 static void follow_cut(struct br_services *services)
@@ -209,8 +204,6 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_gone(services, &member);
     else if (changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
-    else if (changes & BRUIT_CHANGE_PEER)
-        review_life(services, &member, false);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);
 }
@@ -290,7 +283,7 @@ static bool may_be_back_from_cut(const struct br_services *services, const struc
     if (absence->phase != BR_ABSENCE_RENEWING || services->cut_since == BRUIT_NEVER)
         return false;
     bruit_node node = bruit_member_find(bruit_host_engine(services->host), br_buf_bytes(absence->name));
-    return node != 0 && !br_host_has_trait(services->host, node, BR_TRAIT_LINKS);
+    return node != 0 && !bruit_member_has_trait(bruit_host_engine(services->host), node, BRUIT_TRAIT_LINKS);
 }
 
 enum bruit_presence br_service_presence(const struct br_services *services,

@@ -1,7 +1,6 @@
 /* Finds peers, sends messages to them, and dispatches the messages that arrive. */
 #include "base/check.h"
 #include "module/kv/core.h"
-#include "module/trait.h"
 
 /*
  * A broadcast lives for one to two of these; comparisons do the rest. A backlog could otherwise repeat a write minutes
@@ -45,7 +44,7 @@ bruit_node br_kv_random_peer(struct br_kv *kv)
 
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer)
 {
-    return br_host_has_trait(kv->host, peer, BR_TRAIT_LARGE_VALUES);
+    return bruit_member_has_trait(bruit_host_engine(kv->host), peer, BRUIT_TRAIT_LARGE_VALUES);
 }
 
 void br_kv_write_from(struct br_writer *w, struct bruit_bytes name)

@@ -66,7 +66,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     }
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (route == BY_MESSAGE)
-        e->may_be_ghost = false;
+        e->is_unconfirmed = false;
     if (time == e->status_time && route == BY_MESSAGE)
         e->is_time_synced = false;
     if (time <= e->status_time)
@@ -79,7 +79,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
     if (e->status == BRUIT_STATUS_LEAVING) {
-        e->may_be_ghost = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
+        e->is_unconfirmed = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
     }
     return true;
@@ -159,7 +159,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     }
     if (!is_new_leave(e, time, prune_too, route)) {
         /* The leave is still its last intent, so an alive of a former life may have revived it. */
-        e->may_be_ghost |=
+        e->is_unconfirmed |=
             route == BY_MESSAGE && time == e->status_time && e->status == BRUIT_STATUS_ALIVE && !is_self;
         return false;
     }

@@ -33,7 +33,7 @@ struct br_roll_entry {
     bruit_node node;           /* 0 when the engine has forgotten it */
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
-    bool may_be_ghost : 1;     /* the member gave no sign of life since its leave; syncs do not count */
+    bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     bool used;
 };

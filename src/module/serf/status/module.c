@@ -243,11 +243,11 @@ static void catch_up(struct br_status *s)
             br_status_add_member(s, node);
 }
 
-/* A process that leaves says so on its links, so one that has crashed was no ghost. */
-static bool is_ghost(const struct br_status *s, const struct br_roll_entry *e)
+/* A crash proves that a process ran after the leave. Report failed, not left. */
+static bool is_still_left(const struct br_status *s, const struct br_roll_entry *e)
 {
     struct bruit_member member;
-    return e->may_be_ghost &&
+    return e->is_unconfirmed &&
            (bruit_member_get(s->roll.engine, e->node, &member) != 0 || member.cause != BRUIT_CAUSE_CRASHED);
 }
 
@@ -261,7 +261,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
         return;
-    bool announced = said_goodbye || is_ghost(s, e) || e->status == BRUIT_STATUS_LEAVING;
+    bool announced = said_goodbye || is_still_left(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
     if (announced)
@@ -280,7 +280,7 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
 {
     BR_ASSERT_SLOW(s->roll.entries[entry].status >= BRUIT_STATUS_LEFT);
     uint32_t other = entry;
-    s->roll.entries[entry].may_be_ghost = s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
+    s->roll.entries[entry].is_unconfirmed = s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max) {
         while (!br_roll_is_kept(&s->roll, other))
             other = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
@@ -332,7 +332,7 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         keep_on_roll(s, entry);
     else if (changes & (BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_UPDATED))
-        s->roll.entries[entry].may_be_ghost = false;
+        s->roll.entries[entry].is_unconfirmed = false;
 }
 
 static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
@@ -342,7 +342,7 @@ static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct br
     (void)rtt;
     (void)payload;
     if (entry != BR_ROLL_NONE)
-        s->roll.entries[entry].may_be_ghost = false;
+        s->roll.entries[entry].is_unconfirmed = false;
 }
 
 /* ------------------------------------------------------------------ joining and leaving */

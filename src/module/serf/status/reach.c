@@ -4,19 +4,17 @@
  * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
  */
 #include "base/time.h"
+#include "member/reach.h"
 #include "module/serf/status/core.h"
 
-enum standing { UNCOUNTED, REACHED, OUT_OF_REACH };
-
-static enum standing standing_of(const struct br_status *s, const struct bruit_status_member *member)
+static enum br_standing standing_of(const struct br_status *s, const struct bruit_status_member *member)
 {
-    if (member->status == BRUIT_STATUS_ALIVE)
-        return member->evidence & BRUIT_EVIDENCE_ABSENT ? OUT_OF_REACH : REACHED;
-    if (member->status != BRUIT_STATUS_FAILED || member->cause == BRUIT_CAUSE_CRASHED ||
-        member->cause == BRUIT_CAUSE_RESTARTED || member->evidence & BRUIT_EVIDENCE_REFUSED)
-        return UNCOUNTED;
-    bool is_old = br_time_since(member->leave_time, bruit_host_now(s->host)) >= s->options.cut_off_timeout;
-    return is_old ? UNCOUNTED : OUT_OF_REACH;
+    enum bruit_state state = member->status == BRUIT_STATUS_ALIVE    ? BRUIT_ALIVE
+                             : member->status == BRUIT_STATUS_FAILED ? BRUIT_DEAD
+                                                                     : BRUIT_LEFT;
+    return br_standing_of(state, br_cause_make(member->cause, member->evidence),
+                          br_time_since(member->leave_time, bruit_host_now(s->host)),
+                          s->options.cut_off_timeout);
 }
 
 /* Returns when the first failure stops counting. */
@@ -29,10 +27,10 @@ static bruit_time count_reach(const struct br_status *s, struct bruit_reach *out
         if (!s->roll.entries[entry].used)
             continue;
         br_roll_describe(&s->roll, entry, &member);
-        enum standing standing = standing_of(s, &member);
-        out->reached += standing == REACHED;
-        out->total += standing != UNCOUNTED;
-        if (standing == OUT_OF_REACH && member.status == BRUIT_STATUS_FAILED)
+        enum br_standing standing = standing_of(s, &member);
+        out->reached += standing == BR_REACHED;
+        out->total += standing != BR_UNCOUNTED;
+        if (standing == BR_OUT_OF_REACH && member.status == BRUIT_STATUS_FAILED)
             first = br_time_min(first, br_time_add(member.leave_time, s->options.cut_off_timeout));
     }
     return first;
@@ -68,7 +66,7 @@ void br_reach_review(struct br_status *s)
     struct bruit_reach count;
     bruit_time now = bruit_host_now(s->host);
     bruit_time first_expiry = count_reach(s, &count);
-    bool is_minority = 2 * (uint64_t)count.reached < count.total && !s->leaving;
+    bool is_minority = br_is_minority(count.reached, count.total) && !s->leaving;
     if (is_minority && !reach->is_minority)
         reach->since = now;
     reach->is_minority = is_minority;
@@ -100,5 +98,5 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
 {
     struct bruit_status_member member;
     return bruit_status_find(engine, name, &member) == 0 &&
-           standing_of(br_status_of(engine), &member) == OUT_OF_REACH;
+           standing_of(br_status_of(engine), &member) == BR_OUT_OF_REACH;
 }

@@ -15,6 +15,8 @@
 #include "base/num.h"
 #include "detect/watch/parts.h"
 #include "member/pick.h"
+#include "member/process.h"
+#include "member/reach.h"
 
 enum mark {
     UNCALLED, /* also a member that has joined or refuted since */
@@ -38,7 +40,7 @@ enum mark {
 
 static bool is_calling(const struct br_watch *w)
 {
-    return w->roll.stage == BR_CALL_SAMPLE || w->roll.stage == BR_CALL_ALL;
+    return w->roll.stage == BR_ROLL_CALL_SAMPLE || w->roll.stage == BR_ROLL_CALL_ALL;
 }
 
 static enum mark mark_of(const struct br_watch *w, uint32_t slot)
@@ -51,35 +53,35 @@ static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != REFUSED)
         return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
-    return w->roll.stage == BR_CALL_SAMPLE ||
-           !(w->roll.has_seen_crash || w->core->view.life[slot] & BR_TRAIT_RESTARTING);
+    return w->roll.stage == BR_ROLL_CALL_SAMPLE ||
+           !(w->roll.has_seen_crash || br_process_is_restarting(w->core, slot));
 }
 
-void br_call_stop(struct br_watch *w)
+void br_roll_call_stop(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     br_alloc_free(&w->core->alloc, roll->marks, roll->mark_capacity);
     roll->marks = NULL;
     roll->mark_capacity = 0;
-    roll->stage = BR_CALL_IDLE;
+    roll->stage = BR_ROLL_CALL_IDLE;
     roll->step_at = BRUIT_NEVER;
 }
 
-void br_call_forget(struct br_watch *w, uint32_t slot)
+void br_roll_call_forget(struct br_watch *w, uint32_t slot)
 {
     if (slot < w->roll.mark_capacity)
         w->roll.marks[slot] = UNCALLED;
 }
 
-bool br_call_admits_witness(const struct br_watch *w, uint32_t slot)
+bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
 {
-    return !br_watch_is_absent(w, slot) &&
-           (w->roll.stage != BR_CALL_MAJORITY || mark_of(w, slot) == UNCALLED || mark_of(w, slot) == PRESENT);
+    return !br_watch_is_absent(w, slot) && (w->roll.stage != BR_ROLL_CALL_MAJORITY ||
+                                            mark_of(w, slot) == UNCALLED || mark_of(w, slot) == PRESENT);
 }
 
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
 {
-    if (br_call_is_cut_off(w))
+    if (br_roll_call_is_cut_off(w))
         return !br_watch_is_absent(w, slot);
     return is_calling(w) && mark_of(w, slot) == PRESENT &&
            br_time_since(w->roll.started, w->core->now) < w->window;
@@ -108,15 +110,15 @@ static void call_all(struct br_watch *w)
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (br_view_is_listed(view, slot) && fits_call(w->core, slot))
             w->roll.marks[slot] = CALLED;
-    begin_passes(w, BR_CALL_ALL);
+    begin_passes(w, BR_ROLL_CALL_ALL);
 }
 
-void br_call_begin(struct br_watch *w, bool is_follower)
+void br_roll_call_begin(struct br_watch *w, bool is_follower)
 {
     struct br_roll_call *roll = &w->roll;
     struct br_core *core = w->core;
-    if (roll->stage != BR_CALL_IDLE || core->now < roll->rest_until ||
-        (!is_follower && (core->now < roll->deferred_until || br_call_is_cut_off(w))))
+    if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
+        (!is_follower && (core->now < roll->deferred_until || br_roll_call_is_cut_off(w))))
         return;
     roll->marks = br_array_reserve(&core->alloc, NULL, &roll->mark_capacity, core->view.used, 1);
     if (roll->marks == NULL)
@@ -132,28 +134,28 @@ void br_call_begin(struct br_watch *w, bool is_follower)
     uint32_t count = br_pick(&core->view, &w->rng, BR_PICK_MAX, fits_call, core, slots);
     for (uint32_t i = 0; i < count; i++)
         roll->marks[slots[i]] = CALLED;
-    begin_passes(w, BR_CALL_SAMPLE);
+    begin_passes(w, BR_ROLL_CALL_SAMPLE);
 }
 
-void br_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
+void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
 {
     struct br_roll_call *roll = &w->roll;
     const struct br_core *core = w->core;
     if (is_calling(w) && !roll->is_follower) {
         bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
-        if (roll->stage == BR_CALL_ALL && (do_we_win || is_minority))
+        if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_minority))
             return;
-        br_call_stop(w);
+        br_roll_call_stop(w);
     }
     roll->caller = core->now >= roll->deferred_until || roll->caller == caller ? caller : 0;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
-    if (is_minority && !br_call_is_cut_off(w))
-        br_call_begin(w, true);
+    if (is_minority && !br_roll_call_is_cut_off(w))
+        br_roll_call_begin(w, true);
 }
 
 static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 {
-    if (w->roll.stage == BR_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
+    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                           .slot = slot,
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});
@@ -185,36 +187,36 @@ static void dial_silent(struct br_watch *w)
     for (; roll->dial_cursor < roll->mark_capacity; roll->dial_cursor++) {
         if (roll->marks[roll->dial_cursor] != CALLED && roll->marks[roll->dial_cursor] != DIALLED)
             continue;
-        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_CALL_DIAL))
+        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_ROLL_CALL_DIAL))
             return;
         roll->marks[roll->dial_cursor] = DIALLING;
     }
 }
 
-void br_call_ack(struct br_watch *w, uint32_t slot)
+void br_roll_call_ack(struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != UNCALLED)
         w->roll.marks[slot] = PRESENT;
     else if (br_watch_is_absent(w, slot) && br_view_is_live(&w->core->view, slot))
-        br_call_begin(w, true);
+        br_roll_call_begin(w, true);
 }
 
-/* The absent may all refute before one of them answers a ping. */
-void br_call_review_cut(struct br_watch *w)
+/* Refutations can end a cut without any ack, so count again when a member changes. */
+void br_roll_call_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     uint32_t absent = 0;
-    if (!br_call_is_cut_off(w) || w->roll.marks != NULL)
+    if (!br_roll_call_is_cut_off(w) || w->roll.marks != NULL)
         return;
     for (uint32_t place = 0; place < view->count; place++)
         absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
     if (2 * absent > br_view_live_count(view))
         return;
     w->roll.rest_until = 0;
-    br_call_begin(w, true);
+    br_roll_call_begin(w, true);
 }
 
-void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
+void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
         w->roll.marks[slot] = was_open ? ACCEPTS : error == BRUIT_EREFUSED ? REFUSED : DIALLED;
@@ -227,12 +229,8 @@ void br_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_o
 /* Members that were lost in this incident still count, or a minority would shrink the cluster until it is none. */
 static bool was_just_lost(const struct br_watch *w, uint32_t slot)
 {
-    const struct br_view *view = &w->core->view;
-    enum bruit_cause cause = br_cause_kind(view->cause[slot]);
-    return view->state[slot] == BRUIT_DEAD && cause != BRUIT_CAUSE_CRASHED &&
-           cause != BRUIT_CAUSE_RESTARTED &&
-           !(br_cause_evidence(view->cause[slot]) & (BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_ABSENT)) &&
-           br_time_since(view->since[slot], w->core->now) < 3 * w->window;
+    return br_standing_in_view(w->core, slot, 3 * w->window) == BR_OUT_OF_REACH &&
+           !br_watch_is_absent(w, slot);
 }
 
 /*
@@ -265,7 +263,7 @@ static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *to
         uint32_t slot = view->order[place];
         bool is_live = br_view_is_live(view, slot);
         *present += is_live && !is_silent(w, slot);
-        *total += is_live || (w->roll.stage == BR_CALL_ALL && was_just_lost(w, slot));
+        *total += is_live || (w->roll.stage == BR_ROLL_CALL_ALL && was_just_lost(w, slot));
     }
 }
 
@@ -274,13 +272,13 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     struct br_view *view = &w->core->view;
     for (uint32_t slot = previous + 1; slot < view->used; slot++) {
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-            br_watch_is_absent(w, slot) == (br_call_is_cut_off(w) && is_silent(w, slot)))
+            br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
             continue;
         view->cause[slot] ^= br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT);
         return slot;
     }
-    if (w->roll.stage == BR_CALL_IDLE)
-        br_call_stop(w);
+    if (w->roll.stage == BR_ROLL_CALL_IDLE)
+        br_roll_call_stop(w);
     return 0;
 }
 
@@ -292,9 +290,9 @@ static void become_cut_off(struct br_watch *w)
         return;
     bruit_time shortest =
         br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
-    if (!br_call_is_cut_off(w))
+    if (!br_roll_call_is_cut_off(w))
         br_watch_set_timer(w, &roll->fail_at, br_time_mul(shortest, config->suspicion_max_mult));
-    roll->stage = BR_CALL_IDLE; /* the marks stay until the view has them */
+    roll->stage = BR_ROLL_CALL_IDLE; /* the marks stay until the view has them */
     roll->step_at = BRUIT_NEVER;
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
     br_exams_abandon(w);
@@ -303,10 +301,10 @@ static void become_cut_off(struct br_watch *w)
 
 static void become_majority(struct br_watch *w)
 {
-    if (br_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
+    if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
     w->roll.fail_at = BRUIT_NEVER;
-    w->roll.stage = BR_CALL_MAJORITY;
+    w->roll.stage = BR_ROLL_CALL_MAJORITY;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
 
@@ -316,8 +314,8 @@ static void end_pass(struct br_watch *w)
     uint32_t present, total;
     roll->has_seen_crash = roll->has_seen_crash || has_seen_crash(w);
     count_roll(w, &present, &total);
-    bool is_sample = roll->stage == BR_CALL_SAMPLE;
-    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : 2 * present >= total;
+    bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
+    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : !br_is_minority(present, total);
     bool is_over = br_time_since(roll->started, w->core->now) >= w->window;
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
@@ -347,7 +345,7 @@ static void examine_absent(struct br_watch *w)
             w->exams[i].slot != 0 && w->exams[i].is_ours && w->exams[i].started <= roll->started + w->window;
     if (br_time_since(roll->started, w->core->now) >
         (is_examining ? 4 * w->window : w->window + w->window / 2))
-        br_call_stop(w);
+        br_roll_call_stop(w);
 }
 
 static void step_call(struct br_watch *w)
@@ -359,7 +357,7 @@ static void step_call(struct br_watch *w)
         roll->started = br_time_add(roll->started, lateness);
     else if (is_calling(w) && roll->cursor == 0 && roll->passes >= PASSES_MIN)
         end_pass(w);
-    if (roll->stage == BR_CALL_MAJORITY)
+    if (roll->stage == BR_ROLL_CALL_MAJORITY)
         examine_absent(w);
     if (!is_calling(w))
         return;
@@ -376,7 +374,7 @@ static void step_call(struct br_watch *w)
     }
 }
 
-bruit_time br_call_tick(struct br_watch *w)
+bruit_time br_roll_call_tick(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     if (roll->step_at <= w->core->now)

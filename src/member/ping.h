@@ -1,0 +1,43 @@
+/*
+ * Whose ack is this? Four parts of the engine send pings, and an ack carries only the sequence number.
+ *
+ *     probes             even, counted up from a random number    detect/swim/probe.h
+ *     relayed pings      odd, counted up from a random number     detect/swim/answer.h
+ *     watching           a random base, plus the target's slot    detect/watch/watch.h
+ *     tests of the path  BR_SEQ_PATH_FIRST and above              spread/path.h
+ *
+ * The first two pass through all numbers, as memberlist's do, but wait only for a few at a time. So the engine offers
+ * each ack to them first. The ranges of the other two never meet.
+ */
+#ifndef BR_MEMBER_PING_H
+#define BR_MEMBER_PING_H
+
+#include <stdint.h>
+
+#define BR_SEQ_STRIDE 2u
+#define BR_SEQ_WATCH_BASE_MAX 0x7fffffffu
+#define BR_SEQ_PATH_FIRST 0xf0000000u
+/* A greeting goes over a stream, and its result is offered to the prober, which must not take it for its own. */
+#define BR_SEQ_GREETING 1u
+
+_Static_assert(BR_SEQ_PATH_FIRST - BR_SEQ_WATCH_BASE_MAX > UINT32_C(1) << 30,
+               "no slot reaches the path's range");
+_Static_assert(BR_SEQ_GREETING % BR_SEQ_STRIDE != 0, "no probe has the number of a greeting");
+
+/* The first number of each part, from a random one. */
+static inline uint32_t br_seq_first_probe(uint32_t random)
+{
+    return random & ~UINT32_C(1);
+}
+
+static inline uint32_t br_seq_first_relay(uint32_t random)
+{
+    return random | 1;
+}
+
+static inline uint32_t br_seq_watch_base(uint32_t random)
+{
+    return random >> 1 & BR_SEQ_WATCH_BASE_MAX;
+}
+
+#endif

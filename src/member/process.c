@@ -1,0 +1,186 @@
+/* Which process stands behind a member's name; see process.h. */
+#include "member/process.h"
+
+#include "base/check.h"
+
+/* Versions above memberlist's 5. With heartbeats, each stands for the traits that all members of a release have. */
+#define VERSION_OF_LINKS 6
+
+/*
+ * Only an alive can prove a restart, because only an alive is ordered by an incarnation. A late copy says nothing that
+ * the member would not have told us itself, unless it tells of a restart.
+ */
+#define KEEP BR_PROCESS_KEEP
+#define STORE BR_PROCESS_STORE
+#define END BR_PROCESS_END
+#define DOUBT BR_PROCESS_DOUBT
+/* clang-format off */
+static const uint8_t process_rules[5][5] = {
+    /*                       unknown same   announced continued replaced */
+    [BR_HEARD_ALIVE] =     { STORE,  STORE, STORE,    STORE,    END   },
+    [BR_HEARD_COPY] =      { STORE,  STORE, STORE,    STORE,    END   },
+    [BR_HEARD_LATE_COPY] = { KEEP,   KEEP,  STORE,    STORE,    END   },
+    [BR_HEARD_MEMBER] =    { STORE,  STORE, STORE,    STORE,    KEEP  },
+    [BR_HEARD_VERDICT] =   { KEEP,   KEEP,  KEEP,     DOUBT,    DOUBT },
+};
+/* clang-format on */
+#undef KEEP
+#undef STORE
+#undef END
+#undef DOUBT
+
+enum br_kinship br_kinship_of(uint32_t known, uint32_t heard)
+{
+    if (br_life_number(known) == 0 || br_life_number(heard) == 0)
+        return BR_KIN_UNKNOWN;
+    if (br_life_number(known) == br_life_number(heard))
+        return heard & ~known & BR_TRAIT_RESTARTING ? BR_KIN_ANNOUNCED : BR_KIN_SAME;
+    bool was_announced = known & BR_TRAIT_RESTARTING || heard & (BR_TRAIT_RESTARTING | BR_TRAIT_CONTINUED);
+    return was_announced ? BR_KIN_CONTINUED : BR_KIN_REPLACED;
+}
+
+enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinship)
+{
+    BR_ASSERT_SLOW(heard <= BR_HEARD_VERDICT);
+    BR_ASSERT_SLOW(kinship <= BR_KIN_REPLACED);
+    return (enum br_process_step)process_rules[heard][kinship];
+}
+
+/* Can this way of hearing add to what the view has? A copy only completes a life, and never corrects one. */
+static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_heard heard,
+                            struct br_life life)
+{
+    struct br_life known = br_core_life(core, slot);
+    if (heard == BR_HEARD_COPY || heard == BR_HEARD_LATE_COPY)
+        return life.word & BR_TRAIT_LINKS &&
+               (known.word == 0 || (known.word == life.word && known.more == 0 && life.more & BR_MORE_KNOWN));
+    if (heard == BR_HEARD_MEMBER)
+        return br_view_is_live(&core->view, slot) &&
+               ((known.word ^ life.word) & (BR_TRAIT_LINKS | BR_TRAIT_LARGE_VALUES) ||
+                known.more != (life.more & BR_MORE_KNOWN));
+    return true;
+}
+
+enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, enum br_heard heard,
+                                     struct br_life life)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    if (core->life == 0 || slot == core->self || !is_process_news(core, slot, heard, life))
+        return BR_PROCESS_KEEP;
+    enum br_process_step step = br_process_rule(heard, br_kinship_of(core->view.life[slot], life.word));
+    bool can_end = br_core_watches(core) && br_view_is_live(&core->view, slot);
+    return step == BR_PROCESS_END && !can_end ? BR_PROCESS_STORE : step;
+}
+
+/* ---- what the view holds of others ---- */
+
+static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32_t more)
+{
+    BR_ASSERT(slot != core->self);
+    br_view_set_life(&core->view, slot, word);
+    core->view.more[slot] = (uint16_t)(more & BR_MORE_KNOWN);
+}
+
+void br_process_store(struct br_core *core, uint32_t slot, struct br_life life, bool has_link)
+{
+    if (core->life == 0 || slot == core->self)
+        return;
+    if (life.word & BR_TRAIT_LINKS)
+        hold_life(core, slot, life.word, life.more);
+    else if (!has_link)
+        hold_life(core, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING), 0);
+}
+
+void br_process_forget(struct br_core *core, uint32_t slot)
+{
+    if (slot != core->self && br_life_number(core->view.life[slot]) != 0)
+        hold_life(core, slot, 0, 0);
+}
+
+void br_process_expect_restart(struct br_core *core, uint32_t slot)
+{
+    hold_life(core, slot, (core->view.life[slot] & ~(uint32_t)BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING,
+              core->view.more[slot]);
+}
+
+bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    return (slot == core->self ? core->life : core->view.life[slot]) & BR_TRAIT_RESTARTING;
+}
+
+bool br_process_follow_version(struct br_core *core, uint32_t slot)
+{
+    uint32_t word = br_core_version(core, slot, BR_VSN_PMAX) >= VERSION_OF_LINKS ? BR_TRAIT_LINKS : 0;
+    if (core->life == 0 || slot == core->self || ((core->view.life[slot] ^ word) & BR_TRAIT_LINKS) == 0)
+        return false;
+    hold_life(core, slot, word, 0);
+    return true;
+}
+
+uint32_t br_process_number(const struct br_core *core, uint32_t slot)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    return br_core_watches(core) ? br_life_number(br_core_life(core, slot).word) : 0;
+}
+
+enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    uint32_t held = slot == core->self ? core->life : core->view.life[slot];
+    if (number == 0 || !br_core_watches(core))
+        return BRUIT_PROCESS_UNNUMBERED;
+    if (br_process_number(core, slot) != 0)
+        return br_life_number(held) == number ? BRUIT_PROCESS_SAME : BRUIT_PROCESS_REPLACED;
+    bool is_told = held & BR_TRAIT_LINKS || (core->view.has_answered[slot] && br_life_number(held) == 0);
+    return is_told ? BRUIT_PROCESS_UNNUMBERED : BRUIT_PROCESS_UNKNOWN;
+}
+
+/* ---- our own process ---- */
+
+void br_process_begin(struct br_core *core, bool watches)
+{
+    struct br_rng rng;
+    BR_ASSERT(core->life == 0);
+    if (!watches)
+        return;
+    br_rng_init(&rng, core->config.seed ^ core->now,
+                "life"); /* A program may use one seed for every start. */
+    core->life = (1 + br_rng_below(&rng, BR_LIFE_NUMBER_MAX)) << 8 | BR_TRAIT_LINKS | BR_TRAIT_WATCH;
+}
+
+void br_process_set_own(struct br_core *core, struct br_life life)
+{
+    BR_ASSERT(br_life_number(life.word) == br_life_number(core->life));
+    if (core->life & BR_TRAIT_LINKS) /* Before that, br_core_own_life() hides them. */
+        core->more = life.more;
+    core->life = life.word;
+}
+
+struct br_life br_process_restarting(const struct br_core *core)
+{
+    struct br_life life = br_core_own_life(core);
+    life.word = (life.word & ~(uint32_t)BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING;
+    return life;
+}
+
+uint8_t br_process_version(const struct br_core *core, uint8_t plain)
+{
+    BR_ASSERT(plain < VERSION_OF_LINKS);
+    return core->life == 0 ? plain : VERSION_OF_LINKS;
+}
+
+bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
+{
+    return br_life_number(known) != 0 && br_life_number(known) != br_life_number(core->life);
+}
+
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
+{
+    if (!br_core_watches(core) || br_life_number(known) == 0 || core->life & BR_TRAIT_RESTARTING)
+        return false;
+    if (!(known & BR_TRAIT_RESTARTING))
+        return br_process_is_mistaken(core, known);
+    core->life = (known & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
+    return true;
+}

@@ -1,0 +1,80 @@
+/*
+ * Which process stands behind a member's name. Like transition.h, this has no timer and tells nobody.
+ *
+ * A process that watches draws a number at its start: its *life* (codec/life.h). Another number under the same name
+ * shows a restart, however quick it was. After an announced restart the successor continues the old number.
+ *
+ * Serf agents and older releases drop the life when they pass an alive on. The view then keeps the number without the
+ * traits, until a complete copy or the member itself tells them again.
+ */
+#ifndef BR_MEMBER_PROCESS_H
+#define BR_MEMBER_PROCESS_H
+
+#include "member/core.h"
+
+/* The ways to hear of a process. */
+enum br_heard {
+    BR_HEARD_ALIVE,     /* an alive with a new incarnation, by gossip or in a sync */
+    BR_HEARD_COPY,      /* another copy of the alive that the view has */
+    BR_HEARD_LATE_COPY, /* the same after a probe round, in which the member itself has told us its life */
+    BR_HEARD_MEMBER,  /* the member's own ping, ack or hello, which may be a late one of an earlier process */
+    BR_HEARD_VERDICT, /* a verdict, which names the life that was examined */
+};
+
+/* How the process that we hear of relates to the one that the view has. */
+enum br_kinship {
+    BR_KIN_UNKNOWN,   /* one of the two has no number */
+    BR_KIN_SAME,      /* the numbers are equal */
+    BR_KIN_ANNOUNCED, /* they are equal, and the process has announced a restart that is news to us */
+    BR_KIN_CONTINUED, /* they differ across an announced restart, as the successor has not met the old number yet */
+    BR_KIN_REPLACED, /* they differ, and nothing was announced */
+};
+
+enum br_process_step {
+    BR_PROCESS_KEEP,  /* the view stays as it is */
+    BR_PROCESS_STORE, /* the view takes the life */
+    BR_PROCESS_END,   /* the known process has ended, so the member fails; then the view takes the life */
+    BR_PROCESS_DOUBT, /* the verdict may be about another process, and counts only as a suspicion */
+};
+
+enum br_kinship br_kinship_of(uint32_t known, uint32_t heard);
+/* The table. */
+enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinship);
+/* What follows from hearing `life` of another member: the table's answer, or KEEP if that would change nothing. */
+enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, enum br_heard heard,
+                                     struct br_life life);
+
+/* ---- what the view holds of others ---- */
+
+/* Stores `life`. Without one, the known traits stay only if `has_link`, which proves that the process still runs. */
+void br_process_store(struct br_core *core, uint32_t slot, struct br_life life, bool has_link);
+/* A failed or left member returns. If its alive lacks the life, the old number would fake another restart later. */
+void br_process_forget(struct br_core *core, uint32_t slot);
+/* The member has said on a link that it restarts. Its alive may come later than its end. */
+void br_process_expect_restart(struct br_core *core, uint32_t slot);
+bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
+/* Heartbeats carry no life, so the member's protocol version tells its traits. Returns true if they have changed. */
+bool br_process_follow_version(struct br_core *core, uint32_t slot);
+/* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
+uint32_t br_process_number(const struct br_core *core, uint32_t slot);
+/* bruit_member_succession() for a known member. */
+enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
+
+/* ---- our own process ---- */
+
+/* Sets our traits, and draws our number if `watches`. */
+void br_process_begin(struct br_core *core, bool watches);
+void br_process_set_own(struct br_core *core, struct br_life life);
+/* Our life once we have announced a restart. */
+struct br_life br_process_restarting(const struct br_core *core);
+/* The highest protocol version that we announce with heartbeats. */
+uint8_t br_process_version(const struct br_core *core, uint8_t plain);
+/* Does `known`, the life that another member has for us, have another number than ours? */
+bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
+/*
+ * Others know us with the life `known`. Continues it if its restart was announced. Returns true if it belongs to an
+ * earlier process, so that we have to refute.
+ */
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known);
+
+#endif
