@@ -284,7 +284,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     core->view.cause[slot] = 0;
     core->view.has_answered[slot] = false;
     bool lacked_life = !br_has_trait(core, slot, BRUIT_TRAIT_LINKS) && !(changes & BRUIT_CHANGE_JOINED);
-    br_life_store(engine, slot, br_alive_life(alive));
+    br_life_store(engine, slot, BR_HEARD_ALIVE, br_alive_life(alive));
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_sync_grant(&engine->sync, engine->gossip.saved_bytes);

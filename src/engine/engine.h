@@ -324,7 +324,7 @@ void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream,
 void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life);
 /* The steps of that. For a new alive, claim.c takes them between its own. */
 void br_life_end(struct bruit_engine *engine, uint32_t slot);
-void br_life_store(struct bruit_engine *engine, uint32_t slot, struct br_life life);
+void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life);
 void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
 /* br_process_meet_predecessor(), and tells the modules if our life changes. */
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);

@@ -16,12 +16,12 @@ void br_life_end(struct bruit_engine *engine, uint32_t slot)
     BR_ASSERT(status == 0);
 }
 
-void br_life_store(struct bruit_engine *engine, uint32_t slot, struct br_life life)
+void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life)
 {
     bool has_link = !br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
                     (br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL ||
                      br_links_find_up(&engine->links, slot, BR_LINK_DATA) != NULL);
-    br_process_store(&engine->core, slot, life, has_link);
+    br_process_store(&engine->core, slot, heard, life, has_link);
 }
 
 void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life)
@@ -33,7 +33,7 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
         return;
     if (step == BR_PROCESS_END)
         br_life_end(engine, slot);
-    br_life_store(engine, slot, life);
+    br_life_store(engine, slot, heard, life);
     if (step == BR_PROCESS_END)
         br_claim_revive(engine, slot);
     br_engine_member_changed(engine, slot);

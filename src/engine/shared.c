@@ -101,7 +101,8 @@ void br_engine_preload_lives(struct bruit_engine *engine, const uint32_t *record
         uint32_t slot = br_view_find(&core->view, br_roster_name_of(core->roster, records[i]));
         if (slot == 0 || slot == core->self)
             continue;
-        br_life_store(engine, slot, (struct br_life){lives[i], core->more}); /* It runs our release. */
+        br_life_store(engine, slot, BR_HEARD_MEMBER,
+                      (struct br_life){lives[i], core->more}); /* It runs our release. */
         br_engine_member_changed(engine, slot);
     }
 }

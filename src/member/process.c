@@ -5,6 +5,7 @@
 
 /* Versions above memberlist's 5. With heartbeats, each stands for the traits that all members of a release have. */
 #define VERSION_OF_LINKS 6
+#define VERSION_OF_0_4 7
 
 /*
  * Only an alive can prove a restart, because only an alive is ordered by an incarnation. A late copy says nothing that
@@ -81,12 +82,16 @@ static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32
     core->view.more[slot] = (uint16_t)(more & BR_MORE_KNOWN);
 }
 
-void br_process_store(struct br_core *core, uint32_t slot, struct br_life life, bool has_link)
+void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, struct br_life life,
+                      bool has_link)
 {
     if (core->life == 0 || slot == core->self)
         return;
+    /* Release 0.3 relays the word alone. The same word names the same process, which has the same traits. */
+    bool is_relayed = life.more == 0 && life.word == core->view.life[slot] &&
+                      br_life_number(life.word) != 0 && heard != BR_HEARD_MEMBER;
     if (life.word & BR_TRAIT_LINKS)
-        hold_life(core, slot, life.word, life.more);
+        hold_life(core, slot, life.word, is_relayed ? core->view.more[slot] : life.more);
     else if (!has_link)
         hold_life(core, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING), 0);
 }
@@ -111,10 +116,14 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
 
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
 {
-    uint32_t word = br_core_version(core, slot, BR_VSN_PMAX) >= VERSION_OF_LINKS ? BR_TRAIT_LINKS : 0;
-    if (core->life == 0 || slot == core->self || ((core->view.life[slot] ^ word) & BR_TRAIT_LINKS) == 0)
+    uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
+    uint32_t word = version >= VERSION_OF_LINKS ? BR_TRAIT_LINKS : 0;
+    uint32_t more = version >= VERSION_OF_0_4 ? BR_MORE_RELEASE_0_4 : 0;
+    if (core->life == 0 || slot == core->self ||
+        (((core->view.life[slot] ^ word) & BR_TRAIT_LINKS) == 0 &&
+         ((core->view.more[slot] ^ more) & BR_MORE_RELEASE_0_4) == 0))
         return false;
-    hold_life(core, slot, word, 0);
+    hold_life(core, slot, word, more);
     return true;
 }
 
@@ -142,6 +151,7 @@ void br_process_begin(struct br_core *core, bool watches)
 {
     struct br_rng rng;
     BR_ASSERT(core->life == 0);
+    core->more = BR_MORE_RELEASE_0_4;
     if (!watches)
         return;
     br_rng_init(&rng, core->config.seed ^ core->now,
@@ -167,7 +177,7 @@ struct br_life br_process_restarting(const struct br_core *core)
 uint8_t br_process_version(const struct br_core *core, uint8_t plain)
 {
     BR_ASSERT(plain < VERSION_OF_LINKS);
-    return core->life == 0 ? plain : VERSION_OF_LINKS;
+    return core->life == 0 ? plain : VERSION_OF_0_4;
 }
 
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known)

@@ -11,6 +11,7 @@ static const struct br_life trait_bits[] = {
     [BRUIT_TRAIT_PARTIAL_SYNCS] = {.word = BR_TRAIT_LINKS},
     [BRUIT_TRAIT_COURIER] = {.word = BR_TRAIT_LINKS},
     [BRUIT_TRAIT_GREETINGS] = {.word = BR_TRAIT_LINKS},
+    [BRUIT_TRAIT_MORE_TRAITS] = {.more = BR_MORE_RELEASE_0_4},
 };
 
 #define TRAIT_COUNT (sizeof trait_bits / sizeof trait_bits[0])

@@ -34,7 +34,7 @@ static int end(void **state)
 
 static void store(uint32_t word)
 {
-    br_process_store(&t.core, peer, (struct br_life){.word = word}, false);
+    br_process_store(&t.core, peer, BR_HEARD_ALIVE, (struct br_life){.word = word}, false);
 }
 
 static enum br_process_step step(enum br_heard heard, uint32_t word)
@@ -106,7 +106,7 @@ static void test_a_link_keeps_the_traits_that_a_relay_dropped(void **state)
 {
     (void)state;
     store(OLD | WATCHES);
-    br_process_store(&t.core, peer, (struct br_life){0}, true);
+    br_process_store(&t.core, peer, BR_HEARD_ALIVE, (struct br_life){0}, true);
     assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_WATCHING));
     store(0);
     assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_WATCHING));
@@ -155,6 +155,26 @@ static void test_traits_are_counted_among_the_living(void **state)
     assert_false(br_has_trait(&t.core, peer, (enum bruit_trait)200));
 }
 
+/* Release 0.3 passes the life on without the further traits. Only the member itself can say that it has none. */
+static void test_further_traits_survive_a_relay_by_release_0_3(void **state)
+{
+    const struct br_life whole = {OLD | WATCHES, BR_MORE_RELEASE_0_4 | 1u << 31},
+                         cut = {.word = OLD | WATCHES};
+    (void)state;
+    store(cut.word);
+    assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_STORE);
+    br_process_store(&t.core, peer, BR_HEARD_MEMBER, whole, false);
+    assert_int_equal(br_core_life(&t.core, peer).more, BR_MORE_RELEASE_0_4);
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_KEEP);
+    store(cut.word);
+    assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, cut), BR_PROCESS_STORE);
+    br_process_store(&t.core, peer, BR_HEARD_MEMBER, cut, false);
+    assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -168,6 +188,7 @@ int main(void)
         TEST(test_an_unknown_process_becomes_known),
         TEST(test_we_continue_only_an_announced_life),
         TEST(test_traits_are_counted_among_the_living),
+        TEST(test_further_traits_survive_a_relay_by_release_0_3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
