@@ -13,8 +13,9 @@
 #define BR_SWARM_FAILURES_MAX 16
 #define BR_FIGURES_MAX 32
 
-/* All seeds from here on publish on topics, and every tenth below does. */
+/* Seeds below the first of these are of all kinds. From there on all publish on topics, or all run like agents. */
 #define BR_SWARM_TOPIC_SEEDS 1000000000
+#define BR_SWARM_AGENT_SEEDS 2000000000
 
 /* The scenario of a seed, as text with a final zero. Returns its size. */
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX]);

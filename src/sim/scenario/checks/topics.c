@@ -350,7 +350,8 @@ static void look(struct br_run *run, void *state)
         /* A slow program may still be working through its verdicts. */
         bool is_busy =
             run->nodes[node].judge != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
-        if (!br_run_is_member(run, node) || run->nodes[node].is_odd || is_busy || run->is_forgeable)
+        if (!br_run_is_member(run, node) || run->nodes[node].is_odd || is_busy || run->is_forgeable ||
+            br_scenario_release(run->scenario, node) != BR_RELEASE_CURRENT)
             continue;
         for (uint32_t i = 0; i < topics->count; i++) {
             expect_held(run, topics, &topics->feeds[i], node);

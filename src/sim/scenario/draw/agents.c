@@ -1,0 +1,138 @@
+/*
+ * Seeds that run what users run: the agent's defaults, all its modules and a disk. Each agent offers a service, some
+ * own keys, and some publish, before and between the incidents of incidents.c.
+ */
+#include "sim/scenario/draw/fleet.h"
+
+/* ---- settings ---- */
+
+/* Most clusters are in one data center, whose network is sound until something happens to it. */
+static void draw_site(struct br_draw *d)
+{
+    if (one_in(d, 6)) {
+        br_draw_network(d);
+        return;
+    }
+    if (one_in(d, 4))
+        say(d, "loss 0.%u%%\n", between(d, 1, 9));
+    if (one_in(d, 4))
+        say(d, "latency %ums\n", between(d, 1, 20));
+}
+
+/* A rollout that is half done. Timing stays the same everywhere, as the manual asks. */
+static void draw_mixed_settings(struct br_draw *d)
+{
+    static const char *const settings[] = {
+        "watch off",       "watch off",      "watch fast",           "has_store no",          "has_store no",
+        "compression yes", "gossip_nodes 1", "packet_size_max 1152", "push_pull_interval 10s"};
+    for (uint32_t count = between(d, 1, 2); count > 0; count--) {
+        say(d, "node ");
+        br_draw_nodes(d);
+        say(d, " %s\n", settings[below(d, sizeof settings / sizeof settings[0])]);
+    }
+}
+
+static void draw_settings(struct br_draw *d)
+{
+    say(d, "nodes %u\nlike agent\n", d->nodes);
+    draw_site(d);
+    d->has_keys = one_in(d, 5);
+    if (d->has_keys)
+        say(d, "keys 000102030405060708090a0b0c0d0e0f\n");
+    if (one_in(d, 6))
+        draw_mixed_settings(d);
+    if (d->nodes >= 3 && one_in(d, 5)) {
+        say(d, "node n%u..n%u", between(d, 2, d->nodes - 1), d->nodes - 1);
+        say(d, " like %s\n", one_in(d, 2) ? "serf" : "0.2");
+    }
+}
+
+static void draw_start(struct br_draw *d)
+{
+    static const uint32_t errors[] = {5, 20, 300, 7200};
+    bool has_seeds = one_in(d, 2);
+    if (one_in(d, 6)) {
+        say(d, "at 0s wall n%u", node(d));
+        say(d, " %s", one_in(d, 2) ? "ahead" : "behind");
+        say(d, " %us\n", errors[below(d, 4)]);
+    }
+    if (has_seeds)
+        say(d, "at 0s seed all with n0..n%u\n", d->nodes < 3 ? 1 : between(d, 1, 2));
+    if (has_seeds || one_in(d, 2))
+        say(d, "begin stopped\nat 100ms start all over %ums\n", between(d, 0, 3000));
+}
+
+/* ---- what programs do ---- */
+
+void br_draw_write(struct br_fleet *f, uint32_t place)
+{
+    struct br_draw *d = f->draw;
+    uint32_t number = f->writes++;
+    say(d, "at %ums put n%u k%u v%u", f->now, f->nodes[place], one_in(d, 8) ? below(d, number + 1) : number, number);
+    switch (below(d, 8)) {
+    case 0:
+    case 1: say(d, "\n"); break;
+    case 2: say(d, " ttl %us\n", between(d, 2, 60)); break;
+    case 3: say(d, " ttl %us\n", between(d, 60, 600)); break;
+    case 4: say(d, " owned by n%u\n", f->nodes[below(d, f->count)]); break;
+    default: say(d, " owned\n"); break;
+    }
+}
+
+void br_draw_messages(struct br_fleet *f, uint32_t place)
+{
+    struct br_draw *d = f->draw;
+    uint32_t every = between(d, 200, 3000);
+    say(d, "at %ums publish n%u t%u", f->now, f->nodes[place], below(d, 2));
+    say(d, " %u", one_in(d, 6) ? between(d, 2000, 40000) : between(d, 1, 500));
+    say(d, " every %ums for %ums\n", every, every * between(d, 1, 20));
+}
+
+/* ---- the whole ---- */
+
+/* Incidents that overlap, that meet what the last one has left, and that find the cluster at rest. */
+static uint32_t draw_pause(struct br_draw *d)
+{
+    static const uint32_t longest[] = {2000, 15000, 15000, 70000};
+    return between(d, 0, longest[below(d, 4)]);
+}
+
+static void draw_end(struct br_fleet *f)
+{
+    struct br_draw *d = f->draw;
+    say(d, "at %ums calm\n", f->now);
+    for (uint32_t place = 0; place < f->count; place++)
+        if (f->is_down[place] && !one_in(d, 3)) {
+            f->now += between(d, 0, 3000);
+            br_draw_return(f, place);
+        }
+    f->now += draw_pause(d);
+    if (one_in(d, 2))
+        br_draw_messages(f, below(d, f->count));
+    say(d, "settle 90s\n");
+}
+
+void br_draw_agents(struct br_draw *d)
+{
+    d->nodes = one_in(d, 10) ? between(d, 9, BR_FLEET_MAX) : between(d, 2, 8);
+    d->zones = 1;
+    d->timeout = 500;
+    d->has_events = true;
+    struct br_fleet f = {.draw = d, .now = 6000, .count = d->nodes, .next_node = d->nodes};
+    for (uint32_t place = 0; place < f.count; place++)
+        f.nodes[place] = place;
+    draw_settings(d);
+    draw_start(d);
+    for (uint32_t writes = between(d, 2, 5); writes > 0; writes--)
+        br_draw_write(&f, below(d, f.count));
+    f.now += between(d, 2000, 20000);
+    for (uint32_t incidents = between(d, 1, 5); incidents > 0; incidents--) {
+        if (one_in(d, 3))
+            br_draw_messages(&f, below(d, f.count));
+        br_draw_incident(&f);
+        if (one_in(d, 3))
+            br_draw_write(&f, below(d, f.count));
+        f.now += draw_pause(d);
+    }
+    draw_end(&f);
+}

@@ -1,0 +1,26 @@
+/* Which kind of scenario a seed is; see draw.h. */
+#include "sim/scenario/draw/draw.h"
+
+#include <inttypes.h>
+
+typedef void (*kind_fn)(struct br_draw *d);
+
+/* By the last digit, so that a few seeds in a row have every kind. */
+static const kind_fn kinds[10] = {
+    br_draw_two_clusters, br_draw_engines, br_draw_engines, br_draw_engines, br_draw_engines,
+    br_draw_two_clusters, br_draw_engines, br_draw_engines, br_draw_engines, br_draw_topics,
+};
+
+size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
+{
+    struct br_draw d = {.text = text};
+    br_rng_init(&d.rng, seed, "swarm");
+    say(&d, "seed %" PRIu64 "\n", seed);
+    if (seed >= BR_SWARM_AGENT_SEEDS)
+        br_draw_agents(&d);
+    else if (seed >= BR_SWARM_TOPIC_SEEDS)
+        br_draw_topics(&d);
+    else
+        kinds[seed % 10](&d);
+    return d.size;
+}
