@@ -431,7 +431,7 @@ static void test_topics_finds_each_breach_of_the_promise(void **state)
     expect_found_in_topics(REPEATS_MESSAGE, "a second time");
     expect_found_in_topics(NEVER_CATCHES_UP, "has had neither message");
     expect_found_in_topics(SPOILS_PIECES, "with other bytes");
-    expect_found_in_topics(DROPS_MESSAGES, "without any reason");
+    expect_found_in_topics(DROPS_MESSAGES, "no verdict was against it");
 }
 
 int main(void)
