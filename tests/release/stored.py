@@ -22,7 +22,7 @@ class Stored(Case):
     def setUp(self) -> None:
         super().setUp()
         shutil.copytree(self.record / self.folder, self.scratch, dirs_exist_ok=True)
-        output_of("cc", "-shared", "-fPIC", HERE / "wall_clock.c", "-o", self.scratch / "wall_clock.so")
+        output_of("cc", "-shared", "-fPIC", HERE.parent / "rig/wall_clock.c", "-o", self.scratch / "wall_clock.so")
 
     def recorded(self, name: str) -> Any:
         return json.loads((self.record / self.folder / name).read_bytes())

@@ -1,0 +1,98 @@
+"""The agents, one on each host, and the truth about what has happened to them."""
+import base64
+import json
+import os
+import signal
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from network import SEED_NAME, Host, Network
+from rig.agent import RPC_PORT, Agent
+from rig.rpc import Rpc
+from rig.waiting import Failure
+
+DNS_PORT = 8600
+PINNED_COUNT = 3
+
+
+@dataclass(eq=False)
+class Run:
+    """One process of a member."""
+
+    ended_by: signal.Signals | None = None  # set before the signal is sent
+    owes_its_messages: bool = False  # it stopped in order, within reach of the others, and reported no loss
+
+
+class Member(Agent):
+    """Clients reach it on the loopback of its host, so faults of the network do not cut them off."""
+
+    http_timeout = 120.0
+
+    def __init__(self, kind: str, program: str, number: int, root: Path, key: str) -> None:
+        self.kind, self.host, self.folder = kind, Host(number), root / f"{kind}-{number}"
+        self.keyring, self.data, self.clock = (self.folder / name for name in ("keyring", "data", "clock"))
+        super().__init__(program, self.folder.name, self.host.addresses[-1], [f"-keyring-file={self.keyring}"],
+                         rpc_address=("127.0.0.1", RPC_PORT), namespace=self.host.namespace)
+        self.flags += ["-retry-join=" + SEED_NAME, "-retry-interval=3s"]
+        if kind != "serf":
+            self.flags += [self.http_flag, f"-dns-addr=127.0.0.1:{DNS_PORT}", f"-data-dir={self.data}"]
+        self.folder.mkdir()
+        self.keyring.write_text(json.dumps([key]))
+        self.run = Run()
+        self.is_flooded = False  # its publisher sends more than a slow link carries
+        self.is_touched = False  # a fault of this round has made it hard or impossible to reach
+
+    def start(self) -> None:
+        self.address, self.run = self.host.addresses[-1], Run()
+        with open(self.folder / "log", "ab") as log:
+            self.spawn(stdout=log, stderr=log, env={**os.environ, "WALL_CLOCK_LINK": str(self.clock),
+                                                    "LD_PRELOAD": str(self.folder.parent / "wall_clock.so")})
+        self.wait_ready(120)
+
+    def end(self, how: signal.Signals) -> int:
+        self.run.ended_by = how
+        return self.stop(how)
+
+    def open(self, timeout: float | None = 120) -> tuple[Rpc, Run]:
+        """A new connection, and the process that is certainly behind it."""
+        run = self.run
+        rpc = Rpc(self.rpc_address, self.namespace, timeout)
+        if run is not self.run or run.ended_by:
+            rpc.close()
+            raise ConnectionError("the agent is ending")
+        return rpc, run
+
+
+def new_key() -> str:
+    return base64.b64encode(os.urandom(32)).decode()
+
+
+class Cluster:
+    """`members` are all agents, and `agents` those of bruit. The last three of these run the service `pin`."""
+
+    def __init__(self, root: Path, programs: list[tuple[str, str]]) -> None:
+        subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c",
+                        "-o", root / "wall_clock.so"], check=True)
+        self.network, self.key = Network(root), new_key()
+        self.members = [Member(*each, number, root, self.key) for number, each in enumerate(programs, 1)]
+        self.agents = [member for member in self.members if member.kind != "serf"]
+        self.pinned = self.agents[-PINNED_COUNT:]
+        self.network.seeds = [agent.host for agent in self.agents[:3]]
+        (root / "pin.json").write_text(json.dumps({"service": {"name": "pin", "port": 1}}))
+        for agent in self.pinned:
+            agent.flags.append(f"-config-file={root}/pin.json")
+
+    def check_processes(self) -> None:
+        for member in self.members:
+            if not member.is_running:
+                raise Failure(f"{member} ended by itself, with {member.process.returncode}")
+
+    def wrong_views(self) -> list[str]:
+        wanted = {member.name: (member.address, "alive") for member in self.members}
+        views = {member: {name: (row.address, row.status) for name, row in member.members().items()}
+                 for member in self.members}
+        answers = {agent: agent.get("bruit/ready") for agent in self.agents}
+        return ([f"{member} sees {view}" for member, view in views.items() if view != wanted] +
+                [f"{agent} is not ready: {answer.text}" for agent, answer in answers.items()
+                 if answer.status != 200 or answer.json["CutOff"]])

@@ -1,0 +1,141 @@
+"""What goes wrong. Each fault begins before its `yield`, and is mended after it."""
+import contextlib
+import shutil
+import signal
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from cluster import Cluster, Member, new_key
+from network import run
+from rig.rpc import RpcError
+from rig.waiting import until
+
+Fault = Callable[[Cluster, list[Member]], Iterator[None]]  # with its victims
+DAY = 86400
+
+
+def restart(cluster: Cluster, victims: list[Member], how: signal.Signals,
+            meanwhile: Callable[[Member], None] = lambda member: None) -> Iterator[None]:
+    for member in victims:
+        member.is_touched = True
+        member.end(how)
+        meanwhile(member)
+    yield
+    for member in victims:
+        member.start()
+
+
+def lose_disk(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    """Writes wait for two copies, so only one disk may be lost in a round."""
+    yield from restart(cluster, victims[:1], signal.SIGKILL, lambda member: shutil.rmtree(member.data, True))
+
+
+def stop_on_slow_link(cluster: Cluster, victims: list[Member], how: signal.Signals) -> Iterator[None]:
+    member = victims[0]
+    with contextlib.contextmanager(slow_link)(cluster, [member]):
+        member.is_flooded = True
+        yield
+        # Any other exit code reports that something stayed behind.
+        is_quiet = member.end(how) == (0 if how == signal.SIGINT else 1)
+        is_alone = any(other.is_touched for other in cluster.members if other is not member)
+        member.run.owes_its_messages = is_quiet and not is_alone and member.kind == "new"
+    member.is_flooded = False
+    member.start()
+
+
+def pause(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    for member in victims:
+        member.is_touched = True
+        member.pause()
+    yield
+    for member in victims:
+        member.resume()
+
+
+def firewall(cluster: Cluster, victims: list[Member], action: str, both_ways: bool = True) -> Iterator[None]:
+    """The rules act on arrival, so that a sender learns no more than it would from a router."""
+    others = [member for member in cluster.members if member not in victims]
+    sides = [(member, others) for member in victims] + [(member, victims) for member in others if both_ways]
+    table = f"table inet fault{victims[0].host.number}"
+    for member in victims:
+        member.is_touched = True
+    for member, sources in sides:
+        rule = f"ip saddr {{ {', '.join(source.host.range for source in sources)} }} {action}"
+        member.host.run("nft -f -", f"{table} {{\nchain in {{ type filter hook input priority 0\n{rule}\n}}\n}}\n")
+    yield
+    for member, _ in sides:
+        member.host.run("nft delete " + table)
+
+
+def slow_link(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    for member in victims:
+        member.is_touched = True
+        member.host.run("tc qdisc add dev eth0 root tbf rate 1mbit burst 8kb latency 400ms")
+    yield
+    for member in victims:
+        member.host.run("tc qdisc del dev eth0 root")
+
+
+def delay(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    for member in victims:
+        member.is_touched = True
+        run(f"ip link set {member.host.port} master far")
+    yield
+    for member in victims:
+        run(f"ip link set {member.host.port} master hub")
+
+
+def clock_jump(cluster: Cluster, victims: list[Member], seconds: int) -> Iterator[None]:
+    for member in victims:
+        member.clock.symlink_to(str(seconds))
+    yield
+    for member in victims:
+        member.clock.unlink()
+
+
+def silent_resolver(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    cluster.network.resolves = False
+    yield
+    cluster.network.resolves = True
+
+
+def change_key(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    """As an operator must, it repeats each step until all members confirm it. So it is the first fault of a round."""
+    def at_all(command: str, key: str) -> None:
+        def is_confirmed() -> bool:
+            with contextlib.suppress(RpcError):
+                answer = victims[0].rpc().call(command, {"Key": key}, has_answer=True)
+                return bool(answer["NumResp"] == len(cluster.members))
+            return False
+        until(is_confirmed, 180, f"all members confirm {command}")
+
+    old, cluster.key = cluster.key, new_key()
+    at_all("install-key", cluster.key)
+    at_all("use-key", cluster.key)
+    yield
+    until(lambda: not cluster.wrong_views(), 180, lambda: "\n".join(cluster.wrong_views()))
+    at_all("remove-key", old)
+    until(lambda: all(cluster.key in (text := member.keyring.read_text()) and old not in text
+                      for member in cluster.members), 60, "all keyring files have only the new key")
+
+
+FAULTS: dict[str, Fault] = {
+    "key": change_key,
+    "crash": partial(restart, how=signal.SIGKILL),
+    "restart": partial(restart, how=signal.SIGTERM),
+    "leave": partial(restart, how=signal.SIGINT),
+    "move": partial(restart, how=signal.SIGKILL, meanwhile=lambda member: member.host.move()),
+    "disk": lose_disk,
+    "slow-restart": partial(stop_on_slow_link, how=signal.SIGTERM),
+    "slow-leave": partial(stop_on_slow_link, how=signal.SIGINT),
+    "pause": pause,
+    "cut": partial(firewall, action="drop"),
+    "deaf": partial(firewall, action="drop", both_ways=False),
+    "reject": partial(firewall, action="reject"),
+    "loss": partial(firewall, action="numgen random mod 100 < 20 drop"),
+    "slow": slow_link,
+    "delay": delay,
+    "ahead": partial(clock_jump, seconds=30 * DAY),
+    "behind": partial(clock_jump, seconds=-30 * DAY),
+    "resolver": silent_resolver,
+}

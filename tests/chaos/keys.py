@@ -1,0 +1,88 @@
+"""Confirmed writes last, deleted values stay deleted, and owned keys last and end with their owner."""
+import signal
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+
+from cluster import Cluster, Member, Run
+from rig.rpc import Rpc
+from workload import Workload
+
+
+@dataclass
+class Key:
+    possible: set[bytes | None]  # None stands for no value; a write without a confirmation adds a possibility
+    owner: Member | None = None
+    run: Run | None = None
+
+
+def write(rpc: Rpc, name: str, value: bytes | None, **fields: object) -> bool:
+    body = {"Key": name, "Ack": 2, "Timeout": 10**9, **fields, **({} if value is None else {"Value": value})}
+    return not rpc.call("kv-delete" if value is None else "kv-put", body, has_answer=True)["Error"]
+
+
+def store_of(agent: Member) -> dict[str, Any]:
+    entries: list[Any] = []
+    while True:
+        page = agent.rpc().call("kv-list", {"After": entries[-1]["Key"] if entries else "", "Values": True}, True)
+        entries += page["Entries"] or []
+        if page["Last"]:
+            return {as_bytes(entry["Key"]).decode(): entry for entry in entries}
+
+
+def as_bytes(field: str | bytes) -> bytes:
+    """Serf's MessagePack does not tell text from bytes."""
+    return field.encode() if isinstance(field, str) else field
+
+
+class Keys(Workload):
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        self.keys: dict[str, Key] = {}
+        super().__init__(cluster, seed)
+
+    def step(self, agent: Member) -> None:
+        rpc, run = agent.open()
+        with closing(rpc):
+            name, chance = f"k{len(self.keys)}", self.draw.random()
+            value: bytes | None = f"{chance} ".encode() * self.draw.choices([1, 50, 5000], [80, 19, 1])[0]
+            fields: dict[str, object] = {}
+            certain = [name for name, key in self.keys.items()
+                       if not key.owner and len(key.possible) == 1 and None not in key.possible]
+            if chance < 0.6 and certain:
+                # Only an agent that shows the last write may replace it, so no key may ever have siblings.
+                name, value = self.draw.choice(certain), value if chance < 0.4 else None
+                shown = rpc.call("kv-get", {"Key": name}, has_answer=True)["Entries"] or []
+                if {as_bytes(entry["Value"]) for entry in shown} != self.keys[name].possible:
+                    return
+            elif chance < 0.9:
+                self.keys[name] = Key({None})
+            else:
+                self.keys[name], fields = Key({None}, agent, run), {"Lifetime": "owned", "Owner": agent.name}
+            self.keys[name].possible.add(value)
+            if write(rpc, name, value, **fields):
+                self.keys[name].possible = {value}
+                self.counts["confirmed"] += 1
+
+    def note_ends_of_owners(self) -> None:
+        """An owner that was out of reach, or announced its restart, keeps its keys only if it is back in time."""
+        # A released program cannot be mended: 0.3 deletes the keys of all owners that it has lost sight of.
+        is_old_one_lost = any(agent.kind == "old" and agent.is_touched for agent in self.cluster.agents)
+        for key in self.keys.values():
+            if key.run and key.run.ended_by in (signal.SIGKILL, signal.SIGINT):
+                key.possible = {None}
+            elif key.owner and (key.owner.is_touched or is_old_one_lost):
+                key.possible.add(None)
+
+    def unsettled(self) -> list[str]:
+        self.note_ends_of_owners()
+        stores = {agent: store_of(agent) for agent in self.cluster.agents}
+        found = []
+        for name, key in self.keys.items():
+            entries = {agent.name: store.get(name) for agent, store in stores.items()}
+            shown = {agent: entry and as_bytes(entry["Value"]) for agent, entry in entries.items()}
+            has_siblings = any(entry and entry["Count"] > 1 for entry in entries.values())
+            if len(set(shown.values())) > 1 or not set(shown.values()) <= key.possible or has_siblings:
+                found.append(f"{name} (owner: {key.owner}; siblings: {has_siblings}) should be one of "
+                             f"{[value and value[:12] for value in key.possible]}, and is "
+                             f"{ {agent: value and value[:12] for agent, value in shown.items()} }")
+        return found

@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""Plays rounds of faults against real agents under load, and checks bruit's promises after each. See README.md."""
+import argparse
+import contextlib
+import os
+import random
+import shutil
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "release")]
+
+from cluster import Cluster  # noqa: E402
+from faults import FAULTS  # noqa: E402
+from keys import Keys  # noqa: E402
+from messages import Requests, Topics  # noqa: E402
+from rig.rpc import RpcError  # noqa: E402
+from rig.waiting import Failure, Skip, now, until  # noqa: E402
+from services import Services  # noqa: E402
+from support import RELEASES, ROOT, program_of  # noqa: E402
+
+SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 disk:2 loss:4 2", "cut:1 5",
+         "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
+SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
+CANNOT_RUN = 77
+STARTED = now()
+
+
+def say(text: str) -> None:
+    print(f"{now() - STARTED:6.1f} s  {text}", flush=True)
+
+
+def draw_round(draw: random.Random, member_count: int) -> str:
+    """Up to three faults, each with victims of its own, who together stay fewer than half of the members."""
+    victims = draw.sample(range(1, member_count + 1), (member_count - 1) // 2)
+    names = sorted(draw.sample(list(FAULTS), draw.randint(1, min(3, len(victims)))), key=list(FAULTS).index)
+    faults = [f"{name}:{','.join(map(str, victims[place::len(names)]))}" for place, name in enumerate(names)]
+    return f"{' '.join(faults)} {draw.choice([0, 2, 8, 20, 75])}"
+
+
+class Trial:
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        self.cluster = cluster
+        for member in cluster.members:
+            member.start()
+        self.services = Services(cluster, seed)
+        self.workloads = [Keys(cluster, seed), self.services, Topics(cluster, seed), Requests(cluster, seed)]
+        self.settle()
+
+    def play(self, plan: str) -> None:
+        say(plan)
+        *faults, seconds = plan.split()
+        goals = {workload: workload.counts["confirmed"] + 3 for workload in self.workloads}
+        for workload in self.workloads:
+            workload.is_working = True
+        until(lambda: all(workload.counts["confirmed"] >= goal for workload, goal in goals.items()), SETTLING_SECONDS,
+              "each kind of user succeeds while there is no fault")
+        with contextlib.ExitStack() as mending:
+            for name, numbers in (fault.split(":") for fault in faults):
+                victims = [self.cluster.members[int(number) - 1] for number in numbers.split(",")]
+                mending.enter_context(contextlib.contextmanager(FAULTS[name])(self.cluster, victims))
+                if name == "disk" and victims[0] in self.cluster.agents:
+                    with self.services.lock:
+                        self.services.forget(victims[0])
+            time.sleep(float(seconds))
+        time.sleep(1)  # users also meet the agents that have just returned
+        for workload in self.workloads:
+            workload.rest()
+        self.settle()
+
+    def settle(self) -> None:
+        """Waits until all is as it must be. What can no longer become right fails at once."""
+        found: list[str] = []
+
+        def is_settled() -> bool:
+            self.cluster.check_processes()
+            try:
+                found[:] = self.cluster.wrong_views() or [text for each in self.workloads for text in each.unsettled()]
+            except (OSError, RpcError) as error:
+                found[:] = [repr(error)]
+            if wrong := [text for workload in self.workloads for text in workload.wrong]:
+                raise Failure("\n".join(wrong[:10]))
+            return not found
+
+        until(is_settled, SETTLING_SECONDS, lambda: f"{len(found)} findings\n" + "\n".join(found[:10]))
+        for member in self.cluster.members:
+            member.is_touched = False
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("bruit", type=Path, help="the program")
+    parser.add_argument("plans", nargs="*", metavar="ROUND", help="such as 'cut:1,2 crash:3 20'. Default: the short "
+                        "set. The faults are " + ", ".join(FAULTS))
+    parser.add_argument("--rounds", type=int, default=0, help="draw this many rounds at random instead")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
+    parser.add_argument("--old", action="store_true", help="add an agent of the last release")
+    parser.add_argument("--serf", action="store_true", help="add an agent of Serf")
+    return parser.parse_args()
+
+
+def programs_of(options: argparse.Namespace) -> list[tuple[str, str]]:
+    programs = [("new", str(options.bruit.resolve()))] * options.agents
+    if options.old:
+        programs.append(("old", str(program_of(RELEASES[-1], ROOT / "build/released"))))
+    if options.serf:
+        if not (serf := shutil.which("serf")):
+            raise Skip("serf is not installed (apt-get install serf)")
+        programs.append(("serf", serf))
+    return programs
+
+
+def main() -> int:
+    options, folder = parse_options(), Path(tempfile.mkdtemp(prefix="bruit-chaos-"))
+    os.environ["PATH"] += ":/usr/sbin:/sbin"  # Debian has nft and tc where only root's PATH looks
+    draw = random.Random(options.seed)
+    try:
+        cluster = Cluster(folder, programs_of(options))
+    except (Skip, unittest.SkipTest) as reason:
+        shutil.rmtree(folder)
+        print(reason)
+        return CANNOT_RUN
+    plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds)] or SHORT
+    try:
+        trial = Trial(cluster, options.seed)
+        for plan in plans:
+            trial.play(plan)
+    except Failure as failure:
+        say(f"FAILED: {failure}\nThe logs and files of the agents are in {folder}")
+        return 1
+    finally:
+        for member in cluster.members:
+            if member.is_running:
+                member.kill()
+    for workload in trial.workloads:
+        say(f"{type(workload).__name__}: {dict(workload.counts)}")
+    shutil.rmtree(folder)
+    print(f"{len(plans)} rounds")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
