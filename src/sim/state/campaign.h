@@ -5,6 +5,7 @@
  *     fault.c    the faults
  *     run.c      the cluster and its writes
  *     check.c    the checks
+ *     lifetime.c when owned and expiring values may end
  *     world.c    keys, clocks and writers of a seed
  *     fork.c     machines that are rolled back while they run
  *     measure.c  speed and cost
@@ -184,6 +185,7 @@ struct br_state_node {
     uint32_t isolation_rule; /* the rule that cuts it off from all */
     bool is_isolated;
     bruit_time down_since; /* BRUIT_NEVER: it runs */
+    bruit_time may_fail_until; /* the majority may take it for failed up to this time */
     uint64_t backup_actor; /* its actor when its backup was made, and which of its lives that was */
     uint32_t backup_life;
     bool is_stale;    /* what it shows may be older than what was known when all were equal */
@@ -227,6 +229,8 @@ struct br_state {
     bool is_calm;         /* no new faults */
     bruit_time wipe_at;   /* no holders lose their disks before this */
     int64_t years_passed; /* on all wall clocks, between the epochs */
+    bool has_wrong_walls; /* some wall clock has been wrong, or has jumped */
+    bruit_time misled_start; /* the last start of a node since then */
     uint32_t *forked;     /* the numbers of the writes of forked actors */
     uint32_t forked_count;
     uint64_t visitors;    /* writers that have come and gone */
@@ -318,6 +322,15 @@ void br_state_guard_forked(struct br_state *state, uint32_t node);
 void br_state_check_guarded(struct br_state *state, uint32_t node, uint32_t write);
 /* Checks that `node` shows both writes of each dot, where both must have survived. */
 void br_state_check_twins(struct br_state *state, uint32_t node);
+
+/* ------------------------------------------------------------------ lifetimes (lifetime.c) */
+
+/* Notes who is with the majority, now and from then on once a second. `context` is the state. */
+void br_state_follow_owners(struct bruit_sim *sim, void *context);
+/* False also for a write without a lifetime. */
+bool br_state_may_have_ended(const struct br_state *state, const struct br_write *write);
+/* A node no longer shows this write. */
+void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number);
 
 /* ------------------------------------------------------------------ what must hold (check.c) */
 

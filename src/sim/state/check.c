@@ -10,8 +10,9 @@
  * it was acknowledged and a disk that held it then was never lost, or if fewer disks were lost since then than were
  * reported to hold it. Other writes may be lost: if they are shown, they exist. A delete that may exist excuses the
  * absence of what it replaced, if none of that is shown. If a write that need not survive did so only in part (its
- * value, but not the list of what it replaced), this is counted but is no error. Writes with a lifetime need not be
- * anywhere, and long after it they must be gone. fork.c has the rules for writes that share a dot.
+ * value, but not the list of what it replaced), this is counted but is no error. Writes with a lifetime count
+ * like all others until lifetime.c says that they may have ended, and long after that they must be gone. fork.c has the
+ * rules for writes that share a dot.
  */
 #include "base/bytes.h"
 #include "codec/kv.h"
@@ -121,6 +122,7 @@ void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key)
             of->shown[number / 64] &= ~bit;
             has_changed = true;
             br_state_check_guarded(state, node, number);
+            br_state_check_end(state, node, number);
         }
     }
     for (uint32_t i = 0; i < count; i++)
@@ -184,7 +186,7 @@ static bool is_countable(const struct br_state *state, uint32_t number)
 {
     const struct br_key_history *of_key = &state->history.keys[state->history.writes[number].key];
     const struct br_write *write = &state->history.writes[number];
-    return !write->is_delete && !br_write_is_mortal(write) && !write->has_twin &&
+    return !write->is_delete && !br_state_may_have_ended(state, write) && !write->has_twin &&
            of_key->writes[of_key->count - 1] == number;
 }
 
@@ -263,7 +265,7 @@ void br_state_check_return(struct br_state *state, uint32_t node)
     for (uint32_t i = 0; i < history->count && !br_state_is_over(state); i++) {
         const struct br_write *write = &history->writes[i];
         bool is_owed = write->node == node && write->outcome == BR_WRITE_DONE && !write->is_delete &&
-                       !br_write_is_mortal(write) && !write->has_twin &&
+                       !br_state_may_have_ended(state, write) && !write->has_twin &&
                        (state->nodes[node].disk_lost == 0 || state->nodes[node].disk_lost < write->done);
         if (is_owed && !has_bit(state->nodes[node].shown, i) && !br_state_is_replaced(state, i))
             br_state_fail(state, "lost", "key-%u: %s was acknowledged, and is not on its disk after a crash",
@@ -311,7 +313,7 @@ static bool is_overdue(const struct br_state *state, const struct br_write *writ
     return end != BRUIT_NEVER && end + LATE < now;
 }
 
-/* What a node shows, without writes that end by themselves: those end here a little earlier than there. */
+/* What a node shows, without writes that may have ended: those end here a little earlier than there. */
 static uint32_t lasting(struct br_state *state, uint32_t node, uint32_t key,
                         uint32_t shown[BR_STATE_SHOWN_MAX])
 {
@@ -321,7 +323,7 @@ static uint32_t lasting(struct br_state *state, uint32_t node, uint32_t key,
         if (is_overdue(state, write))
             br_state_fail(state, "expired", "key-%u: n%u still shows %s, whose time is over", (unsigned)key,
                           (unsigned)node, tell_write(state, shown[i]).at);
-        if (!br_write_is_mortal(write))
+        if (!br_state_may_have_ended(state, write))
             shown[kept++] = shown[i];
     }
     return kept;
@@ -375,7 +377,7 @@ static bool is_possible(const struct br_state *state, const struct finding *find
             !state->history.writes[finding->shown[i]].is_forked)
             return false;
     const struct br_write *write = &state->history.writes[number];
-    return (write->is_delete || br_write_is_mortal(write) || write->has_twin) &&
+    return (write->is_delete || br_state_may_have_ended(state, write) || write->has_twin) &&
            !is_among(finding->real, finding->real_count, number);
 }
 
@@ -420,7 +422,7 @@ static void judge_write(struct br_state *state, uint32_t number, const struct fi
                       state->history.writes[must].is_delete ? "a delete" : "written",
                       (unsigned)state->history.writes[must].node);
     br_state_count(state, BR_STATE_HALF, is_shown && must == BR_STATE_NONE && cover != BR_STATE_NONE);
-    bool leaves_trace = !write->is_delete && !br_write_is_mortal(write);
+    bool leaves_trace = !write->is_delete && !br_state_may_have_ended(state, write);
     if (is_real && !is_shown && leaves_trace && !is_excused)
         br_state_fail(state, "lost",
                       "key-%u: %s was acknowledged, replaced by nothing, and is gone: all have %s",

@@ -159,6 +159,7 @@ void br_state_tell_wall(struct br_state *state, uint32_t node)
 {
     int64_t offset = (state->nodes[node].wall_offset + state->years_passed * YEAR) * (int64_t)BRUIT_SECOND;
     uint64_t wall = WALL_START + bruit_sim_now(state->sim) + (uint64_t)offset;
+    state->has_wrong_walls |= offset != 0;
     if (bruit_sim_engine(state->sim, node) != NULL)
         bruit_kv_wall_time(bruit_sim_engine(state->sim, node), wall, bruit_sim_clock(state->sim, node));
 }
@@ -176,6 +177,8 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     options.entropy = br_sim_mix(state->config->seed ^ (uint64_t)node << 32 ^ bruit_sim_starts(sim, node));
     (void)bruit_kv_configure(engine, &options); /* what is sane, right after birth */
     br_state_tell_wall(state, node);
+    if (state->has_wrong_walls)
+        state->misled_start = bruit_sim_now(sim);
     (void)bruit_kv_stat(engine, &stat);
     of->cursor = stat.change;
     of->request_count = 0;
@@ -381,6 +384,7 @@ static void run(struct br_state *state)
     if (state->world.has_many_writers)
         br_state_add_writers(state, 0, MANY_WRITERS);
     tell_walls(state->sim, state);
+    br_state_follow_owners(state->sim, state);
     for (uint32_t i = 0; i < EPOCHS && !br_state_is_over(state); i++)
         epoch(state, i);
     bruit_sim_stats_get(state->sim, &stats);

@@ -32,6 +32,8 @@ enum bug {
     SAYS_EQUAL,  /* all stores have the same root, whatever is in them */
     LEAVES_SEEN, /* one in ten writes replaces nothing */
     MISCOUNTS,   /* acknowledgements of one are told as of three */
+    ENDS_EARLY,  /* a value expires after half of its ttl */
+    DISOWNS,     /* an owned value ends after a second, although its owner lives */
 };
 
 static enum bug bug;
@@ -83,6 +85,13 @@ int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, b
     if (!put->is_delete && happens(LEAVES_SEEN, 10)) {
         blind.replaces_all = false;
         blind.replaces_count = 0;
+    }
+    if (bug == ENDS_EARLY && put->life == BR_KV_EXPIRES)
+        blind.ttl_ms = (put->ttl_ms + 1) / 2;
+    if (bug == DISOWNS && put->owner.size > 0) {
+        blind.life = BR_KV_EXPIRES;
+        blind.ttl_ms = 1000;
+        blind.owner = (struct bruit_bytes){0};
     }
     return __real_br_kv_store_put(s, &blind, now, write, past, refusal);
 }
@@ -144,6 +153,13 @@ static void test_a_lost_acknowledged_write_is_found(void **state)
     expect_found(FORGETS_TO_STORE, "lost");
 }
 
+static void test_values_that_end_too_early_are_found(void **state)
+{
+    (void)state;
+    expect_found(ENDS_EARLY, "lost");
+    expect_found(DISOWNS, "lost");
+}
+
 static void test_a_resurrection_is_found(void **state)
 {
     (void)state;
@@ -182,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nothing_is_found_where_nothing_is_wrong),
         cmocka_unit_test(test_a_lost_acknowledged_write_is_found),
+        cmocka_unit_test(test_values_that_end_too_early_are_found),
         cmocka_unit_test(test_a_resurrection_is_found),
         cmocka_unit_test(test_unequal_stores_are_found),
         cmocka_unit_test(test_a_wrong_sibling_is_found),
