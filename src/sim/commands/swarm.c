@@ -1,14 +1,14 @@
 /* bruit-sim swarm: runs thousands of random scenarios with the checks that apply to all. */
-#include "sim/tool/machine.h"
+#include "sim/commands/campaign.h"
 #include "sim/scenario/report.h"
-#include "sim/scenario/swarm.h"
-#include "sim/tool/command.h"
+#include "sim/tool/machine.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <string.h>
 
 #define COMMAND "bruit-sim swarm"
+
+/* A check that applies in fewer than one of so many runs has fallen idle. */
+#define IDLE_RUNS 100
 
 struct options {
     uint64_t seeds;
@@ -16,6 +16,7 @@ struct options {
     uint64_t jobs;
     uint64_t minutes;
     uint64_t show;
+    const char *without;
     const char *into;
     bool keep_going;
     struct br_tool_output output;
@@ -27,6 +28,8 @@ static const struct br_flag flags[] = {
     {.name = "What to run", .kind = BR_FLAG_HEADING},
     {"seeds", BR_FLAG_POSITIVE, offsetof(struct options, seeds), "N", NULL, "How many. Default: 1000."},
     {"from", BR_FLAG_COUNT, offsetof(struct options, from), "SEED", NULL, "The first of them. Default: 1."},
+    {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
+     "Count the findings of these checks, but let no seed fail by them."},
     {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
      "End after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
@@ -52,7 +55,7 @@ static const struct br_tool_usage usage = {
         "  so are all from 1000M up to there.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
-    .tables = "failures",
+    .tables = "checks|failures",
     .examples = "  bruit sim swarm --seeds 20k\n"
                 "  bruit sim swarm --from 20001 --minutes 5 --keep-going\n"
                 "  bruit sim swarm --from 1000M --seeds 20k\n"
@@ -78,19 +81,11 @@ static int show(uint64_t seed)
 static bool write_scenario(const char *into, uint64_t seed, const struct br_judgement *verdict, char *path,
                            size_t size)
 {
-    char text[BR_SWARM_TEXT_MAX];
+    char text[BR_SWARM_TEXT_MAX], title[64];
     (void)br_swarm_text(seed, text);
     (void)snprintf(path, size, "%s/swarm-%" PRIu64 ".scn", into, seed);
-    FILE *file = fopen(path, "w");
-    bool is_good =
-        file != NULL && fprintf(file, "# Seed %" PRIu64 " of the swarm: %s%s%s: %s\n%s# Commit %s\n", seed,
-                                br_outcome_name(verdict->outcome), verdict->check[0] != 0 ? ", " : "",
-                                verdict->check, verdict->text, text, br_tool_commit()) > 0;
-    if (file != NULL && fclose(file) != 0)
-        is_good = false;
-    if (!is_good)
-        (void)br_tool_fail(COMMAND, "cannot write %s: %s.", path, strerror(errno));
-    return is_good;
+    (void)snprintf(title, sizeof title, "Seed %" PRIu64 " of the swarm", seed);
+    return br_campaign_save(COMMAND, path, title, verdict, text);
 }
 
 static void list_failures(struct br_report *report, const struct br_swarm_result *result, const char *into)
@@ -116,16 +111,31 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
     }
 }
 
-static int run_swarm(const struct options *options)
+/* Names each check that had almost nothing to judge, and returns whether there is one. */
+static bool report_idle_checks(struct br_report *report, const struct br_swarm_options *wanted,
+                               const struct br_coverage *coverage)
+{
+    bool is_idle = false;
+    for (size_t i = 0; i < BR_CHECK_COUNT && wanted->first < BR_SWARM_TOPIC_SEEDS; i++)
+        if (coverage->checks[i].runs < coverage->runs / IDLE_RUNS && !(wanted->without >> i & 1u)) {
+            br_report_note(report, "The check \"%s\" has fallen idle: the seeds must draw what it judges.",
+                           br_checks[i]->name);
+            is_idle = true;
+        }
+    return is_idle;
+}
+
+static int run_swarm(const struct options *options, uint64_t without)
 {
     struct br_swarm_options wanted = {.first = options->from,
                                       .count = options->seeds,
                                       .jobs = (uint32_t)options->jobs,
                                       .most = options->minutes * 60 * BRUIT_SECOND,
                                       .keep_going = options->keep_going,
+                                      .without = without,
                                       .is_stopped = br_tool_stopped,
                                       .on_progress = show_progress};
-    struct br_swarm_result result;
+    static struct br_swarm_result result;
     struct br_report *report = br_report_new("swarm", "Drawn scenarios");
     br_report_set(report, "from seed", "%" PRIu64, options->from);
     br_report_set_number(report, "seeds", (double)options->seeds);
@@ -139,6 +149,8 @@ static int run_swarm(const struct options *options)
         return BR_OUTCOME_REFUSED;
     }
     br_tool_progress_end();
+    br_campaign_list_checks(report, &result.coverage);
+    bool is_idle = report_idle_checks(report, &wanted, &result.coverage);
     if (result.failure_count > 0)
         list_failures(report, &result, options->into);
     if (!result.is_whole)
@@ -150,7 +162,7 @@ static int run_swarm(const struct options *options)
     br_report_free(report);
     if (result.failure_count > 0)
         return (int)result.failures[0].verdict.outcome;
-    return br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;
+    return is_idle ? BR_OUTCOME_STUCK : br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;
 }
 
 static int run_command(int argc, char **argv)
@@ -164,7 +176,10 @@ static int run_command(int argc, char **argv)
         (void)br_tool_fail(COMMAND, "it takes flags alone: \"%s\" is none.", argv[words]);
         return BR_OUTCOME_REFUSED;
     }
-    return options.show != NONE ? show(options.show) : run_swarm(&options);
+    uint64_t without;
+    if (!br_campaign_read_checks(COMMAND, options.without, &without))
+        return BR_OUTCOME_REFUSED;
+    return options.show != NONE ? show(options.show) : run_swarm(&options, without);
 }
 
 const struct br_tool_command br_tool_swarm = {

@@ -1,12 +1,12 @@
 /*
- * The checks that apply to every run, each in a file checks/NAME.c.
+ * The checks that apply to every run, in the files of checks/.
  *
  * A check watches the events, the trace and the messages of engines, examines all nodes once a second, and reports
- * violations. *Safety* (nothing wrong ever happens) is reported at once. *Liveness* (the right state is reached in
- * the end) is required only when there are no faults: the runner records which nodes have a fault and since when
- * there is none (`struct br_run_node`, br_run_calm_since).
+ * violations of *safety* (nothing wrong ever happens) or *liveness* (the right state is reached in time).
  *
- * Checks know faults only from this record, and nothing else about the scenario.
+ * The checks of what users read know the truth of the run (truth.h), and judge during faults too. They allow an
+ * exception only where the manual states one. Whenever a check could find something, it says so with br_run_applies();
+ * the swarm fails if one falls idle.
  */
 #ifndef BR_SIM_SCENARIO_CHECK_H
 #define BR_SIM_SCENARIO_CHECK_H
@@ -16,27 +16,57 @@
 #include <bruit/engine.h>
 #include <bruit/sim.h>
 
+/* All checks, in the order in which they look. Each NAME is `const struct br_check br_check_NAME`. */
+#define BR_CHECKS(X) \
+    X(completeness)  \
+    X(accuracy)      \
+    X(convergence)   \
+    X(incarnations)  \
+    X(resurrection)  \
+    X(bounds)        \
+    X(budget)        \
+    X(evidence)      \
+    X(departure)     \
+    X(isolation)     \
+    X(events)        \
+    X(reunion)       \
+    X(separation)    \
+    X(crashes)       \
+    X(answers)       \
+    X(topics) \
+    X(watching) \
+    X(causes) \
+    X(revival) \
+    X(restarts) \
+    X(majority) \
+    X(minority) \
+    X(outage) \
+    X(renewal) \
+    X(keys) \
+    X(lifetimes) \
+    X(handover) \
+    X(replication) \
+    X(synced)
+
 enum br_check_id {
-    BR_CHECK_COMPLETENESS,
-    BR_CHECK_ACCURACY,
-    BR_CHECK_CONVERGENCE,
-    BR_CHECK_INCARNATIONS,
-    BR_CHECK_RESURRECTION,
-    BR_CHECK_BOUNDS,
-    BR_CHECK_BUDGET,
-    BR_CHECK_EVIDENCE,
-    BR_CHECK_DEPARTURE,
-    BR_CHECK_ISOLATION,
-    BR_CHECK_EVENTS,
-    BR_CHECK_REUNION,
-    BR_CHECK_SEPARATION,
-    BR_CHECK_CRASHES,
-    BR_CHECK_ANSWERS,
-    BR_CHECK_TOPICS,
-    BR_CHECK_COUNT,
+#define BR_CHECK_ID(name) br_check_id_##name,
+    BR_CHECKS(BR_CHECK_ID)
+#undef BR_CHECK_ID
+        BR_CHECK_COUNT,
+};
+_Static_assert(BR_CHECK_COUNT <= 64, "a set of checks is the bits of one word");
+
+/* How much a check had to judge. One that never applies proves nothing, however many runs pass. */
+struct br_coverage {
+    uint64_t runs, seconds; /* of simulated time */
+    struct {
+        uint64_t runs, seconds; /* in which it applied */
+        uint64_t found;         /* runs in which it found something */
+    } checks[BR_CHECK_COUNT];
 };
 
 struct br_run;
+struct br_statement;
 
 /* A change of a member that an engine told its program. */
 struct br_told_change {
@@ -49,6 +79,7 @@ struct br_check {
     const char *name;
     const char *sentence; /* what must hold */
     bool is_liveness;
+    bool always_applies; /* it has no condition, and need not call br_run_applies() */
     /* Makes `*state`; 0 or BRUIT_ENOMEM. NULL: nothing is needed. It is freed with free(), after `end`. */
     int (*begin)(struct br_run *run, void **state);
     void (*end)(void *state);
@@ -61,26 +92,17 @@ struct br_check {
     void (*on_packet)(struct br_run *run, void *state, const struct bruit_sim_packet *packet);
     void (*on_event)(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event);
     void (*on_stop)(struct br_run *run, void *state, uint32_t node); /* its process is ending */
-    void (*look)(struct br_run *run, void *state); /* once a second of true time */
+    /* `node` has accepted a write; `owner` is `node` unless the statement names another. */
+    void (*on_put)(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put);
+    void (*on_act)(struct br_run *run, void *state); /* an action has begun or ended a fault */
+    void (*look)(struct br_run *run, void *state);   /* once a second of true time */
+    void (*finish)(struct br_run *run, void *state); /* the run has come to its end */
 };
 
 extern const struct br_check *const br_checks[BR_CHECK_COUNT];
 
-extern const struct br_check br_check_completeness;
-extern const struct br_check br_check_accuracy;
-extern const struct br_check br_check_convergence;
-extern const struct br_check br_check_incarnations;
-extern const struct br_check br_check_resurrection;
-extern const struct br_check br_check_bounds;
-extern const struct br_check br_check_budget;
-extern const struct br_check br_check_evidence;
-extern const struct br_check br_check_departure;
-extern const struct br_check br_check_isolation;
-extern const struct br_check br_check_events;
-extern const struct br_check br_check_reunion;
-extern const struct br_check br_check_separation;
-extern const struct br_check br_check_crashes;
-extern const struct br_check br_check_answers;
-extern const struct br_check br_check_topics;
+#define BR_CHECK_DECLARE(name) extern const struct br_check br_check_##name;
+BR_CHECKS(BR_CHECK_DECLARE)
+#undef BR_CHECK_DECLARE
 
 #endif

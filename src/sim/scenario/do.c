@@ -54,7 +54,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
 
 void br_run_note_stop(struct br_run *run, uint32_t node)
 {
-    run->nodes[node].stopped = run->changed = br_run_now(run);
+    run->nodes[node].stopped = run->nodes[node].last_stopped = run->changed = br_run_now(run);
 }
 
 /* ------------------------------------------------------------------ joining */
@@ -605,6 +605,7 @@ static void set_right(struct bruit_sim *sim, void *context)
         remove_rule(st);
     else
         undo_all(st);
+    br_run_note_acted(st->run);
 }
 
 static void act(struct bruit_sim *sim, void *context)
@@ -612,11 +613,14 @@ static void act(struct bruit_sim *sim, void *context)
     struct br_run_statement *st = context;
     if (!is_of_nodes(st->statement->verb)) {
         do_once(st);
+        br_run_note_acted(st->run);
         return;
     }
     bruit_time now = br_run_now(st->run);
     while (st->next < st->count && turn(st, st->next) <= now)
         do_to(st, st->nodes[st->next++]);
+    if (st->statement->every == 0) /* what is repeated is a request, and no fault */
+        br_run_note_acted(st->run);
     if (st->next == st->count && st->statement->every > 0 && st->count > 0) {
         st->next = 0; /* the next round, as long as it lasts */
         st->rounds++;

@@ -293,7 +293,7 @@ static void set_without(struct br_words *w)
         names[i] = br_checks[i]->name;
     size_t check = br_words_choice(w, "the name of a check", names, BR_CHECK_COUNT);
     if (check < BR_CHECK_COUNT)
-        w->scenario->checks_off |= 1u << check;
+        w->scenario->checks_off |= UINT64_C(1) << check;
 }
 
 struct setting {

@@ -1,12 +1,14 @@
 /* One run of a scenario; see run.h. */
 #include "sim/scenario/run.h"
 
+#include "base/check.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "sim/tool/machine.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/older.h"
 #include "sim/scenario/record.h"
+#include "sim/scenario/truth.h"
 
 #include <bruit/cipher.h>
 #include <bruit/status.h>
@@ -26,22 +28,9 @@
 #define FAIR_LOSS 100000u
 
 const struct br_check *const br_checks[BR_CHECK_COUNT] = {
-    [BR_CHECK_COMPLETENESS] = &br_check_completeness,
-    [BR_CHECK_ACCURACY] = &br_check_accuracy,
-    [BR_CHECK_CONVERGENCE] = &br_check_convergence,
-    [BR_CHECK_INCARNATIONS] = &br_check_incarnations,
-    [BR_CHECK_RESURRECTION] = &br_check_resurrection,
-    [BR_CHECK_BOUNDS] = &br_check_bounds,
-    [BR_CHECK_BUDGET] = &br_check_budget,
-    [BR_CHECK_EVIDENCE] = &br_check_evidence,
-    [BR_CHECK_DEPARTURE] = &br_check_departure,
-    [BR_CHECK_ISOLATION] = &br_check_isolation,
-    [BR_CHECK_EVENTS] = &br_check_events,
-    [BR_CHECK_REUNION] = &br_check_reunion,
-    [BR_CHECK_SEPARATION] = &br_check_separation,
-    [BR_CHECK_CRASHES] = &br_check_crashes,
-    [BR_CHECK_ANSWERS] = &br_check_answers,
-    [BR_CHECK_TOPICS] = &br_check_topics,
+#define CHECK_ADDRESS(name) &br_check_##name,
+    BR_CHECKS(CHECK_ADDRESS)
+#undef CHECK_ADDRESS
 };
 
 /* ------------------------------------------------------------------ findings */
@@ -59,9 +48,32 @@ static void add_finding(struct br_run *run, struct br_finding finding, const cha
         bruit_sim_interrupt(run->sim);
 }
 
+static bool is_on(const struct br_run *run, size_t check)
+{
+    return (run->checks_on >> check & 1u) != 0;
+}
+
+static size_t id_of(const struct br_check *check)
+{
+    size_t id = 0;
+    while (id < BR_CHECK_COUNT && br_checks[id] != check)
+        id++;
+    BR_ASSERT(id < BR_CHECK_COUNT);
+    return id;
+}
+
+void br_run_applies(struct br_run *run, const struct br_check *check)
+{
+    run->checks_applying |= UINT64_C(1) << id_of(check);
+}
+
 void br_run_find(struct br_run *run, const struct br_check *check, const char *format, ...)
 {
     va_list arguments;
+    size_t id = id_of(check);
+    run->coverage.checks[id].found = is_on(run, id);
+    if (!is_on(run, id) || (run->checks_muted >> id & 1u))
+        return;
     va_start(arguments, format);
     struct br_finding finding = {.kind = check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
                                  .check = check->name};
@@ -126,6 +138,12 @@ bool br_run_is_member(const struct br_run *run, uint32_t node)
            !run->nodes[node].has_announced;
 }
 
+bool br_run_has_module(const struct br_run *run, uint32_t node, const struct bruit_module *module)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    return engine != NULL && bruit_engine_module(engine, module) != NULL;
+}
+
 uint32_t br_run_incarnation(struct br_run *run, uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
@@ -170,11 +188,6 @@ uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, u
 
 /* ------------------------------------------------------------------ what the world tells */
 
-static bool is_on(const struct br_run *run, size_t check)
-{
-    return (run->checks_on >> check & 1u) != 0;
-}
-
 static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_config *engine)
 {
     struct br_run *run = context;
@@ -206,7 +219,9 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
         br_recorder_started(run->recorder, node, bruit_sim_clock(sim, node));
     br_run_begin_older(run, node);
     br_run_tell_wall_time(run, node);
+    br_truth_started(run, node);
     br_run_note_start(run, node);
+    br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (is_on(run, i) && br_checks[i]->on_start != NULL)
             br_checks[i]->on_start(run, run->check_state[i], node);
@@ -220,6 +235,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
         br_recorder_stopped(run->recorder, node, engine);
     (void)br_run_incarnation(run, node);
     br_run_note_stop(run, node);
+    br_truth_stopped(run, node);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (is_on(run, i) && br_checks[i]->on_stop != NULL)
             br_checks[i]->on_stop(run, run->check_state[i], node);
@@ -233,6 +249,7 @@ static void tell_change(struct br_run *run, uint32_t node, const struct bruit_ev
     if (bruit_member_get(bruit_sim_engine(run->sim, node), event->node, &told.member) != 0)
         return;
     told.about = bruit_sim_named(run->sim, told.member.name);
+    br_truth_told(run, node, told.about);
     br_run_judge_told(run, node, &told);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (is_on(run, i) && br_checks[i]->on_told != NULL)
@@ -245,7 +262,10 @@ static void tell_status(struct br_run *run, uint32_t node, const struct bruit_ev
     if (bruit_status_event(event, &member) != 0)
         return;
     uint32_t about = bruit_sim_named(run->sim, member.name);
-    for (size_t i = 0; i < BR_CHECK_COUNT && about != BRUIT_SIM_NOBODY; i++)
+    if (about == BRUIT_SIM_NOBODY)
+        return;
+    br_truth_status(run, node, about, event->changes);
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (is_on(run, i) && br_checks[i]->on_status != NULL)
             br_checks[i]->on_status(run, run->check_state[i], node, about, event->changes);
 }
@@ -263,6 +283,21 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
         if (is_on(run, i) && br_checks[i]->on_event != NULL)
             br_checks[i]->on_event(run, run->check_state[i], node, event);
     br_run_heard(run, node, event);
+}
+
+void br_run_note_acted(struct br_run *run)
+{
+    br_truth_update(run);
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_on(run, i) && br_checks[i]->on_act != NULL)
+            br_checks[i]->on_act(run, run->check_state[i]);
+}
+
+void br_run_note_put(struct br_run *run, uint32_t node, uint32_t owner, const struct br_statement *put)
+{
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_on(run, i) && br_checks[i]->on_put != NULL)
+            br_checks[i]->on_put(run, run->check_state[i], node, owner, put);
 }
 
 static int on_load(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine,
@@ -407,7 +442,7 @@ static int begin_checks(struct br_run *run)
             continue;
         if (br_checks[i]->begin != NULL && br_checks[i]->begin(run, &run->check_state[i]) != 0)
             return BRUIT_ENOMEM;
-        run->checks_on |= 1u << i;
+        run->checks_on |= UINT64_C(1) << i;
     }
     return 0;
 }
@@ -419,6 +454,8 @@ static int populate(struct br_run *run)
         status = bruit_sim_preload(run->sim);
         if (status == 0 && run->recorder != NULL)
             br_recorder_preloaded(run->recorder, run->sim);
+        if (status == 0)
+            br_truth_preloaded(run);
         return status;
     }
     for (uint32_t i = 0; i < run->count; i++)
@@ -451,6 +488,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     for (uint32_t i = 0; i < run->capacity; i++) {
         run->nodes[i].run = run;
         run->nodes[i].target = BRUIT_SIM_NOBODY;
+        run->nodes[i].last_stopped = BRUIT_NEVER;
         run->nodes[i].cluster = run->scenario->begin == BR_BEGIN_KNOWN ? 0 : i;
     }
     run->is_forgeable = is_forgeable(run->scenario);
@@ -475,7 +513,9 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     free(links);
     if (status != 0)
         return status;
-    status = begin_checks(run);
+    status = br_truth_begin(run);
+    if (status == 0)
+        status = begin_checks(run);
     if (status == 0)
         status = br_run_schedule(run);
     if (status == 0)
@@ -494,6 +534,7 @@ int br_run_new(struct br_run **out, const struct br_scenario *scenario, const st
     run->scenario = scenario;
     run->limits = br_scenario_limits(scenario);
     run->wants_stop = options->stop_at_first;
+    run->checks_muted = options->checks_muted;
     run->trace = options->trace;
     run->observer = options->observer;
     run->recorder = options->recorder;
@@ -513,6 +554,7 @@ void br_run_free(struct br_run *run)
         return;
     run->recorder = NULL;
     run->checks_on = 0;
+    br_truth_end(run);
     bruit_sim_free(run->sim);
     for (uint32_t i = 0; run->statements != NULL && i < run->scenario->statement_count; i++) {
         free(run->statements[i].nodes);
@@ -544,11 +586,26 @@ static bruit_time end_of(const struct br_scenario *scenario)
     return end;
 }
 
+/* Adds the second that has just ended. */
+static void count_coverage(struct br_run *run)
+{
+    run->coverage.runs = 1;
+    run->coverage.seconds++;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_on(run, i) && (br_checks[i]->always_applies || (run->checks_applying >> i & 1u))) {
+            run->coverage.checks[i].runs = 1;
+            run->coverage.checks[i].seconds++;
+        }
+    run->checks_applying = 0;
+}
+
 static void look(struct br_run *run)
 {
+    br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT && !run->is_stopping; i++)
         if (is_on(run, i) && br_checks[i]->look != NULL)
             br_checks[i]->look(run, run->check_state[i]);
+    count_coverage(run);
 }
 
 /* To `until`, stopping to look. False: interrupted. */
@@ -614,6 +671,9 @@ bool br_run_all(struct br_run *run)
     is_whole = is_whole && (scenario->settle == 0 || settle(run));
     if (is_whole)
         br_run_judge(run, true);
+    for (size_t i = 0; i < BR_CHECK_COUNT && is_whole; i++)
+        if (is_on(run, i) && br_checks[i]->finish != NULL)
+            br_checks[i]->finish(run, run->check_state[i]);
     (void)bruit_sim_interrupted(run->sim);
     return is_whole || run->is_stopping;
 }

@@ -39,6 +39,7 @@ struct br_run_node {
     struct br_run *run;
     bruit_time started;    /* this life */
     bruit_time stopped;    /* BRUIT_NEVER while it runs */
+    bruit_time last_stopped; /* when a process of it last ended; BRUIT_NEVER: none has */
     bruit_time well_since; /* nothing is wrong with it since; BRUIT_NEVER while something is */
     bruit_time proxy_dead_until; /* 0: its proxy never died; BRUIT_NEVER: it is dead */
     uint32_t troubles;     /* how many things are wrong with it */
@@ -94,6 +95,13 @@ struct br_run_observer {
     void (*on_packet)(void *context, const struct bruit_sim_packet *packet);
 };
 
+/* How well failures were detected (checks/watching.c). */
+struct br_detection {
+    uint64_t wrong_verdicts; /* about nodes that a majority could reach all the time */
+    uint64_t outages;        /* lasting ones, counted once for each observer */
+    bruit_time unknown_for;  /* the sum of the times until their observers knew */
+};
+
 struct br_run {
     const struct br_scenario *scenario;
     struct br_run_observer observer;
@@ -112,7 +120,12 @@ struct br_run {
     uint32_t addresses;    /* new ones given so far */
     struct bruit_config limits; /* for checks: of times and budgets, the largest that any node has */
     void *check_state[BR_CHECK_COUNT];
-    uint32_t checks_on; /* bits */
+    uint64_t checks_on;       /* bits of enum br_check_id */
+    uint64_t checks_muted;    /* they run, but what they find is dropped */
+    uint64_t checks_applying; /* since the last look */
+    struct br_coverage coverage;
+    struct br_truth *truth; /* truth.h; NULL in large runs */
+    struct br_detection detection;
     struct br_finding findings[BR_FINDINGS_MAX];
     uint32_t finding_count;
     uint64_t finding_total;
@@ -130,6 +143,7 @@ struct br_run {
 
 struct br_run_options {
     bool stop_at_first;
+    uint64_t checks_muted;
     uint64_t memory_max;               /* 0: what the machine has free */
     FILE *trace;                       /* or NULL: every record as a line */
     void (*on_progress)(double share); /* or NULL: once a second of virtual time */
@@ -155,11 +169,16 @@ enum br_outcome br_run_outcome(const struct br_run *run);
  */
 int br_run_schedule_last(struct br_run *run);
 
+/* Runs the scenario without watching, and without judging it. Returns 0, or an error of br_run_new(). */
+int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out);
+
 /* Makes a new engine gossip as in textbooks: with all others, just after each whole interval, and never early. */
 void br_run_align_rounds(struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine);
 
 /* ------------------------------------------------------------------ for checkers */
 
+/* The conditions of the check hold for some node now, so that it could find something. */
+void br_run_applies(struct br_run *run, const struct br_check *check);
 /* Safety is broken, or liveness overdue. The time is now. */
 void br_run_find(struct br_run *run, const struct br_check *check, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -180,6 +199,13 @@ bruit_time br_run_now(const struct br_run *run);
 /* Whether a node takes part: its engine runs, and it has neither said goodbye nor announced a restart. */
 bool br_run_is_member(const struct br_run *run, uint32_t node);
 
+/* Whether its engine runs and carries this module. */
+bool br_run_has_module(const struct br_run *run, uint32_t node, const struct bruit_module *module);
+/* Whether a new process of `node` was told to join a member that it is in touch with. The run needs a truth. */
+bool br_run_has_contact(const struct br_run *run, uint32_t node);
+/* Whether `other` is a member of a cluster that a new process of `node` may join. */
+bool br_run_may_be_source(const struct br_run *run, uint32_t node, uint32_t other);
+
 /* The highest incarnation that this node ever gave itself. */
 uint32_t br_run_incarnation(struct br_run *run, uint32_t node);
 /* An upper bound of how long a suspicion lasts in a cluster of this size, with one configuration for all. */
@@ -191,6 +217,10 @@ bruit_time br_run_detection_max(const struct br_run *run);
 
 /* The first node of a set that is not `but`; BRUIT_SIM_NOBODY when there is none. */
 uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, uint32_t but);
+
+/* run.c: these tell the truth and the checks. */
+void br_run_note_acted(struct br_run *run);
+void br_run_note_put(struct br_run *run, uint32_t node, uint32_t owner, const struct br_statement *put);
 
 /* do.c */
 int br_run_schedule(struct br_run *run);

@@ -195,7 +195,7 @@ struct br_scenario {
     bool ends_when_decided;
     bruit_time settle;     /* `settle`: go on until all agree, and this much longer; 0: do not */
     bruit_time retry_join; /* a start that reached nobody asks again after this */
-    uint32_t checks_off;   /* bits of enum br_check_id */
+    uint64_t checks_off;   /* bits of enum br_check_id */
     uint32_t modules;      /* bits: see br_scenario_modules */
     uint32_t clones;       /* how many statements add a node: `clone`, and `replace` without `by` */
     struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];

@@ -3,7 +3,7 @@
  * the record of which nodes were told to be one cluster.
  */
 #include "sim/scenario/record.h"
-#include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
 #define LOOKUP_TIME BRUIT_MILLISECOND
 #define ADDRESSES_MAX 64
@@ -31,6 +31,39 @@ void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser)
 {
     if (run->nodes[loser].is_contact)
         br_run_note_contact(run, loser, node);
+}
+
+static bool will_contact(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    const struct br_run_node *entry = &run->nodes[node];
+    if (other == node || !br_run_is_member(run, other))
+        return false;
+    if (entry->join != BR_JOIN_ANY)
+        return entry->join == BR_JOIN_WHOM && entry->target == other;
+    return entry->seeds == NULL || (run->limits.retry_interval > 0 && br_run_is_seed(run, entry->seeds, other));
+}
+
+bool br_run_has_contact(const struct br_run *run, uint32_t node)
+{
+    bool has_contact = false;
+    for (uint32_t other = 0; other < run->count; other++) {
+        if (!will_contact(run, node, other))
+            continue;
+        if (br_truth_touch_since(run, node, other) == BRUIT_NEVER)
+            return false; /* it may pick only those that it cannot reach */
+        has_contact = true;
+    }
+    return has_contact;
+}
+
+bool br_run_may_be_source(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    if (other == node || !br_run_is_member(run, other))
+        return false;
+    for (uint32_t contact = 0; contact < run->count; contact++)
+        if (will_contact(run, node, contact) && br_run_cluster_of(run, contact) == br_run_cluster_of(run, other))
+            return true;
+    return false;
 }
 
 /* ------------------------------------------------------------------ lookups */

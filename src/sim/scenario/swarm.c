@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define JOBS_MAX 64
+#define FAILURES_OF_A_CHECK 3
 /* A run takes milliseconds; one that takes this long will not end. */
 #define SECONDS_MAX 120
 
@@ -31,6 +32,8 @@ static void note_finding(const struct br_run *run, struct br_judgement *verdict)
     bruit_sim_stats_get(run->sim, &stats);
     verdict->events = stats.events;
     verdict->hash = bruit_sim_hash(run->sim);
+    verdict->coverage = run->coverage;
+    verdict->detection = run->detection;
     verdict->outcome = br_run_outcome(run);
     if (run->finding_count == 0)
         return;
@@ -49,7 +52,12 @@ static void refuse(struct br_judgement *verdict, uint32_t line, const char *text
 
 void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict)
 {
-    struct br_run_options options = {.stop_at_first = true};
+    br_swarm_judge_without(text, 0, verdict);
+}
+
+void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict)
+{
+    struct br_run_options options = {.stop_at_first = true, .checks_muted = checks};
     struct br_scenario_error error;
     struct br_scenario *scenario;
     struct br_run *run;
@@ -139,6 +147,7 @@ struct board {
     atomic_bool stop;
     struct {
         atomic_ullong seed; /* and 1; 0: none */
+        struct br_coverage coverage; /* read when all workers have ended */
     } at[JOBS_MAX];
     struct br_swarm_failure list[BR_SWARM_FAILURES_MAX];
     atomic_bool is_written[BR_SWARM_FAILURES_MAX];
@@ -152,10 +161,22 @@ bool br_swarm_is_over(void)
     return the_board != NULL && atomic_load(&the_board->stop);
 }
 
+/* One frequent fault must not fill the list and hide the others. */
+static bool has_enough_like(const struct board *board, uint64_t seed, const struct br_judgement *verdict)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < BR_SWARM_FAILURES_MAX; i++)
+        count += atomic_load(&board->is_written[i]) && board->list[i].seed < seed &&
+                 strcmp(board->list[i].verdict.check, verdict->check) == 0;
+    return count >= FAILURES_OF_A_CHECK;
+}
+
 static void note_failure(struct board *board, uint64_t seed, const struct br_judgement *verdict)
 {
-    unsigned place = atomic_fetch_add(&board->failures, 1);
     (void)atomic_fetch_add(&board->failed, 1);
+    if (has_enough_like(board, seed, verdict))
+        return;
+    unsigned place = atomic_fetch_add(&board->failures, 1);
     if (place >= BR_SWARM_FAILURES_MAX)
         return;
     board->list[place] = (struct br_swarm_failure){seed, *verdict};
@@ -170,7 +191,18 @@ static void judge_seed(const struct br_swarm_options *options, uint64_t seed, st
         return;
     }
     size_t size = br_swarm_text(seed, text);
-    br_swarm_judge((struct bruit_bytes){(const uint8_t *)text, size}, verdict);
+    br_swarm_judge_without((struct bruit_bytes){(const uint8_t *)text, size}, options->without, verdict);
+}
+
+static void add_coverage(struct br_coverage *sum, const struct br_coverage *part)
+{
+    sum->runs += part->runs;
+    sum->seconds += part->seconds;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
+        sum->checks[i].runs += part->checks[i].runs;
+        sum->checks[i].seconds += part->checks[i].seconds;
+        sum->checks[i].found += part->checks[i].found;
+    }
 }
 
 static void work(struct board *board, const struct br_swarm_options *options, uint32_t job)
@@ -194,6 +226,7 @@ static void work(struct board *board, const struct br_swarm_options *options, ui
             note_failure(board, seed, &verdict);
             atomic_store(&board->stop, !options->keep_going);
         }
+        add_coverage(&board->at[job].coverage, &verdict.coverage);
         (void)atomic_fetch_add(&board->events, verdict.events);
         for (size_t i = 0; i < BR_FIGURES_MAX; i++)
             (void)atomic_fetch_add(&board->figures[i], verdict.figures[i]);
@@ -282,6 +315,8 @@ static void collect(struct board *board, const struct br_swarm_options *options,
     result->is_whole = result->done >= options->count;
     for (size_t i = 0; i < BR_FIGURES_MAX; i++)
         result->figures[i] = atomic_load(&board->figures[i]);
+    for (uint32_t job = 0; job < JOBS_MAX; job++)
+        add_coverage(&result->coverage, &board->at[job].coverage);
     for (uint32_t i = 0; i < BR_SWARM_FAILURES_MAX; i++)
         if (atomic_load(&board->is_written[i]))
             result->failures[result->failure_count++] = board->list[i];

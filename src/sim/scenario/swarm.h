@@ -10,7 +10,7 @@
 #include "sim/scenario/run.h"
 
 #define BR_SWARM_TEXT_MAX 8192
-#define BR_SWARM_FAILURES_MAX 16
+#define BR_SWARM_FAILURES_MAX 32
 #define BR_FIGURES_MAX 32
 
 /* Seeds below the first of these are of all kinds. From there on all publish on topics, or all run like agents. */
@@ -30,12 +30,19 @@ struct br_judgement {
     bruit_time time;
     uint64_t events; /* engine events */
     uint64_t hash;
+    struct br_coverage coverage;
+    struct br_detection detection;
     uint64_t figures[BR_FIGURES_MAX]; /* of other judges, as they like */
 };
 
 /* Runs a text in this process, to the first finding. */
 void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict);
-/* The same in a process of its own, so that a crash is a verdict, too; so is not coming to an end in `seconds`. */
+/* The same, but the findings of these checks (bits of enum br_check_id) do not count. */
+void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict);
+/*
+ * As br_swarm_judge(), in a process of its own, so that a crash is a verdict, too; so is not coming to an end in
+ * `seconds`.
+ */
 void br_swarm_judge_apart(struct bruit_bytes text, unsigned seconds, struct br_judgement *verdict);
 
 struct br_swarm_failure {
@@ -49,6 +56,7 @@ struct br_swarm_options {
     uint32_t jobs;
     bruit_time most; /* real time; 0: any */
     bool keep_going; /* after the first failure */
+    uint64_t without; /* see br_swarm_judge_without() */
     /* Another judge than br_swarm_judge() of br_swarm_text(); NULL: that one. And how long one run may take. */
     void (*judge)(void *context, uint64_t seed, struct br_judgement *verdict);
     void *context;
@@ -61,6 +69,7 @@ struct br_swarm_result {
     uint64_t done;
     uint64_t events;
     uint64_t figures[BR_FIGURES_MAX];                        /* sums */
+    struct br_coverage coverage;
     uint64_t failed;                                         /* all of them, also those not listed */
     struct br_swarm_failure failures[BR_SWARM_FAILURES_MAX]; /* in the order of their seeds */
     uint32_t failure_count;

@@ -51,6 +51,9 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
     br_run_tell_wall_time(run, node);
     if (run->recorder != NULL)
         br_recorder_put(run->recorder, node, key, value, &how, now);
-    run->nodes[node].refused += bruit_kv_put(engine, key, value, &how, NULL, now) != 0;
+    if (bruit_kv_put(engine, key, value, &how, NULL, now) == 0)
+        br_run_note_put(run, node, owner, s);
+    else
+        run->nodes[node].refused++;
     bruit_sim_kick(run->sim, node);
 }

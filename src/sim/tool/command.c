@@ -75,11 +75,11 @@ static void refuse_name(const char *command, const char *flag, const char *word,
         (void)fprintf(stderr, "%s%s", names[i], i + 1 < count ? ", " : ".\n");
 }
 
-unsigned br_tool_choose(const char *command, const char *flag, const char *text, const char *const *names,
+uint64_t br_tool_choose(const char *command, const char *flag, const char *text, const char *const *names,
                         size_t count)
 {
-    BR_ASSERT(count <= 32);
-    unsigned chosen = 0;
+    BR_ASSERT(count <= 64);
+    uint64_t chosen = 0;
     for (const char *at = text; *at != 0;) {
         char word[32];
         size_t size = strcspn(at, ","), i = 0;
@@ -90,7 +90,7 @@ unsigned br_tool_choose(const char *command, const char *flag, const char *text,
             refuse_name(command, flag, word, names, count);
             return 0;
         }
-        chosen |= 1u << i;
+        chosen |= UINT64_C(1) << i;
         at += size + (at[size] == ',');
     }
     return chosen;

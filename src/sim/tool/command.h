@@ -55,7 +55,7 @@ int br_tool_parse(const struct br_tool_usage *usage, void *target, int argc, cha
 int br_tool_fail(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Reads a list of names with commas as a bit for each. Returns 0, with a sentence, if a name is unknown. */
-unsigned br_tool_choose(const char *command, const char *flag, const char *text, const char *const *names,
+uint64_t br_tool_choose(const char *command, const char *flag, const char *text, const char *const *names,
                         size_t count);
 
 /* Gives an empty list one value. */

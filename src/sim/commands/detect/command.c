@@ -107,7 +107,7 @@ static bool take_variants(struct br_detect_options *options)
     for (int i = 0; i < BR_DETECT_VARIANTS; i++)
         names[i] = br_detect_name((enum br_detect_variant)i);
     if (options->only != NULL)
-        wanted = br_tool_choose(COMMAND, "--only", options->only, names, BR_DETECT_VARIANTS);
+        wanted = (unsigned)br_tool_choose(COMMAND, "--only", options->only, names, BR_DETECT_VARIANTS);
     for (int i = 0; i < BR_DETECT_VARIANTS; i++)
         if (wanted >> i & 1)
             options->variants.items[options->variants.count++] = i;

@@ -130,8 +130,8 @@ static void fill_defaults(struct br_spread_options *options, const struct varian
 
 bool br_spread_make_cases(struct br_spread_cases *cases, struct br_spread_options *options)
 {
-    unsigned topologies = br_tool_choose(BR_SPREAD_COMMAND, "--topology", options->topology,
-                                         br_spread_topologies, BR_TOPOLOGIES);
+    unsigned topologies = (unsigned)br_tool_choose(BR_SPREAD_COMMAND, "--topology", options->topology,
+                                                   br_spread_topologies, BR_TOPOLOGIES);
     const struct variant *variant = topologies != 0 ? find_variant(options->variant) : NULL;
     if (variant == NULL)
         return false;

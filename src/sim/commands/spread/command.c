@@ -159,7 +159,8 @@ static int run_command(int argc, char **argv)
         return br_tool_fail(
             COMMAND, "--in-rounds is for --engine and --heartbeat: the model knows nothing but rounds.");
     if (options.mode != NULL) {
-        unsigned modes = br_tool_choose(COMMAND, "--mode", options.mode, br_spread_modes, BR_SPREAD_MODES);
+        unsigned modes =
+            (unsigned)br_tool_choose(COMMAND, "--mode", options.mode, br_spread_modes, BR_SPREAD_MODES);
         if (modes == 0)
             return 1;
         for (unsigned i = 0; i < BR_SPREAD_MODES; i++)

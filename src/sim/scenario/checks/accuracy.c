@@ -1,49 +1,46 @@
 /*
- * Accuracy (Chandra and Toueg 1996): a healthy node is not declared dead.
+ * Accuracy (Chandra and Toueg 1996): a healthy node is not declared dead, during the faults of others too.
  *
- * No detector is accurate in every network. The rule applies when all nodes and links have been free of faults for so
- * long that old news has expired, and links lose at most 1 % of the datagrams. Then no node may be told that a
- * running node has failed. Other nodes may start and stop meanwhile.
+ * No detector is accurate in every network, so a verdict is right while its subject is *exposed* (truth.h): it is not
+ * sound, or a node that may speak for a majority has trouble to reach it, or either was so a suspicion ago. A minority
+ * that watches exposes nobody, and neither does an announced restart whose successor comes in time. An observer whose
+ * own path to the subject has a fault may believe what it likes.
  */
-#include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
-/* With loopback timers (profile local), one relay and 5 % loss, a death in some hours of a node is chance. */
-#define LOSS_MAX 10000u
-
-static bool is_owed(const struct br_run *run)
+static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    const struct br_scenario *scenario = run->scenario;
-    /* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one death. */
-    bool is_sturdy = scenario->config.link.loss == 0 || scenario->config.engine.retransmit_mult > 1;
-    return is_sturdy && run->has_fair_network && scenario->config.link.loss <= LOSS_MAX &&
-           (!scenario->has_across || scenario->across.loss <= LOSS_MAX);
-}
-
-static bruit_time memory_of_trouble(const struct br_run *run)
-{
-    const struct bruit_config *config = &run->scenario->config.engine;
-    return 2 * br_run_suspicion_max(run) + config->gossip_to_the_dead + 2 * config->push_pull_interval +
-           30 * BRUIT_SECOND;
+    bruit_time clear_since = br_truth_pair(run, observer, subject)->clear_since;
+    return observer != subject && run->truth->nodes[observer].is_sound && !br_truth_is_exposed(run, subject) &&
+           (clear_since == 0 || br_truth_has_lasted(run, clear_since, run->truth->memory));
 }
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     (void)state;
-    if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY || !is_owed(run))
+    if (run->truth == NULL || !(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
+        !is_owed(run, node, told->about))
         return;
-    const struct br_run_node *subject = &run->nodes[told->about];
-    bruit_time now = br_run_now(run), limit = memory_of_trouble(run), calm = br_run_calm_since(run);
-    if (now < limit || calm == BRUIT_NEVER || calm > now - limit || subject->is_odd ||
-        !br_run_is_member(run, told->about) || subject->started > now - limit ||
-        run->nodes[node].started > now - limit)
-        return;
-    br_run_find(run, &br_check_accuracy,
-                "n%u was told that n%u failed, which runs; nothing was wrong for %.1f s", (unsigned)node,
-                (unsigned)told->about, (double)(now - calm) / 1e9);
+    bool has_announced = run->nodes[told->about].has_announced || run->truth->nodes[told->about].is_quiet_restart;
+    br_run_find(run, &br_check_accuracy, "n%u was told that n%u failed, which %s", (unsigned)node,
+                (unsigned)told->about,
+                has_announced ? "announced its restart and was not late" : "runs, and which no majority has lost");
+}
+
+static void look(struct br_run *run, void *state)
+{
+    (void)state;
+    for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count; subject++)
+            if (br_truth_pair(run, observer, subject)->lists && is_owed(run, observer, subject)) {
+                br_run_applies(run, &br_check_accuracy);
+                return;
+            }
 }
 
 const struct br_check br_check_accuracy = {
     .name = "accuracy",
-    .sentence = "who is well is not declared dead",
+    .sentence = "a member that runs is not declared dead, unless a majority has lost it",
     .on_told = on_told,
+    .look = look,
 };

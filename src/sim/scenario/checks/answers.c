@@ -1,220 +1,192 @@
 /*
- * Answers: no node says "there is none" about a service that is healthy and reachable. It may say "I do not know".
+ * Answers: no node says "there is none" about a service that is healthy. It may say "I do not know".
  *
- * A node *owes* a service once it has listed it as passing. A new process owes it from its first instant, if it has a
- * running node to join, and all nodes of the clusters that it may join owe it: any synced member may be its source.
+ * A node *owes* a service once it has listed it as passing. The debt lasts while the service's process is not exposed
+ * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
+ * minority that watches: it must then refuse the read, and a stale read must still show the instance.
  *
- * The debt ends with a fault, with the service's process, and with a verdict against that process, which the check
- * "accuracy" judges. A process that is not synced yet also owes nothing once another has ended or has started alone,
- * since that may have been its source.
+ * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
+ * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
+ * nothing once another has ended or has started alone, since that may have been its source.
  */
 #include "base/time.h"
-#include "engine/engine.h"
-#include "sim/scenario/run.h"
+#include "sim/scenario/checks/offers.h"
 
 #include <bruit/kv.h>
-#include <bruit/service.h>
+#include <bruit/status.h>
 
 #include <stdlib.h>
 #include <string.h>
 
-struct debts {
-    uint32_t capacity;
-    bruit_time network_well_since;
-    bool owes[]; /* by observer, then by subject */
-};
-
-static bool *debts_of(struct debts *debts, uint32_t observer)
+/* By observer, then by subject. */
+static bool *debts_of(const struct br_run *run, void *state, uint32_t observer)
 {
-    return &debts->owes[(size_t)observer * debts->capacity];
+    return (bool *)state + (size_t)observer * run->capacity;
 }
 
 static int begin(struct br_run *run, void **state)
 {
-    if (!br_scenario_carries(run->scenario, &bruit_service_module))
+    if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
         return 0;
-    struct debts *debts = calloc(1, sizeof *debts + (size_t)run->capacity * run->capacity * sizeof(bool));
-    if (debts == NULL)
-        return BRUIT_ENOMEM;
-    debts->capacity = run->capacity;
-    *state = debts;
-    return 0;
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
 /* ------------------------------------------------------------------ debts end */
 
-static void release_subject(struct debts *debts, uint32_t subject)
+static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    for (uint32_t observer = 0; observer < debts->capacity; observer++)
-        debts_of(debts, observer)[subject] = false;
+    return br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
+           br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
+           br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
+           br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED;
 }
 
-static void release_observer(struct debts *debts, uint32_t observer)
+static bool does_debt_last(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    memset(debts_of(debts, observer), 0, debts->capacity * sizeof(bool));
+    const struct br_truth_node *truth = &run->truth->nodes[observer];
+    if (!truth->is_sound && truth->paused_since == BRUIT_NEVER)
+        return false;
+    return is_behind_cut(run, observer, subject) ||
+           (!br_truth_is_exposed(run, subject) &&
+            (observer == subject || br_truth_pair(run, observer, subject)->path == BRUIT_SIM_PATH_CLEAR));
 }
 
-static void release_unsynced(const struct br_run *run, struct debts *debts)
+static void follow_faults(struct br_run *run, void *state)
 {
-    for (uint32_t node = 0; node < run->count; node++) {
-        const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
-        if (engine != NULL && !bruit_service_is_synced(engine))
-            release_observer(debts, node);
+    for (uint32_t observer = 0; state != NULL && observer < run->count; observer++) {
+        bool *owes = debts_of(run, state, observer);
+        for (uint32_t subject = 0; subject < run->count && br_truth_runs(run, observer); subject++)
+            owes[subject] = owes[subject] && does_debt_last(run, observer, subject);
     }
 }
 
-/* Returns whether there is no fault now. */
-static bool follow_faults(const struct br_run *run, struct debts *debts)
+static void release_unsynced(const struct br_run *run, void *state)
 {
-    bool is_calm = br_run_calm_since(run) != BRUIT_NEVER;
-    if (!is_calm || debts->network_well_since != run->network_well_since)
-        for (uint32_t node = 0; node < run->count; node++)
-            release_observer(debts, node);
-    debts->network_well_since = run->network_well_since;
-    return is_calm && run->has_fair_network && !run->is_forgeable;
+    for (uint32_t node = 0; node < run->count; node++)
+        if (br_offers_are_read_by(run, node) && !bruit_service_is_synced(bruit_sim_engine(run->sim, node)))
+            memset(debts_of(run, state, node), 0, run->capacity * sizeof(bool));
 }
 
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
+    (void)node;
     if (state == NULL)
         return;
-    release_subject(state, node);
-    release_observer(state, node);
+    follow_faults(run, state);
     release_unsynced(run, state);
-}
-
-static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
-{
-    (void)run, (void)node;
-    if (state != NULL && told->about != BRUIT_SIM_NOBODY && told->changes & BRUIT_CHANGE_FAILED)
-        release_subject(state, told->about);
 }
 
 /* ------------------------------------------------------------------ debts begin */
 
-static bool takes_part(const struct br_run *run, uint32_t node)
-{
-    return br_run_is_member(run, node) && bruit_sim_engine(run->sim, node) != NULL &&
-           !run->nodes[node].is_odd;
-}
-
-static bool will_contact(const struct br_run *run, uint32_t node, uint32_t other)
-{
-    const struct br_run_node *entry = &run->nodes[node];
-    if (entry->join != BR_JOIN_ANY)
-        return entry->join == BR_JOIN_WHOM && entry->target == other;
-    return entry->seeds == NULL ||
-           (run->limits.retry_interval > 0 && br_run_is_seed(run, entry->seeds, other));
-}
-
 /* Only a newcomer that watches takes suspects into its view. */
 static bool is_handed_on(const struct br_run *run, uint32_t node, uint32_t other, uint32_t subject)
 {
-    int belief = (int)bruit_sim_belief(run->sim, other, subject);
-    return belief == BRUIT_ALIVE ||
-           (belief == BRUIT_SUSPECT && br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch));
+    int belief = bruit_sim_belief(run->sim, other, subject);
+    return belief == BRUIT_ALIVE || (belief == BRUIT_SUSPECT && run->truth->nodes[node].watches);
 }
 
-/* Keeps the debts that all members of the contact's cluster have. */
-static void narrow_debts(const struct br_run *run, struct debts *debts, uint32_t node, uint32_t contact)
+static bool do_all_sources_owe(const struct br_run *run, void *state, uint32_t node, uint32_t subject)
 {
-    bool *owes = debts_of(debts, node);
+    bool has_source = false;
     for (uint32_t other = 0; other < run->count; other++) {
-        if (other == node || !br_run_is_member(run, other) ||
-            br_run_cluster_of(run, other) != br_run_cluster_of(run, contact))
+        if (!br_run_may_be_source(run, node, other))
             continue;
-        for (uint32_t subject = 0; subject < run->count; subject++)
-            owes[subject] &= debts_of(debts, other)[subject] && is_handed_on(run, node, other, subject);
+        if (!is_handed_on(run, node, other, subject))
+            return false;
+        if (!br_offers_are_read_by(run, other))
+            continue;
+        if (!debts_of(run, state, other)[subject] || br_truth_touch_since(run, node, other) == BRUIT_NEVER)
+            return false;
+        has_source = true;
     }
+    return has_source;
 }
 
+/* What its predecessor owed behind a cut is on its disk, and a restart changes no answer. */
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
-    struct debts *debts = state;
-    bool has_contact = false;
-    if (debts == NULL || !follow_faults(run, debts))
+    if (state == NULL)
         return;
-    for (uint32_t contact = 0; contact < run->count; contact++) {
-        if (contact == node || !takes_part(run, contact) || !will_contact(run, node, contact))
-            continue;
-        if (!has_contact)
-            memcpy(debts_of(debts, node), debts_of(debts, contact), debts->capacity * sizeof(bool));
-        has_contact = true;
-        narrow_debts(run, debts, node, contact);
-    }
+    bool *owes = debts_of(run, state, node), has_contact = br_run_has_contact(run, node);
+    follow_faults(run, state);
     if (!has_contact)
-        release_unsynced(run, debts);
+        release_unsynced(run, state);
+    for (uint32_t subject = 0; subject < run->count; subject++)
+        owes[subject] = subject != node && ((owes[subject] && is_behind_cut(run, node, subject)) ||
+                                            (has_contact && do_all_sources_owe(run, state, node, subject)));
 }
 
 /* ------------------------------------------------------------------ asking */
 
-/* A shortcut: bruit_service_count() reads all services, so it is asked only if this fails. */
-static bool is_passing(struct bruit_engine *engine, const char *name)
+/* NULL if the answers are right, otherwise a sentence with the observer and the subject. */
+static const char *find_fault(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    const struct bruit_instance *instance =
-        bruit_service_find(engine, (struct bruit_bytes){(const uint8_t *)name, strlen(name)}, name);
-    return instance != NULL && instance->health == BRUIT_HEALTH_PASSING && bruit_service_is_synced(engine);
-}
-
-static void ask(struct br_run *run, struct debts *debts, uint32_t observer, uint32_t subject)
-{
-    struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
-    struct bruit_bytes bytes = bruit_sim_name(run->sim, subject);
-    bool *owes = &debts_of(debts, observer)[subject];
     char name[BRUIT_NAME_MAX + 1];
-    (void)snprintf(name, sizeof name, "%.*s", (int)bytes.size, (const char *)bytes.data);
-    if (is_passing(engine, name)) {
-        *owes = true;
-        return;
-    }
-    int count = *owes ? bruit_service_count(engine, name, BRUIT_HEALTH_PASSING) : 1;
+    struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    int count = bruit_service_count(engine, br_offer_name(run, subject, name), BRUIT_HEALTH_PASSING);
+    const struct bruit_instance *stale = br_offer_find(run, observer, subject);
     /* A process at a new address has to wait until the cluster has failed and forgotten the old one. */
     bruit_time doubt_max = br_run_detection_max(run) + run->limits.gossip_to_the_dead;
-    bool is_late = count == BRUIT_EBUSY && br_run_now(run) > br_time_add(br_run_still_since(run), doubt_max);
-    if (count != 0 && !is_late)
+    if (count == 0)
+        return is_behind_cut(run, observer, subject) ? "has no instance, but it is only out of reach"
+                                                     : "has no instance, but it runs and is reachable";
+    if (count == BRUIT_EUNREACHABLE && (stale == NULL || stale->last_health != BRUIT_HEALTH_PASSING))
+        return "is out of reach, and a stale read does not show it as passing";
+    if (count == BRUIT_EBUSY && br_run_now(run) > br_time_add(br_run_still_since(run), doubt_max))
+        return "is still unknown, but it runs and is reachable";
+    return NULL;
+}
+
+static void ask(struct br_run *run, bool *owes, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_instance *instance = br_offer_find(run, observer, subject);
+    if (*owes)
+        br_run_applies(run, &br_check_answers);
+    if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING &&
+        bruit_service_is_synced(bruit_sim_engine(run->sim, observer))) {
+        *owes = (*owes || br_offer_is_established(run, subject)) && does_debt_last(run, observer, subject);
         return;
-    br_run_find(run, &br_check_answers,
-                is_late ? "n%u still does not know the service of n%u, which runs and is reachable"
-                        : "n%u answers that the service of n%u has no instance, but it runs and is reachable",
-                (unsigned)observer, (unsigned)subject);
+    }
+    const char *fault = *owes ? find_fault(run, observer, subject) : NULL;
+    if (fault == NULL)
+        return;
+    br_run_find(run, &br_check_answers, "n%u answers that the service of n%u %s", (unsigned)observer,
+                (unsigned)subject, fault);
     *owes = false;
 }
 
-/* The records of an earlier process are listed for a while, and then replaced or deleted. */
-static bool is_established(const struct br_run *run, uint32_t subject)
+static void ask_node(struct br_run *run, void *state, uint32_t observer)
 {
-    return takes_part(run, subject) && br_run_now(run) >= run->nodes[subject].started + 10 * BRUIT_SECOND;
+    if (!br_offers_are_read_by(run, observer) || !run->truth->nodes[observer].is_sound)
+        return;
+    for (uint32_t subject = 0; subject < run->count; subject++)
+        ask(run, &debts_of(run, state, observer)[subject], observer, subject);
 }
 
-static void ask_node(struct br_run *run, struct debts *debts, uint32_t observer)
-{
-    for (uint32_t subject = 0; subject < run->count && takes_part(run, observer); subject++)
-        if (is_established(run, subject))
-            ask(run, debts, observer, subject);
-}
-
-/* A look each second would miss most wrong answers, which begin at the first sync and last milliseconds. */
+/* A look each second would miss the wrong answers that begin at a sync or a verdict, and last milliseconds. */
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
-    if (state != NULL && event->type == BRUIT_EVENT_KV_SYNCED && follow_faults(run, state))
-        ask_node(run, state, node);
+    if (state == NULL || (event->type != BRUIT_EVENT_KV_SYNCED && event->type != BRUIT_EVENT_CUT_OFF))
+        return;
+    follow_faults(run, state);
+    ask_node(run, state, node);
 }
 
 static void look(struct br_run *run, void *state)
 {
-    if (state == NULL || !follow_faults(run, state))
-        return;
-    for (uint32_t node = 0; node < run->count; node++)
+    follow_faults(run, state);
+    for (uint32_t node = 0; state != NULL && node < run->count; node++)
         ask_node(run, state, node);
 }
 
 const struct br_check br_check_answers = {
     .name = "answers",
-    .sentence = "a service that is healthy and reachable is never answered with an empty list",
+    .sentence = "a healthy service is never answered with an empty list, unless the majority has lost it",
     .begin = begin,
     .on_start = on_start,
     .on_stop = on_stop,
-    .on_told = on_told,
+    .on_act = follow_faults,
     .on_event = on_event,
     .look = look,
 };

@@ -62,5 +62,6 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_bounds = {
     .name = "bounds",
     .sentence = "memory and queues are bounded by the number of members",
+    .always_applies = true,
     .look = look,
 };

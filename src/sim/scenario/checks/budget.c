@@ -125,6 +125,7 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
 const struct br_check br_check_budget = {
     .name = "budget",
     .sentence = "packets and rumours keep to their budgets",
+    .always_applies = true,
     .begin = begin,
     .end = end,
     .on_start = on_start,

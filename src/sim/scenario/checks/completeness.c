@@ -13,6 +13,7 @@ static void look_at(struct br_run *run, uint32_t node, bruit_time since)
         const struct br_run_node *gone = &run->nodes[x];
         if (x == node || gone->is_odd || gone->stopped == BRUIT_NEVER || gone->stopped > since)
             continue;
+        br_run_applies(run, &br_check_completeness);
         int state = bruit_sim_belief(run->sim, node, x);
         if (state == BRUIT_ALIVE || state == BRUIT_SUSPECT) {
             br_run_find(run, &br_check_completeness,

@@ -139,7 +139,10 @@ static void look(struct br_run *run, void *state)
 {
     bruit_time now = br_run_now(run), still = br_run_still_since(run), *agreed = state;
     bruit_time limit = LIMIT + br_run_detection_max(run);
-    if (still == BRUIT_NEVER || now < still + limit - LAPSE || !is_owed(run))
+    if (still == BRUIT_NEVER || !is_owed(run))
+        return;
+    br_run_applies(run, &br_check_convergence); /* the run settles until all agree, or until this finds */
+    if (now < still + limit - LAPSE)
         return;
     if (br_run_agrees(run))
         *agreed = now;

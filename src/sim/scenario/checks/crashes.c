@@ -43,6 +43,7 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
     if (record->id != br_trace_id_cause || strcmp(fields->cause, "crashed") != 0 || run->is_forgeable ||
         bruit_sim_named(run->sim, fields->from) != node)
         return;
+    br_run_applies(run, &br_check_crashes);
     uint32_t about = bruit_sim_named(run->sim, fields->node);
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd ||

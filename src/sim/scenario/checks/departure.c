@@ -34,8 +34,10 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 static void note_leave(struct br_run *run, void *state, uint32_t node, struct bruit_bytes name)
 {
     uint32_t about = bruit_sim_named(run->sim, name);
-    if (about != BRUIT_SIM_NOBODY && run->nodes[about].has_left)
-        *has_heard(run, state, node, about) = true;
+    if (about == BRUIT_SIM_NOBODY || !run->nodes[about].has_left)
+        return;
+    *has_heard(run, state, node, about) = true;
+    br_run_applies(run, &br_check_departure);
 }
 
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)

@@ -92,6 +92,7 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_events = {
     .name = "events",
     .sentence = "events tell every join",
+    .always_applies = true,
     .begin = begin,
     .on_start = on_start,
     .on_told = on_told,

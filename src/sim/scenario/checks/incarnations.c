@@ -85,6 +85,7 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_incarnations = {
     .name = "incarnations",
     .sentence = "incarnations never go back, and nobody invents one",
+    .always_applies = true,
     .begin = begin,
     .on_start = on_start,
     .on_told = on_told,

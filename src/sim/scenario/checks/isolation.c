@@ -51,6 +51,7 @@ static void look(struct br_run *run, void *state)
             excused[i] = now;
             continue;
         }
+        br_run_applies(run, &br_check_isolation);
         size_t others = bruit_member_alive_count(bruit_sim_engine(run->sim, i)) - 1;
         if (others > 0 && now - excused[i] > time_to_notice(run, i))
             br_run_find(run, &br_check_isolation,

@@ -50,6 +50,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 const struct br_check br_check_resurrection = {
     .name = "resurrection",
     .sentence = "the dead come back only with a newer incarnation",
+    .always_applies = true,
     .begin = begin,
     .end = br_pairs_end,
     .on_start = on_start,

@@ -57,8 +57,11 @@ static void look(struct br_run *run, void *state)
     bruit_time limit = br_run_detection_max(run) + ROUNDS * run->limits.retry_interval +
                        run->limits.gossip_to_the_dead + 4 * run->limits.push_pull_interval;
     uint32_t observer, about;
-    if (still == BRUIT_NEVER || now < still + limit || !run->has_fair_network ||
-        run->limits.retry_interval == 0)
+    if (still == BRUIT_NEVER || !run->has_fair_network || run->limits.retry_interval == 0)
+        return;
+    if (run->nodes[0].seeds != NULL)
+        br_run_applies(run, &br_check_reunion); /* the run settles until all agree, or until this finds */
+    if (now < still + limit)
         return;
     if (!find_apart(run, &observer, &about))
         *united = now;

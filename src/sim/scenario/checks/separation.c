@@ -21,5 +21,6 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 const struct br_check br_check_separation = {
     .name = "separation",
     .sentence = "clusters that nobody joined stay apart",
+    .always_applies = true,
     .on_told = on_told,
 };

@@ -68,7 +68,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 
 void br_run_note_limits(struct br_run *run, uint32_t node)
 {
-    struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
+    struct br_topic_truth *topics = run->check_state[br_check_id_topics];
     if (topics == NULL)
         return;
     struct bruit_topic_options now = br_run_topic_options(run, node), *least = &topics->readers[node].least;
@@ -110,7 +110,7 @@ static uint64_t hash_of(const struct bruit_topic_message *m)
 
 void br_run_note_published(struct br_run *run, uint32_t node)
 {
-    struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
+    struct br_topic_truth *topics = run->check_state[br_check_id_topics];
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_topic_message m;
     uint64_t cursor = bruit_topic_newest(engine) - 1;
@@ -133,7 +133,7 @@ void br_run_note_published(struct br_run *run, uint32_t node)
 
 void br_run_note_condemned(struct br_run *run, const struct bruit_topic_message *m)
 {
-    const struct br_topic_truth *topics = run->check_state[BR_CHECK_TOPICS];
+    const struct br_topic_truth *topics = run->check_state[br_check_id_topics];
     struct br_true_feed *feed = topics == NULL ? NULL : find_feed(topics, m->feed);
     if (feed != NULL && m->number > 0 && m->number <= feed->count)
         feed->messages[m->number - 1].is_condemned = true;
@@ -339,6 +339,8 @@ static void look(struct br_run *run, void *state)
     if (topics == NULL)
         return;
     note_progress(run, topics);
+    if (topics->count > 0)
+        br_run_applies(run, &br_check_topics);
     if (br_run_calm_since(run) == BRUIT_NEVER || !br_run_agrees(run))
         topics->healthy_since = BRUIT_NEVER;
     else if (topics->healthy_since == BRUIT_NEVER)

@@ -1,0 +1,52 @@
+/* See campaign.h. */
+#include "sim/commands/campaign.h"
+
+#include "sim/scenario/report.h"
+
+#include <errno.h>
+#include <string.h>
+
+bool br_campaign_read_checks(const char *command, const char *names, uint64_t *checks)
+{
+    const char *known[BR_CHECK_COUNT];
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        known[i] = br_checks[i]->name;
+    bool has_names = names != NULL && names[0] != 0;
+    *checks = has_names ? br_tool_choose(command, "without", names, known, BR_CHECK_COUNT) : 0;
+    return !has_names || *checks != 0;
+}
+
+static double percent(uint64_t part, uint64_t whole)
+{
+    return whole == 0 ? 0 : 100 * (double)part / (double)whole;
+}
+
+void br_campaign_list_checks(struct br_report *report, const struct br_coverage *coverage)
+{
+    struct br_sheet *sheet = br_report_sheet(report, "checks", "When each check applied");
+    br_sheet_column(sheet, "check", "check", 0);
+    br_sheet_column(sheet, "runs", "% of runs", 1);
+    br_sheet_column(sheet, "time", "% of time", 1);
+    br_sheet_column(sheet, "found", "runs with findings", 0);
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
+        br_sheet_text(sheet, "%s", br_checks[i]->name);
+        br_sheet_number(sheet, percent(coverage->checks[i].runs, coverage->runs));
+        br_sheet_number(sheet, percent(coverage->checks[i].seconds, coverage->seconds));
+        br_sheet_number(sheet, (double)coverage->checks[i].found);
+    }
+}
+
+bool br_campaign_save(const char *command, const char *path, const char *title,
+                      const struct br_judgement *verdict, const char *text)
+{
+    FILE *file = fopen(path, "w");
+    bool is_good =
+        file != NULL && fprintf(file, "# %s: %s%s%s: %s\n%s# Commit %s\n", title,
+                                br_outcome_name(verdict->outcome), verdict->check[0] != 0 ? ", " : "",
+                                verdict->check, verdict->text, text, br_tool_commit()) > 0;
+    if (file != NULL && fclose(file) != 0)
+        is_good = false;
+    if (!is_good)
+        (void)br_tool_fail(command, "cannot write %s: %s.", path, strerror(errno));
+    return is_good;
+}

@@ -1,0 +1,18 @@
+/* What the commands `swarm` and `stories` share: the flag --without, and the tables of failures and checks. */
+#ifndef BR_SIM_COMMANDS_CAMPAIGN_H
+#define BR_SIM_COMMANDS_CAMPAIGN_H
+
+#include "sim/scenario/swarm.h"
+#include "sim/tool/command.h"
+
+/* Reads names of checks with commas, or NULL, as bits. Returns false, with a sentence, if a name is unknown. */
+bool br_campaign_read_checks(const char *command, const char *names, uint64_t *checks);
+
+/* Adds the table "checks": how often each applied, and how often it found something. */
+void br_campaign_list_checks(struct br_report *report, const struct br_coverage *coverage);
+
+/* Writes a failing scenario behind a comment that names it and its finding. Returns false, with a sentence. */
+bool br_campaign_save(const char *command, const char *path, const char *title,
+                      const struct br_judgement *verdict, const char *text);
+
+#endif

@@ -1,0 +1,128 @@
+/*
+ * The health of a service follows its process.
+ *
+ * Outage: once a node has failed a member whose process has ended, and the grace is over, the service does not pass
+ * there. And once it is critical it stays so, also for stale reads, until a new process has published it.
+ * Renewal: a node that lists a running member and has the same records shows its service as passing.
+ */
+#include "base/num.h"
+#include "base/time.h"
+#include "codec/addr.h"
+#include "sim/scenario/checks/offers.h"
+
+#include <bruit/kv.h>
+
+#include <stdlib.h>
+
+/* For the round trip that tells a node which process it is talking to, also if gossip has to bring that news. */
+#define RENEWAL_MAX (5 * BRUIT_SECOND)
+
+/* ------------------------------------------------------------------ outage */
+
+/* By observer and subject: the observer has shown the service of the ended process as critical. */
+static int begin_outage(struct br_run *run, void **state)
+{
+    if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
+        return 0;
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    const struct bruit_instance *instance = br_offer_find(run, observer, subject);
+    bruit_time grace = br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
+    bruit_time known_since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
+    bool passes = instance != NULL && instance->health == BRUIT_HEALTH_PASSING;
+    bool passes_stale = instance != NULL && instance->last_health == BRUIT_HEALTH_PASSING;
+    br_run_applies(run, &br_check_outage);
+    if (passes && !pair->lists && br_truth_has_lasted(run, known_since, grace + BRUIT_SECOND))
+        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which has ended and is known to have",
+                    (unsigned)observer, (unsigned)subject);
+    else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
+        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again%s, but its process has ended",
+                    (unsigned)observer, (unsigned)subject, passes ? "" : " for stale reads");
+    *was_critical = pair->is_witness && !passes_stale;
+}
+
+static void look_at_outages(struct br_run *run, void *state)
+{
+    for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count; subject++) {
+            bool *was_critical = (bool *)state + (size_t)observer * run->capacity + subject;
+            *was_critical = *was_critical && br_truth_pair(run, observer, subject)->is_witness &&
+                            !br_truth_runs(run, subject);
+            if (br_offers_are_read_by(run, observer) && run->truth->nodes[observer].is_sound &&
+                !br_truth_runs(run, subject) && !run->nodes[subject].is_odd &&
+                bruit_sim_starts(run->sim, subject) > 0)
+                judge_outage(run, was_critical, observer, subject);
+        }
+}
+
+const struct br_check br_check_outage = {
+    .name = "outage",
+    .sentence = "the service of a process that has ended turns critical, and stays so",
+    .begin = begin_outage,
+    .look = look_at_outages,
+};
+
+/* ------------------------------------------------------------------ renewal */
+
+/* By observer and subject: since when the observer has had all that it needs and shows the service as critical. */
+static int begin_renewal(struct br_run *run, void **state)
+{
+    if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
+        return 0;
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static uint64_t root_of(const struct br_run *run, uint32_t node)
+{
+    struct bruit_kv_stat stat;
+    return bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 ? stat.root : 0;
+}
+
+static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_member member;
+    struct bruit_addr addr = bruit_sim_addr(run->sim, subject);
+    return bruit_member_get(bruit_sim_engine(run->sim, observer), bruit_sim_find(run->sim, observer, subject),
+                            &member) == 0 &&
+           br_addr_equal(&member.addr, &addr) && br_offer_passes(run, subject, subject) &&
+           root_of(run, observer) == root_of(run, subject);
+}
+
+static void judge_renewal(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)
+{
+    bool is_owed = observer != subject && br_offers_are_read_by(run, observer) &&
+                   br_offers_are_read_by(run, subject) && br_truth_known_since(run, observer, subject) != BRUIT_NEVER;
+    if (is_owed)
+        br_run_applies(run, &br_check_renewal);
+    if (!is_owed || br_offer_passes(run, observer, subject) || !has_all_it_needs(run, observer, subject)) {
+        *late_since = 0;
+    } else if (*late_since == 0 || *late_since < br_truth_known_since(run, observer, subject)) {
+        *late_since = br_run_now(run);
+    } else if (br_truth_has_lasted(run, *late_since, RENEWAL_MAX + 2 * run->limits.probe_interval)) {
+        br_run_find(run, &br_check_renewal,
+                    "n%u lists n%u and has had its records for %.0f s, but its healthy service does not pass there",
+                    (unsigned)observer, (unsigned)subject, (double)(br_run_now(run) - *late_since) / 1e9);
+        *late_since = 0;
+    }
+}
+
+static void look_at_renewals(struct br_run *run, void *state)
+{
+    for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count; subject++)
+            judge_renewal(run, (bruit_time *)state + (size_t)observer * run->capacity + subject, observer, subject);
+}
+
+const struct br_check br_check_renewal = {
+    .name = "renewal",
+    .sentence = "the service of a member that is back passes within seconds",
+    .is_liveness = true,
+    .begin = begin_renewal,
+    .look = look_at_renewals,
+};

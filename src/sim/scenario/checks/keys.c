@@ -1,0 +1,420 @@
+/*
+ * Replicated values last as long as docs/concepts/state.md says, and no longer.
+ *
+ * Keys: a value that a node has shown stays there, also across a restart with its disk. An expiring one may end when
+ * its time is over. An owned one "ends 30 s after that member has failed or left, and as soon as the member starts
+ * again", unless the restart was announced and kept its disk. A verdict of a minority is no failure.
+ * Lifetimes: expiring and owned values do end then.
+ * Handover: a value outlives the orderly stop of its writer, if that could reach another member.
+ * Replication: it reaches all nodes that are in touch with one that holds it.
+ * Synced: a new process that says it is synced has what all its possible sources had at its start.
+ *
+ * One ledger serves all five, so `without keys` ends the other four too. It judges the keys that a scenario writes
+ * once; `bruit sim state` judges overwrites and deletes.
+ */
+#include "base/bytes.h"
+#include "base/time.h"
+#include "sim/scenario/truth.h"
+
+#include <bruit/kv.h>
+
+#include <stdlib.h>
+
+#define VALUES_MAX 64
+/* owner_grace is 30 s from the verdict. The ledger notices a verdict up to a look late, and clocks drift. */
+#define OWNER_GRACE_MIN (25 * BRUIT_SECOND)
+#define OWNER_GRACE_MAX (40 * BRUIT_SECOND)
+/* If the first member in turn does not remove the value, any other does so within three periods of grace. */
+#define LAST_RESORT (100 * BRUIT_SECOND)
+/* Stores are compared every ten seconds, with a random peer. */
+#define REPAIR_MAX (90 * BRUIT_SECOND)
+#define IN_FLIGHT (2 * BRUIT_SECOND)
+
+/* One value at one node. */
+struct copy {
+    bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
+    bool is_owed;           /* it must show the value from now on */
+    bool is_durable;
+    bool is_owed_when_synced;
+};
+
+struct value {
+    const struct br_statement *put;
+    uint32_t writer, writer_starts, owner;
+    bruit_time written;
+    bool is_overwritten;
+    bool may_end;
+    bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
+    bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
+    struct copy copies[BR_TRUTH_NODES_MAX];
+};
+
+struct ledger {
+    uint32_t count;
+    bool has_wrong_clock, has_wrong_wall_clock;
+    bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
+    /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
+    bruit_time *gone_since;
+    struct value *values[VALUES_MAX];
+};
+
+static struct bruit_bytes key_of(const struct value *value)
+{
+    return br_bytes(value->put->text, (size_t)value->put->size);
+}
+
+static enum bruit_kv_lifetime lifetime_of(const struct value *value)
+{
+    return (enum bruit_kv_lifetime)value->put->number;
+}
+
+static bool has_store(const struct br_run *run, uint32_t node)
+{
+    return br_run_is_member(run, node) && br_run_has_module(run, node, &bruit_kv_module);
+}
+
+static void find(struct br_run *run, const struct br_check *check, const struct value *value, uint32_t node,
+                 const char *what)
+{
+    static const char *const kinds[] = {"key", "expiring key", "owned key"};
+    br_run_find(run, check, "n%u %s: the %s \"%.*s\", which n%u wrote at %.3f s", (unsigned)node, what,
+                kinds[lifetime_of(value)], (int)key_of(value).size, (const char *)key_of(value).data,
+                (unsigned)value->writer, (double)value->written / 1e9);
+}
+
+/* ------------------------------------------------------------------ the ledger */
+
+static int begin(struct br_run *run, void **state)
+{
+    if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_kv_module) || run->is_forgeable)
+        return 0;
+    struct ledger *ledger = *state = calloc(1, sizeof *ledger);
+    if (ledger == NULL ||
+        (ledger->gone_since = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time))) == NULL)
+        return BRUIT_ENOMEM;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        ledger->has_wrong_clock |= run->scenario->statements[i].verb == BR_ACT_CLOCK;
+        ledger->has_wrong_wall_clock |= run->scenario->statements[i].verb == BR_ACT_WALL;
+    }
+    return 0;
+}
+
+static void end(void *state)
+{
+    struct ledger *ledger = state;
+    if (ledger == NULL)
+        return;
+    for (uint32_t i = 0; i < ledger->count; i++)
+        free(ledger->values[i]);
+    free(ledger->gone_since);
+}
+
+static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)
+{
+    struct ledger *ledger = state;
+    if (ledger == NULL)
+        return;
+    for (uint32_t i = 0; i < ledger->count; i++)
+        if (br_bytes_equal(key_of(ledger->values[i]), br_bytes(put->text, (size_t)put->size))) {
+            ledger->values[i]->is_overwritten = true;
+            return;
+        }
+    struct value *value = ledger->count < VALUES_MAX ? malloc(sizeof *value) : NULL;
+    if (value == NULL)
+        return;
+    *value = (struct value){.put = put,
+                            .writer = node,
+                            .writer_starts = bruit_sim_starts(run->sim, node),
+                            .owner = owner,
+                            .written = br_run_now(run),
+                            .owner_replaced = BRUIT_NEVER,
+                            .writer_ended = BRUIT_NEVER};
+    for (uint32_t i = 0; i < run->capacity; i++)
+        value->copies[i].shown_since = BRUIT_NEVER;
+    value->copies[node].is_owed = true;
+    /* A writer that is not sure which process of the owner runs may have meant an earlier one. */
+    value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node &&
+                     !(br_run_is_member(run, owner) && br_truth_pair(run, node, owner)->is_witness);
+    ledger->values[ledger->count++] = value;
+}
+
+static void on_stop(struct br_run *run, void *state, uint32_t node)
+{
+    struct ledger *ledger = state;
+    const struct br_run_node *process = &run->nodes[node];
+    if (ledger == NULL)
+        return;
+    ledger->keeps_its_values[node] = process->has_announced && process->has_ended_in_order;
+    for (uint32_t i = 0; i < ledger->count; i++) {
+        struct value *value = ledger->values[i];
+        if (value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
+            process->has_ended_in_order && process->well_since <= value->written)
+            value->writer_ended = br_run_now(run);
+        for (uint32_t other = 0; other < run->count; other++) /* it may have been their source */
+            value->copies[other].is_owed_when_synced = false;
+    }
+}
+
+static bool do_all_sources_owe(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    bool has_source = false;
+    for (uint32_t other = 0; other < run->count; other++) {
+        const struct copy *copy = &value->copies[other];
+        if (!br_run_may_be_source(run, node, other) || !has_store(run, other))
+            continue;
+        if (!(copy->is_owed || copy->is_owed_when_synced) || br_truth_touch_since(run, node, other) == BRUIT_NEVER)
+            return false;
+        has_source = true;
+    }
+    return has_source;
+}
+
+static void on_start(struct br_run *run, void *state, uint32_t node)
+{
+    struct ledger *ledger = state;
+    if (ledger == NULL)
+        return;
+    bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
+    for (uint32_t i = 0; i < ledger->count; i++) {
+        struct value *value = ledger->values[i];
+        struct copy *copy = &value->copies[node];
+        bool is_kept = has_disk && copy->is_owed && copy->is_durable;
+        *copy = (struct copy){.shown_since = BRUIT_NEVER, .is_owed = is_kept, .is_durable = is_kept};
+        for (uint32_t other = 0; other < run->count && !has_contact; other++)
+            value->copies[other].is_owed_when_synced = false;
+        copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
+        /* "A wrong clock changes when an expiring value ends after a restart." */
+        value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
+        if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node ||
+            (has_disk && ledger->keeps_its_values[node] && run->nodes[node].well_since <= value->written))
+            continue;
+        if (!value->may_end && !(has_disk && ledger->keeps_its_values[node]))
+            value->owner_replaced = br_run_now(run);
+        value->may_end = true;
+    }
+}
+
+/* Whether the member has failed or left some 30 s ago: really, or in the eyes of a node that may be in the majority. */
+static bool is_owner_gone(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
+{
+    if (run->nodes[owner].is_odd ||
+        (!br_run_is_member(run, owner) && br_truth_has_lasted(run, run->nodes[owner].stopped, OWNER_GRACE_MIN)))
+        return true;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_has_lasted(run, ledger->gone_since[(size_t)i * run->capacity + owner],
+                                ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN))
+            return true;
+    return false;
+}
+
+static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
+{
+    for (uint32_t observer = 0; observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count; subject++) {
+            const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+            bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
+            bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
+            bool is_gone = observer != subject && has_store(run, observer) && !pair->lists &&
+                           !(is_minority && pair->must_count);
+            *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
+        }
+}
+
+static bool may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value)
+{
+    switch (lifetime_of(value)) {
+    case BRUIT_KV_PERMANENT: return false;
+    case BRUIT_KV_OWNED: return is_owner_gone(run, ledger, value->owner);
+    case BRUIT_KV_EXPIRES: break;
+    }
+    /* "Each member measures on its own clock." */
+    return ledger->has_wrong_clock || br_run_now(run) + IN_FLIGHT >= value->written + value->put->time;
+}
+
+/* ------------------------------------------------------------------ values end */
+
+/* Since when the node has known that the owner has ended, and has had the right to act on it; or BRUIT_NEVER. */
+static bruit_time knows_of_end_since(const struct br_run *run, uint32_t node, uint32_t owner)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
+    if (br_truth_runs(run, owner) || pair->lists)
+        return BRUIT_NEVER;
+    bool has_seen_crash = br_truth_saw_end(run, node, owner) && !run->nodes[owner].has_announced;
+    bruit_time since = truth->standing == BR_STANDING_MAJORITY ? truth->standing_since : BRUIT_NEVER;
+    return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
+}
+
+/* NULL if the node may still show the value, otherwise why it must not. */
+static const char *find_overstay(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    bruit_time shown_since = br_time_max(value->copies[node].shown_since, run->truth->nodes[node].sound_since);
+    bruit_time peace_since = br_time_max(shown_since, br_truth_at_peace_since(run, node));
+    if (lifetime_of(value) == BRUIT_KV_EXPIRES)
+        return br_truth_has_lasted(run, shown_since, value->put->time + IN_FLIGHT) ? "shows a value after its time"
+                                                                                   : NULL;
+    bruit_time known_since = br_time_max(shown_since, knows_of_end_since(run, node, value->owner));
+    bruit_time grace = peace_since <= known_since ? OWNER_GRACE_MAX : LAST_RESORT + OWNER_GRACE_MAX;
+    if (br_truth_has_lasted(run, known_since, grace) && br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))
+        return "shows a value long after its owner has ended";
+    bruit_time met_since = node == value->owner ? 0 : br_truth_known_since(run, node, value->owner);
+    if (has_store(run, value->owner) &&
+        br_truth_has_lasted(run, br_time_max(value->owner_replaced, br_time_max(met_since, peace_since)), REPAIR_MAX))
+        return "shows a value of an earlier life of its owner";
+    return NULL;
+}
+
+/* ------------------------------------------------------------------ values arrive */
+
+static bool is_shown_by_neighbour(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    if (!br_truth_has_lasted(run, br_truth_at_peace_since(run, node), REPAIR_MAX))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && has_store(run, i) && br_truth_pair(run, node, i)->lists &&
+            br_truth_pair(run, i, node)->lists && br_truth_has_lasted(run, value->copies[i].shown_since, REPAIR_MAX))
+            return true;
+    return false;
+}
+
+/* Whether the node could have taken the value from its writer at any time. */
+static bool was_ready_for(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, value->writer);
+    bool has_restarted = bruit_sim_starts(run->sim, value->writer) != value->writer_starts;
+    return node != value->writer && has_store(run, node) && pair->clear_since <= value->written &&
+           run->truth->nodes[node].sound_since <= value->written &&
+           (has_restarted ? pair->was_witness : pair->is_witness);
+}
+
+static void judge_handover(struct br_run *run, struct value *value)
+{
+    uint32_t taker = BRUIT_SIM_NOBODY;
+    if (!br_truth_has_lasted(run, value->writer_ended, IN_FLIGHT))
+        return;
+    value->writer_ended = BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->count; i++)
+        taker = was_ready_for(run, value, i) ? i : taker;
+    if (taker == BRUIT_SIM_NOBODY || value->may_end || !run->truth->is_lossless)
+        return;
+    br_run_applies(run, &br_check_handover);
+    for (uint32_t i = 0; i < run->count; i++)
+        if (value->copies[i].is_owed && (i != value->writer || br_truth_runs(run, i)))
+            return;
+    find(run, &br_check_handover, value, taker, "was in reach, but nobody has what a member accepted before its stop");
+}
+
+/* ------------------------------------------------------------------ looking */
+
+static void judge_missing(struct br_run *run, struct value *value, uint32_t node)
+{
+    struct copy *copy = &value->copies[node];
+    bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
+    copy->shown_since = BRUIT_NEVER;
+    if (value->may_end)
+        return;
+    if (copy->is_owed)
+        find(run, &br_check_keys, value, node, "has lost a value");
+    else if (copy->is_owed_when_synced && is_synced)
+        find(run, &br_check_synced, value, node, "says that it is synced, and lacks a value that all others had");
+    else if (is_shown_by_neighbour(run, value, node))
+        find(run, &br_check_replication, value, node, "still lacks a value that a member in reach has");
+    else
+        return;
+    value->may_end = true; /* one finding for one value */
+}
+
+static void judge_shown(struct br_run *run, struct value *value, uint32_t node, bool is_durable)
+{
+    struct copy *copy = &value->copies[node];
+    copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
+    copy->is_owed = true;
+    copy->is_durable = is_durable && run->truth->nodes[node].is_sound;
+    if (!value->may_end) {
+        br_run_applies(run, &br_check_keys);
+        br_run_applies(run, &br_check_replication);
+    }
+    if (lifetime_of(value) == BRUIT_KV_PERMANENT)
+        return;
+    br_run_applies(run, &br_check_lifetimes);
+    const char *overstay = find_overstay(run, value, node);
+    if (overstay != NULL) {
+        find(run, &br_check_lifetimes, value, node, overstay);
+        value->is_overwritten = true; /* one finding for one value */
+    }
+}
+
+static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
+{
+    struct copy *copy = &value->copies[node];
+    struct bruit_kv_entry entry;
+    if (!has_store(run, node) || run->nodes[node].is_odd || value->is_overwritten)
+        return;
+    /* The manual's exception is an agent whose "seeds stay silent". */
+    copy->is_owed_when_synced &= br_run_calm_since(run) <= run->nodes[node].started;
+    if (copy->is_owed_when_synced && !copy->is_owed && !value->may_end)
+        br_run_applies(run, &br_check_synced);
+    if (bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0)
+        judge_shown(run, value, node, entry.is_durable);
+    else
+        judge_missing(run, value, node);
+}
+
+static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
+{
+    struct ledger *ledger = state;
+    for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
+        ledger->values[i]->may_end |= may_have_ended(run, ledger, ledger->values[i]);
+        judge_copy(run, ledger->values[i], node);
+    }
+}
+
+static void look(struct br_run *run, void *state)
+{
+    struct ledger *ledger = state;
+    if (ledger == NULL)
+        return;
+    follow_verdicts(run, ledger);
+    for (uint32_t i = 0; i < ledger->count; i++) {
+        struct value *value = ledger->values[i];
+        value->may_end |= may_have_ended(run, ledger, value);
+        for (uint32_t node = 0; node < run->count; node++)
+            judge_copy(run, value, node);
+        if (!value->is_overwritten)
+            judge_handover(run, value);
+    }
+}
+
+const struct br_check br_check_keys = {
+    .name = "keys",
+    .sentence = "a value stays until it expires, or until its owner has failed, left or started again",
+    .begin = begin,
+    .end = end,
+    .on_start = on_start,
+    .on_stop = on_stop,
+    .on_put = on_put,
+    .on_event = on_event,
+    .look = look,
+};
+
+const struct br_check br_check_lifetimes = {
+    .name = "lifetimes",
+    .sentence = "expiring and owned values end",
+    .is_liveness = true,
+};
+
+const struct br_check br_check_handover = {
+    .name = "handover",
+    .sentence = "a value outlives the orderly stop of its writer",
+};
+
+const struct br_check br_check_replication = {
+    .name = "replication",
+    .sentence = "a value reaches all members",
+    .is_liveness = true,
+};
+
+const struct br_check br_check_synced = {
+    .name = "synced",
+    .sentence = "a member that is synced has the keys of its cluster",
+};

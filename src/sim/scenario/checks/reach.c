@@ -1,0 +1,108 @@
+/*
+ * "Cut off" tells the truth.
+ *
+ * Majority: a node that is in touch with more than half of the members does not say that it is cut off. Members whose
+ * end it saw do not count, nor do those that it lost while it was in the majority.
+ * Minority: a node that has lost half of the members or more at once says so, for cut_off_timeout.
+ */
+#include "base/time.h"
+#include "engine/engine.h"
+#include "sim/scenario/truth.h"
+
+#include <bruit/status.h>
+
+static const struct bruit_engine *judged_engine(const struct br_run *run, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    bool is_judged = br_run_is_member(run, node) && run->truth->nodes[node].is_sound &&
+                     bruit_engine_module(engine, &bruit_status_module) != NULL;
+    return is_judged ? engine : NULL;
+}
+
+/* After a cut, a node has to hear from the others again. Two rounds of probes reach them all. */
+static bruit_time time_to_recover(const struct br_run *run)
+{
+    return (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
+}
+
+static void judge_majority(struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    const struct bruit_engine *engine = judged_engine(run, node);
+    if (engine == NULL || truth->standing != BR_STANDING_MAJORITY ||
+        (truth->standing_since > 0 && !br_truth_has_lasted(run, truth->standing_since, time_to_recover(run))))
+        return;
+    br_run_applies(run, &br_check_majority);
+    if (!bruit_is_cut_off(engine))
+        return;
+    struct bruit_reach reach;
+    bruit_reach_get(engine, &reach);
+    br_run_find(run, &br_check_majority,
+                "n%u says that it is cut off, with %u of %u members, but it is in the majority",
+                (unsigned)node, (unsigned)reach.reached, (unsigned)reach.total);
+}
+
+static void look_at_majority(struct br_run *run, void *state)
+{
+    (void)state;
+    for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)
+        judge_majority(run, node);
+}
+
+/* A cut of some milliseconds fails requests too, and no look would see it. */
+static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
+{
+    (void)state;
+    if (run->truth != NULL && event->type == BRUIT_EVENT_CUT_OFF)
+        judge_majority(run, node);
+}
+
+const struct br_check br_check_majority = {
+    .name = "majority",
+    .sentence = "a member of the majority is not cut off",
+    .on_event = on_event,
+    .look = look_at_majority,
+};
+
+/* With watching, the manual promises 5 s for the default window. Probes have to fail one member after the other. */
+static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    bool is_watched = run->truth->is_lossless &&
+                      br_time_since(run->nodes[node].started, truth->cut_since) >= BR_TRUTH_STEADY;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i == node || br_truth_pair(run, node, i)->must_count)
+            is_watched = is_watched && run->truth->nodes[i].watches;
+    if (is_watched)
+        return 2 * bruit_sim_engine(run->sim, node)->watch.window + 2 * run->limits.probe_interval;
+    return br_run_detection_max(run) +
+           3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
+}
+
+static void look_at_minority(struct br_run *run, void *state)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    (void)state;
+    if (run->truth == NULL || (config->probe_interval == 0 && config->detector == BRUIT_DETECTOR_SWIM))
+        return;
+    for (uint32_t node = 0; node < run->count; node++) {
+        const struct br_truth_node *truth = &run->truth->nodes[node];
+        const struct bruit_engine *engine = judged_engine(run, node);
+        bruit_time since = br_time_max(truth->standing_since, truth->sound_since);
+        if (engine == NULL || !br_truth_is_cut_off(run, node) ||
+            !br_truth_has_lasted(run, since, time_to_notice(run, node)))
+            continue;
+        br_run_applies(run, &br_check_minority);
+        if (!bruit_is_cut_off(engine))
+            br_run_find(run, &br_check_minority,
+                        "n%u has been without a majority for %.1f s, and does not say that it is cut off",
+                        (unsigned)node, (double)(br_run_now(run) - since) / 1e9);
+    }
+}
+
+const struct br_check br_check_minority = {
+    .name = "minority",
+    .sentence = "a member that reaches no more than half of the members knows that it is cut off",
+    .is_liveness = true,
+    .look = look_at_minority,
+};

@@ -1,0 +1,181 @@
+/*
+ * What `bruit members` shows about a process that has ended, to the nodes that were in touch with it (truth.h).
+ *
+ * Causes: it is *left* after a leave and *failed* after anything else. A crash is known as such within seconds.
+ * Revival: it is not shown as alive again while no process runs under its name.
+ * Restarts: a restart that was not announced is one failure and one join.
+ */
+#include "base/time.h"
+#include "sim/scenario/truth.h"
+
+#include <bruit/status.h>
+
+#include <stdlib.h>
+
+/* Milliseconds are usual. This leaves time for gossip to nodes that do not watch the process themselves. */
+#define CRASH_KNOWN_WITHIN (3 * BRUIT_SECOND)
+/* A refutation of the last moment may still be on its way. */
+#define NEWS_IN_FLIGHT (5 * BRUIT_SECOND)
+
+static bool is_judged(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return run->truth != NULL && observer != subject && !run->nodes[subject].is_odd &&
+           !run->nodes[observer].is_odd && !run->is_forgeable;
+}
+
+static bool is_witness_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return is_judged(run, observer, subject) && !br_truth_runs(run, subject) &&
+           br_truth_pair(run, observer, subject)->is_witness;
+}
+
+/* ------------------------------------------------------------------ causes */
+
+static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
+{
+    (void)state;
+    if (!is_judged(run, node, about))
+        return;
+    bool may_have_left = run->truth->nodes[about].has_ever_left || run->nodes[about].forced_out != 0;
+    if (change == BRUIT_MEMBER_LEAVE && !may_have_left)
+        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
+                    (unsigned)about);
+    if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
+        br_truth_saw_end(run, node, about) && run->truth->is_lossless)
+        br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
+                    (unsigned)about);
+}
+
+/* NULL if the status is right, otherwise what really happened. */
+static const char *contradict(const struct br_run *run, uint32_t observer, uint32_t subject,
+                              const struct bruit_status_member *member)
+{
+    const struct br_run_node *process = &run->nodes[subject];
+    bool is_seen = br_truth_saw_end(run, observer, subject) && run->truth->is_lossless &&
+                   br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
+    if (process->has_left)
+        return is_seen && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
+    if (member->status == BRUIT_STATUS_LEFT)
+        return process->forced_out != 0 ? NULL : "ended without a leave";
+    if (process->has_announced || !is_seen)
+        return NULL;
+    return member->status != BRUIT_STATUS_FAILED || member->cause != BRUIT_CAUSE_CRASHED ? "crashed" : NULL;
+}
+
+static void look_at_causes(struct br_run *run, void *state)
+{
+    (void)state;
+    for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
+            struct bruit_status_member member;
+            if (!is_witness_of_end(run, observer, subject) ||
+                bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
+                                  &member) != 0)
+                continue;
+            br_run_applies(run, &br_check_causes);
+            br_run_applies(run, &br_check_revival);
+            const char *truth = contradict(run, observer, subject, &member);
+            if (truth != NULL)
+                br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",
+                            (unsigned)observer, (unsigned)subject, bruit_status_text(member.status),
+                            member.cause == BRUIT_CAUSE_NONE ? "" : ", ", bruit_cause_text(member.cause), truth,
+                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
+        }
+}
+
+const struct br_check br_check_causes = {
+    .name = "causes",
+    .sentence = "who saw a process end shows how it ended: left, failed, or crashed",
+    .on_status = judge_change,
+    .look = look_at_causes,
+};
+
+/* ------------------------------------------------------------------ revival */
+
+static void judge_join(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
+{
+    (void)state;
+    if (change == BRUIT_MEMBER_JOIN && is_witness_of_end(run, node, about) &&
+        br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
+        br_run_find(run, &br_check_revival, "n%u reports that n%u has joined, although it saw it end %.1f s ago",
+                    (unsigned)node, (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
+}
+
+const struct br_check br_check_revival = {
+    .name = "revival",
+    .sentence = "who saw a process end does not show it as alive again",
+    .on_status = judge_join,
+};
+
+/* ------------------------------------------------------------------ restarts */
+
+/* By observer and subject. */
+struct restart {
+    uint32_t failures; /* since the subject's last crash */
+    bool is_owed;
+};
+
+static int begin_restarts(struct br_run *run, void **state)
+{
+    if (run->truth == NULL)
+        return 0;
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(struct restart));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static struct restart *restart_of(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
+{
+    return (struct restart *)state + (size_t)observer * run->capacity + subject;
+}
+
+static void note_crash(struct br_run *run, void *state, uint32_t node)
+{
+    bool is_crash = !run->nodes[node].has_left && !run->nodes[node].has_announced;
+    for (uint32_t i = 0; state != NULL && i < run->count; i++) {
+        const struct br_truth_node *nodes = run->truth->nodes;
+        bool is_owed = is_crash && is_witness_of_end(run, i, node) && nodes[i].watches && nodes[node].watches;
+        *restart_of(run, state, i, node) = (struct restart){.is_owed = is_owed && run->truth->is_lossless};
+        restart_of(run, state, node, i)->is_owed = false;
+    }
+}
+
+static void count_failure(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
+{
+    if (state != NULL && change == BRUIT_MEMBER_FAILED)
+        restart_of(run, state, node, about)->failures++;
+}
+
+/* The count is final once the observer has known the successor for a while, and no fault may have added to it. */
+static void look_at_restart(struct br_run *run, struct restart *restart, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    if (!restart->is_owed || bruit_engine_module(engine, &bruit_status_module) == NULL)
+        return;
+    restart->is_owed = br_run_calm_since(run) <= run->nodes[subject].last_stopped;
+    br_run_applies(run, &br_check_restarts);
+    if (!restart->is_owed || !run->truth->nodes[subject].watches ||
+        !br_truth_has_lasted(run, br_time_max(br_truth_known_since(run, observer, subject),
+                                              br_truth_known_since(run, subject, observer)),
+                             run->truth->memory))
+        return;
+    restart->is_owed = false;
+    if (restart->failures != 1)
+        br_run_find(run, &br_check_restarts, "n%u has crashed once and is back; n%u has reported %u failures",
+                    (unsigned)subject, (unsigned)observer, (unsigned)restart->failures);
+}
+
+static void look_at_restarts(struct br_run *run, void *state)
+{
+    for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++)
+            look_at_restart(run, restart_of(run, state, observer, subject), observer, subject);
+}
+
+const struct br_check br_check_restarts = {
+    .name = "restarts",
+    .sentence = "a restart that was not announced is one failure and one join",
+    .begin = begin_restarts,
+    .on_stop = note_crash,
+    .on_status = count_failure,
+    .look = look_at_restarts,
+};

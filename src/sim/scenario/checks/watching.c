@@ -1,0 +1,165 @@
+/*
+ * Watching is never worse than probes alone.
+ *
+ * Where some lines are down and others are not, no detector is always right, and the check "accuracy" has to be silent.
+ * So this one counts how often a node was declared dead although a majority could reach it all the time. If that
+ * happened repeatedly, it runs the scenario again without watching, and compares.
+ *
+ * It also measures how long lasting failures stay unknown. `bruit sim stories` sums both figures over all its runs.
+ */
+#include "base/time.h"
+#include "sim/scenario/truth.h"
+
+#include <stdlib.h>
+
+/* One run proves little, so the count must be well above what chance explains. */
+#define WRONG_MIN 4
+#define WRONG_FACTOR 3
+/* The same verdict reaches all observers within this time. */
+#define SAME_VERDICT BRUIT_SECOND
+/* A shorter outage may rightly go unnoticed. */
+#define LASTING (60 * BRUIT_SECOND)
+
+struct subject {
+    bruit_time reachable_since; /* by a majority; BRUIT_NEVER while it is not */
+    bruit_time failed_at;       /* the last verdict that was counted */
+};
+
+/* A time in which an observer cannot reach a subject that it listed before. */
+struct outage {
+    bruit_time since; /* 0: there is none */
+    bruit_time known_at;
+};
+
+struct watching {
+    struct subject subjects[BR_TRUTH_NODES_MAX];
+    struct outage outages[]; /* by observer, then by subject */
+};
+
+static int begin(struct br_run *run, void **state)
+{
+    if (run->truth == NULL)
+        return 0;
+    *state = calloc(1, sizeof(struct watching) + (size_t)run->capacity * run->capacity * sizeof(struct outage));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static struct outage *outage_of(const struct br_run *run, struct watching *watching, uint32_t observer,
+                                uint32_t subject)
+{
+    return &watching->outages[(size_t)observer * run->capacity + subject];
+}
+
+static bool does_majority_reach(const struct br_run *run, uint32_t node)
+{
+    uint32_t in_touch = 1, others = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (i != node && br_truth_touch_since(run, node, i) != BRUIT_NEVER)
+            in_touch++;
+        else if (i != node)
+            others += br_truth_runs(run, i) || br_truth_pair(run, node, i)->path != BRUIT_SIM_PATH_CLEAR;
+    }
+    return run->truth->nodes[node].is_sound && br_run_is_member(run, node) && in_touch > others;
+}
+
+static bool was_always_reachable(const struct br_run *run, const struct subject *subject)
+{
+    return subject->reachable_since == 0 || br_truth_has_lasted(run, subject->reachable_since, run->truth->memory);
+}
+
+static void end_outage(struct br_run *run, struct outage *outage)
+{
+    if (outage->since != 0 && br_truth_has_lasted(run, outage->since, LASTING)) {
+        run->detection.outages++;
+        run->detection.unknown_for += br_time_min(outage->known_at, outage->since + LASTING) - outage->since;
+    }
+    outage->since = 0;
+}
+
+static void follow_outage(struct br_run *run, struct outage *outage, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    bool is_out = nodes[observer].is_sound && br_run_is_member(run, observer) && !run->nodes[subject].has_left &&
+                  (nodes[subject].side != nodes[observer].side || nodes[subject].paused_since != BRUIT_NEVER);
+    if (!is_out)
+        end_outage(run, outage);
+    else if (outage->since == 0 && br_truth_pair(run, observer, subject)->lists)
+        *outage = (struct outage){.since = br_run_now(run), .known_at = BRUIT_NEVER};
+}
+
+static void follow_faults(struct br_run *run, void *state)
+{
+    struct watching *watching = state;
+    for (uint32_t node = 0; watching != NULL && node < run->count; node++) {
+        bruit_time *since = &watching->subjects[node].reachable_since;
+        *since = does_majority_reach(run, node) ? br_time_min(*since, br_run_now(run)) : BRUIT_NEVER;
+        for (uint32_t subject = 0; subject < run->count; subject++)
+            follow_outage(run, outage_of(run, watching, node, subject), node, subject);
+    }
+}
+
+static void look(struct br_run *run, void *state)
+{
+    follow_faults(run, state);
+    if (state != NULL && run->scenario->config.engine.watch != BRUIT_WATCH_OFF && run->truth->is_fair)
+        br_run_applies(run, &br_check_watching);
+}
+
+static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
+{
+    struct watching *watching = state;
+    if (watching == NULL || !(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY)
+        return;
+    struct outage *outage = outage_of(run, watching, node, told->about);
+    struct subject *subject = &watching->subjects[told->about];
+    outage->known_at = br_time_min(outage->known_at, br_run_now(run));
+    if (was_always_reachable(run, subject) && was_always_reachable(run, &watching->subjects[node]) &&
+        br_truth_has_lasted(run, subject->failed_at, SAME_VERDICT)) {
+        subject->failed_at = br_run_now(run);
+        run->detection.wrong_verdicts++;
+    }
+}
+
+static void finish(struct br_run *run, void *state)
+{
+    struct watching *watching = state;
+    struct br_detection probes;
+    for (size_t i = 0; watching != NULL && i < (size_t)run->capacity * run->capacity; i++)
+        end_outage(run, &watching->outages[i]);
+    uint64_t wrong = run->detection.wrong_verdicts;
+    if (wrong < WRONG_MIN || run->scenario->config.engine.watch == BRUIT_WATCH_OFF)
+        return;
+    if (br_run_measure_probes(run->scenario, &probes) != 0)
+        br_run_stop_for_memory(run);
+    else if (wrong >= WRONG_MIN + WRONG_FACTOR * probes.wrong_verdicts)
+        br_run_find(run, &br_check_watching,
+                    "members that a majority could reach have failed %u times with watching, and %u times without",
+                    (unsigned)wrong, (unsigned)probes.wrong_verdicts);
+}
+
+int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out)
+{
+    struct br_scenario twin = *scenario;
+    struct br_run_options options = {.checks_muted = UINT64_MAX};
+    struct br_run *run;
+    char why[BR_FINDING_TEXT_MAX];
+    twin.config.engine.watch = BRUIT_WATCH_OFF;
+    twin.checks_off = ~(UINT64_C(1) << br_check_id_watching);
+    int status = br_run_new(&run, &twin, &options, why, sizeof why);
+    if (status != 0)
+        return status;
+    (void)br_run_all(run); /* nothing interrupts it */
+    *out = run->detection;
+    br_run_free(run);
+    return 0;
+}
+
+const struct br_check br_check_watching = {
+    .name = "watching",
+    .sentence = "watching fails no more members that a majority reaches than probes alone do",
+    .begin = begin,
+    .on_act = follow_faults,
+    .on_told = on_told,
+    .look = look,
+    .finish = finish,
+};

@@ -1,0 +1,462 @@
+/*
+ * Keeps the truth of a run; see truth.h.
+ *
+ * An update goes from the machines to the paths, the sides, who counts for whom, and who is exposed. It reads one
+ * belief of the engines, whom they list: a member that a node has never met cannot count for it.
+ */
+#include "sim/scenario/truth.h"
+
+#include "base/bytes.h"
+#include "base/num.h"
+#include "base/time.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+
+#include <bruit/status.h>
+
+#include <stdlib.h>
+
+/* With loopback timers (profile local), one relay and 5 % loss, a false verdict in some hours of a node is chance. */
+#define FAIR_LOSS 10000u
+/* The watchers of a process that has ended have examined it by then. */
+#define EXAMINATION (10 * BRUIT_SECOND)
+/* A little less than cut_off_timeout, which counts from a verdict. */
+#define CUT_MAX (14 * 60 * BRUIT_SECOND)
+/* Among so few, each member watches all others. */
+#define ALL_WATCH_ALL 5
+
+/* ------------------------------------------------------------------ reading */
+
+bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    return br_time_max(br_truth_pair(run, a, b)->clear_since,
+                       br_time_max(nodes[a].sound_since, nodes[b].sound_since));
+}
+
+static bool is_in_touch(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    return br_truth_touch_since(run, a, b) != BRUIT_NEVER;
+}
+
+bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    return pair->lists ? br_time_max(pair->lists_since, br_truth_touch_since(run, observer, subject))
+                       : BRUIT_NEVER;
+}
+
+bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer)
+{
+    bruit_time since = run->truth->nodes[observer].sound_since;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, observer, i);
+        if (i != observer)
+            since = br_time_max(since, pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since);
+    }
+    return since;
+}
+
+bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_run_node *process = &run->nodes[subject];
+    const struct br_truth_node *nodes = run->truth->nodes;
+    if (br_run_is_member(run, subject) || !br_truth_pair(run, observer, subject)->is_witness)
+        return false;
+    bool is_orderly = br_truth_runs(run, subject) || process->has_ended_in_order;
+    bool do_both_watch = nodes[observer].watches && nodes[subject].watches;
+    if (process->has_left)
+        return is_orderly;
+    if (process->has_announced)
+        return is_orderly && do_both_watch;
+    return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone;
+}
+
+bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    return truth->standing == BR_STANDING_MINORITY && !br_truth_has_lasted(run, truth->cut_since, CUT_MAX);
+}
+
+bool br_truth_is_exposed(const struct br_run *run, uint32_t node)
+{
+    return br_run_now(run) < run->truth->nodes[node].exposed_until;
+}
+
+/* ------------------------------------------------------------------ machines and paths */
+
+/* A clock that was set back stands still until the time has caught up, and the engine's timers with it. */
+static void read_clock(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time clock = bruit_sim_clock(run->sim, node);
+    if (br_run_now(run) == truth->clock_read_at)
+        return;
+    truth->does_clock_stand = clock == truth->clock;
+    truth->clock = clock;
+    truth->clock_read_at = br_run_now(run);
+}
+
+static void update_machine(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time now = br_run_now(run);
+    bool is_paused = bruit_sim_condition(run->sim, node) == BRUIT_SIM_PAUSED;
+    read_clock(run, node);
+    truth->is_sound = br_truth_runs(run, node) && process->well_since != BRUIT_NEVER && !process->is_odd &&
+                      !is_paused && !truth->does_clock_stand;
+    truth->sound_since =
+        truth->is_sound ? br_time_max(br_time_min(truth->sound_since, now), process->well_since) : BRUIT_NEVER;
+    truth->paused_since = is_paused ? br_time_min(truth->paused_since, now) : BRUIT_NEVER;
+    truth->has_ever_left |= process->has_left;
+}
+
+static bool can_decrypt(const struct bruit_engine *reader, const struct bruit_engine *writer)
+{
+    struct bruit_bytes used = bruit_key_get(writer, 0);
+    for (size_t i = 0; bruit_key_get(reader, i).size > 0; i++)
+        if (br_bytes_equal(bruit_key_get(reader, i), used))
+            return true;
+    return used.size == 0 && bruit_key_get(reader, 0).size == 0;
+}
+
+/* Other keys, labels or detectors part two members as well as a broken cable does. */
+static bool understand_each_other(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct bruit_engine *one = bruit_sim_engine(run->sim, a), *other = bruit_sim_engine(run->sim, b);
+    if (one == NULL || other == NULL)
+        return true;
+    return one->core.config.detector == other->core.config.detector &&
+           br_bytes_equal(one->core.config.label, other->core.config.label) && can_decrypt(one, other) &&
+           can_decrypt(other, one);
+}
+
+/* The others look for a process that has ended at its last address. */
+static bool is_gone_from_its_address(const struct br_run *run, uint32_t node)
+{
+    struct bruit_addr addr = bruit_sim_addr(run->sim, node);
+    return !br_truth_runs(run, node) && bruit_sim_starts(run->sim, node) > 0 &&
+           !br_addr_equal(&addr, &run->truth->nodes[node].addr);
+}
+
+static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    enum bruit_sim_path there = bruit_sim_path(run->sim, a, b, BRUIT_SIM_ALL);
+    enum bruit_sim_path path = there == bruit_sim_path(run->sim, b, a, BRUIT_SIM_ALL) ? there : BRUIT_SIM_PATH_IMPAIRED;
+    if (path == BRUIT_SIM_PATH_CLEAR &&
+        (!run->truth->is_fair || run->has_odd_network || !understand_each_other(run, a, b) ||
+         is_gone_from_its_address(run, a) || is_gone_from_its_address(run, b)))
+        path = BRUIT_SIM_PATH_IMPAIRED;
+    struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
+    forth->path = back->path = path;
+    forth->clear_since = back->clear_since =
+        path == BRUIT_SIM_PATH_CLEAR ? br_time_min(forth->clear_since, br_run_now(run)) : BRUIT_NEVER;
+}
+
+static void find_sides(const struct br_run *run)
+{
+    struct br_truth_node *nodes = run->truth->nodes;
+    uint32_t queue[BR_TRUTH_NODES_MAX];
+    for (uint32_t i = 0; i < run->count; i++)
+        nodes[i].side = BRUIT_SIM_NOBODY;
+    for (uint32_t first = 0; first < run->count; first++) {
+        uint32_t count = 0;
+        if (nodes[first].side != BRUIT_SIM_NOBODY || !br_truth_runs(run, first))
+            continue;
+        queue[count++] = nodes[first].side = first;
+        for (uint32_t next = 0; next < count; next++)
+            for (uint32_t i = first; i < run->count; i++)
+                if (nodes[i].side == BRUIT_SIM_NOBODY && br_truth_runs(run, i) &&
+                    br_truth_pair(run, queue[next], i)->path != BRUIT_SIM_PATH_BLOCKED) {
+                    nodes[i].side = first;
+                    queue[count++] = i;
+                }
+    }
+}
+
+/* Whether somebody on the observer's side can reach the subject's machine, with or without a process. */
+static bool is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (nodes[i].side == nodes[observer].side &&
+            (i == subject || br_truth_pair(run, i, subject)->path != BRUIT_SIM_PATH_BLOCKED))
+            return true;
+    return false;
+}
+
+/* ------------------------------------------------------------------ who counts for whom */
+
+static void update_witness(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    if (br_run_is_member(run, subject))
+        pair->is_witness = br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), BR_TRUTH_STEADY) &&
+                           !br_truth_is_exposed(run, subject);
+    else if (br_truth_runs(run, subject))
+        pair->is_witness &= is_in_touch(run, observer, subject);
+    else if (!br_truth_has_lasted(run, run->nodes[subject].stopped, EXAMINATION))
+        pair->is_witness &= run->truth->nodes[observer].is_sound && pair->path == BRUIT_SIM_PATH_CLEAR;
+    else if (br_truth_saw_end(run, observer, subject))
+        pair->may_count = false;
+}
+
+/* Long enough for the observer to have heard from more than half of the members since it lost the subject. */
+static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[observer];
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bruit_time round = (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
+    return run->limits.detector == BRUIT_DETECTOR_SWIM && round > 0 && !pair->lists &&
+           truth->standing == BR_STANDING_MAJORITY &&
+           br_truth_has_lasted(run, br_time_max(pair->lists_since, truth->standing_since), round);
+}
+
+static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    update_witness(run, observer, subject);
+    if (pair->lists && !br_truth_saw_end(run, observer, subject))
+        pair->may_count = true;
+    if (is_written_off(run, observer, subject))
+        pair->may_count = false;
+    if (!br_run_is_member(run, subject)) {
+        pair->must_count = pair->must_count && !is_machine_in_reach(run, observer, subject);
+    } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
+        pair->must_count = true;
+        pair->lost_at = br_run_now(run);
+    }
+}
+
+static void update_standing(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    uint32_t surely_in = 1, maybe_out = 0, maybe_in = 1, surely_out = 0;
+    truth->cut_since = BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        if (i == node)
+            continue;
+        if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
+            surely_in++;
+        else
+            maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
+        if (pair->lists && run->truth->nodes[i].side == truth->side) {
+            maybe_in++;
+        } else if (pair->must_count) {
+            surely_out++;
+            truth->cut_since = br_time_min(truth->cut_since, pair->lost_at);
+        }
+    }
+    enum br_standing standing = surely_out >= maybe_in                       ? BR_STANDING_MINORITY
+                                : truth->is_sound && surely_in > maybe_out ? BR_STANDING_MAJORITY
+                                                                           : BR_STANDING_UNSURE;
+    if (standing != truth->standing)
+        truth->standing_since = br_run_now(run);
+    truth->standing = standing;
+    /* A node that may be in the majority may write off whomever it does not reach. */
+    for (uint32_t i = 0; i < run->count && !br_truth_is_cut_off(run, node); i++)
+        if (br_truth_known_since(run, node, i) == BRUIT_NEVER)
+            br_truth_pair(run, node, i)->must_count = false;
+}
+
+/* ------------------------------------------------------------------ who may be declared failed */
+
+/* A minority that watches accuses nobody. A paused node keeps what it was about to say. */
+static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[accuser];
+    const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
+    if (accuser == subject || !br_truth_runs(run, accuser) || !(pair->may_count || pair->lists))
+        return false;
+    if (truth->paused_since != BRUIT_NEVER)
+        return run->truth->nodes[subject].exposed_until > truth->paused_since;
+    if (!truth->is_sound)
+        return true;
+    if (pair->path == BRUIT_SIM_PATH_CLEAR)
+        return false;
+    return !truth->watches || truth->standing != BR_STANDING_MINORITY ||
+           is_machine_in_reach(run, accuser, subject);
+}
+
+/* Half of the shortest suspicion, so that the successor has time to join. */
+static bruit_time quiet_restart_max(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) / 2;
+}
+
+static bool is_in_quiet_restart(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    if (!process->has_announced || !run->truth->nodes[node].watches || process->well_since == BRUIT_NEVER)
+        return false;
+    return br_truth_runs(run, node) ||
+           (process->has_ended_in_order && !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
+}
+
+static void expose(const struct br_run *run, uint32_t node)
+{
+    run->truth->nodes[node].exposed_until = br_run_now(run) + run->truth->memory;
+}
+
+static void update_exposure(const struct br_run *run, uint32_t node)
+{
+    bool is_well = run->truth->nodes[node].is_sound && br_run_is_member(run, node);
+    bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !is_in_quiet_restart(run, node);
+    is_exposed =
+        is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out == br_run_now(run));
+    for (uint32_t i = 0; i < run->count && !is_exposed; i++)
+        is_exposed = may_accuse(run, i, node);
+    if (is_exposed)
+        expose(run, node);
+}
+
+void br_truth_update(struct br_run *run)
+{
+    if (run->truth == NULL)
+        return;
+    for (uint32_t a = 0; a < run->count; a++) {
+        update_machine(run, a);
+        for (uint32_t b = 0; b < a; b++)
+            update_path(run, a, b);
+    }
+    find_sides(run);
+    for (uint32_t observer = 0; observer < run->count; observer++) {
+        if (!br_truth_runs(run, observer))
+            continue;
+        for (uint32_t subject = 0; subject < run->count; subject++)
+            if (subject != observer)
+                update_pair(run, observer, subject);
+        update_standing(run, observer);
+    }
+    for (uint32_t node = 0; node < run->count; node++)
+        update_exposure(run, node);
+}
+
+/* ------------------------------------------------------------------ what the runner tells */
+
+static void read_belief(const struct br_run *run, uint32_t node, uint32_t about)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, node, about);
+    int state = bruit_sim_belief(run->sim, node, about);
+    bool lists = state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
+    if (lists != pair->lists)
+        pair->lists_since = br_run_now(run);
+    pair->lists = lists;
+}
+
+void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
+{
+    if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
+        return;
+    read_belief(run, node, about);
+    update_standing(run, node);
+}
+
+void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change)
+{
+    if (run->truth != NULL && (change == BRUIT_MEMBER_LEAVE || change == BRUIT_MEMBER_REAP))
+        br_truth_pair(run, node, about)->must_count = false;
+}
+
+void br_truth_preloaded(struct br_run *run)
+{
+    for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)
+        for (uint32_t about = 0; about < run->count; about++)
+            if (about != node)
+                read_belief(run, node, about);
+    br_truth_update(run);
+}
+
+void br_truth_stopped(struct br_run *run, uint32_t node)
+{
+    if (run->truth == NULL)
+        return;
+    struct br_truth_node *nodes = run->truth->nodes;
+    br_truth_update(run);
+    nodes[node].is_crash_alone = true;
+    for (uint32_t i = 0; i < run->count && run->count > ALL_WATCH_ALL; i++)
+        if (i != node && bruit_sim_starts(run->sim, i) > 0 && run->nodes[i].last_stopped != BRUIT_NEVER &&
+            !br_truth_has_lasted(run, run->nodes[i].last_stopped, EXAMINATION))
+            nodes[i].is_crash_alone = nodes[node].is_crash_alone = false;
+}
+
+/* The runner has not yet forgotten how the process before this one ended. */
+void br_truth_started(struct br_run *run, uint32_t node)
+{
+    if (run->truth == NULL)
+        return;
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    struct bruit_addr addr = bruit_sim_addr(run->sim, node);
+    bool remembers = bruit_sim_disk_count(run->sim, node) > 0;
+    bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || run->nodes[node].join != BR_JOIN_ALONE);
+    truth->is_quiet_restart = is_in_quiet_restart(run, node) && can_return;
+    if (!truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1)
+        expose(run, node);
+    truth->addr = addr;
+    truth->watches = br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch);
+    truth->sound_since = BRUIT_NEVER;
+    truth->standing = BR_STANDING_UNSURE;
+    for (uint32_t i = 0; i < run->count; i++) {
+        struct br_truth_pair *of_it = br_truth_pair(run, i, node), *own = br_truth_pair(run, node, i);
+        of_it->was_witness = of_it->is_witness;
+        of_it->is_witness = own->is_witness = own->was_witness = own->lists = false;
+        own->lists_since = br_run_now(run);
+        own->must_count &= remembers && own->path == BRUIT_SIM_PATH_BLOCKED;
+    }
+}
+
+/* ------------------------------------------------------------------ birth and end */
+
+static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
+{
+    return scenario->config.link.loss <= loss && (!scenario->has_across || scenario->across.loss <= loss);
+}
+
+static void read_scenario(const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    struct br_truth *truth = run->truth;
+    truth->is_lossless = run->has_fair_network && !run->is_forgeable && loses_at_most(scenario, 0);
+    /* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one verdict. */
+    truth->is_fair = truth->is_lossless || (run->has_fair_network && !run->is_forgeable &&
+                                            loses_at_most(scenario, FAIR_LOSS) &&
+                                            scenario->config.engine.retransmit_mult > 1);
+    /* A probe with the worst local health, the longest suspicion, and the gossip of the verdict. */
+    truth->memory = (run->limits.awareness_max + 1) * run->limits.probe_interval + br_run_suspicion_max(run) +
+                    25 * run->limits.gossip_interval;
+    if (run->limits.detector == BRUIT_DETECTOR_HEARTBEAT)
+        truth->memory = br_run_detection_max(run);
+    for (uint32_t i = 0; i < scenario->statement_count; i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        for (uint32_t node = 0; node < run->capacity && s->verb == BR_ACT_PROXY; node++)
+            truth->nodes[node].has_proxy |= br_scenario_has(scenario, &s->who, scenario->config.seed, node);
+    }
+}
+
+int br_truth_begin(struct br_run *run)
+{
+    size_t count = run->capacity;
+    if (count > BR_TRUTH_NODES_MAX)
+        return 0;
+    struct br_truth *truth = run->truth = calloc(1, sizeof *truth);
+    if (truth == NULL || (truth->nodes = calloc(count, sizeof *truth->nodes)) == NULL ||
+        (truth->pairs = calloc(count * count, sizeof *truth->pairs)) == NULL)
+        return BRUIT_ENOMEM;
+    for (size_t i = 0; i < count; i++)
+        truth->nodes[i].sound_since = truth->nodes[i].paused_since = BRUIT_NEVER;
+    read_scenario(run);
+    return 0;
+}
+
+void br_truth_end(struct br_run *run)
+{
+    if (run->truth == NULL)
+        return;
+    free(run->truth->nodes);
+    free(run->truth->pairs);
+    free(run->truth);
+    run->truth = NULL;
+}

@@ -1,0 +1,116 @@
+/*
+ * The truth of a run: who runs, who can reach whom, and what each node must therefore believe.
+ *
+ * The checks of what users read rest on it, so that they can judge during faults too. Where an engine is free to decide
+ * either way, for example behind a link that loses half of its packets, the truth says "unsure".
+ *
+ * A node is *sound* while its process runs and nothing slows it down. Two nodes are *in touch* while both are sound and
+ * no fault lies between them. A *side* is a set of running nodes that can reach each other somehow, also through
+ * others.
+ *
+ * The truth costs time in the square of the number of nodes for each simulated second. So a run with more than
+ * BR_TRUTH_NODES_MAX nodes has none, and the checks that need it do not apply there.
+ */
+#ifndef BR_SIM_SCENARIO_TRUTH_H
+#define BR_SIM_SCENARIO_TRUTH_H
+
+#include "sim/scenario/run.h"
+
+#define BR_TRUTH_NODES_MAX 100
+
+/* After this time in touch, a node knows another's process and has its links. */
+#define BR_TRUTH_STEADY (5 * BRUIT_SECOND)
+
+/* The rule is that of docs/concepts/membership.md, applied to the real network instead of to verdicts. */
+enum br_standing {
+    BR_STANDING_UNSURE,
+    BR_STANDING_MAJORITY, /* it is in touch with more than half of all who may count for it */
+    BR_STANDING_MINORITY, /* it can reach at most half of those who must count for it */
+};
+
+struct br_truth_node {
+    bool is_sound;
+    bool watches;
+    bool has_proxy;
+    bool has_ever_left;
+    bool is_crash_alone; /* no other process ended close to its last one, so its watchers lived to see it */
+    bool is_quiet_restart; /* it is between SIGTERM and a successor that comes in time, or is that successor */
+    uint32_t side;         /* the first node of its side */
+    enum br_standing standing;
+    bruit_time standing_since;
+    bruit_time sound_since;
+    bruit_time cut_since;     /* in a minority: when it lost the first of those who must count */
+    bruit_time exposed_until; /* until then somebody may rightly say that it has failed */
+    bruit_time paused_since;  /* BRUIT_NEVER if it is not paused */
+    bruit_time clock, clock_read_at;
+    bool does_clock_stand;
+    struct bruit_addr addr; /* of its last process */
+};
+
+/* What is true between an observer and a subject. */
+struct br_truth_pair {
+    enum bruit_sim_path path; /* both directions together: blocked only if both are */
+    bruit_time clear_since;   /* BRUIT_NEVER while the path is not clear */
+    bruit_time lost_at;       /* when they were last in touch */
+    bool lists;               /* the observer takes the subject for alive or suspect */
+    bruit_time lists_since;   /* when that last changed */
+    bool must_count;          /* nothing has happened that would let the observer write the subject off */
+    bool may_count;           /* nothing has happened that would force it to */
+    /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
+    bool is_witness;
+    bool was_witness; /* the same for the process before it, at the start of the last one */
+};
+
+struct br_truth {
+    bool is_fair;     /* the links lose so little that a false verdict is a mistake, and not chance */
+    bool is_lossless; /* they lose nothing */
+    bruit_time memory; /* how long a suspicion or a verdict can be on its way */
+    struct br_truth_node *nodes;
+    struct br_truth_pair *pairs;
+};
+
+/* Sets run->truth, or leaves it NULL for a large run. Returns 0 or BRUIT_ENOMEM. */
+int br_truth_begin(struct br_run *run);
+void br_truth_end(struct br_run *run);
+
+/* What the runner tells. Each does nothing in a run without truth. */
+void br_truth_update(struct br_run *run); /* after each action, and before each look */
+void br_truth_preloaded(struct br_run *run);
+void br_truth_started(struct br_run *run, uint32_t node);
+void br_truth_stopped(struct br_run *run, uint32_t node);
+void br_truth_told(struct br_run *run, uint32_t node, uint32_t about);
+void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change);
+
+/* ------------------------------------------------------------------ for checks; the run must have a truth */
+
+static inline struct br_truth_pair *br_truth_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return &run->truth->pairs[(size_t)observer * run->capacity + subject];
+}
+
+static inline bool br_truth_runs(const struct br_run *run, uint32_t node)
+{
+    return run->nodes[node].stopped == BRUIT_NEVER;
+}
+
+/* Whether `since` is at least `duration` ago; false for BRUIT_NEVER. */
+static inline bool br_truth_has_lasted(const struct br_run *run, bruit_time since, bruit_time duration)
+{
+    bruit_time now = br_run_now(run);
+    return since <= now && now - since >= duration;
+}
+
+/* Since when their present processes have been in touch, or BRUIT_NEVER. */
+bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b);
+/* The same, and the observer has listed the subject all that time. */
+bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject);
+/* Since when the observer has been in touch with everybody whom it lists, or BRUIT_NEVER. */
+bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer);
+/* Whether the subject's process has ended in a way that tells the observer so: a leave, SIGTERM, or a visible crash. */
+bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject);
+/* Whether the node is in a minority, and for a shorter time than cut_off_timeout. */
+bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
+/* Whether somebody may rightly say now that the node has failed. */
+bool br_truth_is_exposed(const struct br_run *run, uint32_t node);
+
+#endif
