@@ -20,6 +20,10 @@
 /* The scenario of a seed, as text with a final zero. Returns its size. */
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX]);
 
+/* The same for a story of <bruit/sim.h>. */
+size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches,
+                           char text[BR_SWARM_TEXT_MAX]);
+
 /* How the run of a text ended. Everything in it is a value: it crosses process borders. */
 struct br_judgement {
     enum br_outcome outcome;

@@ -1,0 +1,68 @@
+/*
+ * A story as a scenario: agents with default settings, the story's actions, and what their users do meanwhile.
+ *
+ * Every process owns a key. Just before a process ends, it accepts a write and a message, since that is the worst
+ * moment.
+ */
+#include "sim/scenario/swarm.h"
+
+#include "base/check.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+
+struct writer {
+    char *text;
+    size_t size;
+};
+
+__attribute__((format(printf, 2, 3))) static void write_line(struct writer *w, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(w->text + w->size, BR_SWARM_TEXT_MAX - w->size, format, arguments);
+    va_end(arguments);
+    BR_ASSERT(size >= 0);
+    w->size += (size_t)size;
+    BR_ASSERT(w->size < BR_SWARM_TEXT_MAX);
+}
+
+static unsigned in_ms(bruit_time time)
+{
+    return (unsigned)(time / BRUIT_MILLISECOND);
+}
+
+static void write_beginning(struct writer *w, uint32_t nodes)
+{
+    write_line(w, "at 0s seed all with all\n");
+    for (unsigned node = 0; node < nodes; node++)
+        write_line(w, "at 1s put n%u session-of-n%u x owned\n", node, node);
+    write_line(w, "at 1s put n0 setting x\nat 1s put n0 token x ttl 1m\nat 2s publish all news 200\n");
+    write_line(w, "at 8s put n%u job-for-n0 x owned by n0\n", (unsigned)nodes - 1);
+}
+
+/* Statements of the same time happen in the order of their lines. */
+size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches,
+                           char text[BR_SWARM_TEXT_MAX])
+{
+    struct writer w = {.text = text};
+    char actions[BRUIT_SIM_STORY_TEXT_MAX];
+    write_line(&w, "like agent\n%sseed %" PRIu64 "\n", watches ? "" : "watch off\n", seed);
+    write_beginning(&w, story->nodes);
+    for (unsigned i = 0; i < story->count; i++) {
+        const struct bruit_sim_step *step = &story->steps[i];
+        if (step->action <= BRUIT_SIM_POWER_OFF)
+            write_line(&w, "at %ums put n%u last-%u x\nat %ums publish n%u news 200\n", in_ms(step->at),
+                       (unsigned)step->node, i, in_ms(step->at), (unsigned)step->node);
+    }
+    (void)bruit_sim_story_text(story, actions);
+    write_line(&w, "\n%s\n", actions);
+    for (unsigned i = 0; i < story->count; i++) {
+        const struct bruit_sim_step *step = &story->steps[i];
+        if (step->action >= BRUIT_SIM_START && step->action <= BRUIT_SIM_START_ELSEWHERE)
+            write_line(&w, "at %ums put n%u session-%u x owned\n", in_ms(step->at), (unsigned)step->node, i);
+    }
+    write_line(&w, "at %ums publish all news 200\n", in_ms(story->end));
+    write_line(&w, "at %ums expect one view within 10m\nuntil decided\nsettle 100s\n", in_ms(story->end));
+    return w.size;
+}

@@ -1,0 +1,26 @@
+/* What the order of stories (story.c) and their telling (story_play.c) both know about actions. */
+#ifndef BR_SIM_WORLD_STORY_H
+#define BR_SIM_WORLD_STORY_H
+
+#include <bruit/sim.h>
+
+static inline bool br_story_is_start(enum bruit_sim_action action)
+{
+    return action >= BRUIT_SIM_START && action <= BRUIT_SIM_START_ELSEWHERE;
+}
+
+/* Whether it lasts until the next HEAL. */
+static inline bool br_story_is_fault(enum bruit_sim_action action)
+{
+    return action >= BRUIT_SIM_PAUSE && action < BRUIT_SIM_HEAL;
+}
+
+/* How long an operator waits for the command to return. The pause begins after that. */
+static inline bruit_time br_story_duration(enum bruit_sim_action action)
+{
+    return action == BRUIT_SIM_LEAVE     ? 3 * BRUIT_SECOND
+           : action == BRUIT_SIM_SIGTERM ? 2 * BRUIT_RESTART_LEAD
+                                         : 0;
+}
+
+#endif
