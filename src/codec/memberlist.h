@@ -38,7 +38,7 @@ enum br_message_type {
     BR_HEARTBEAT =
         48, /* ours: heartbeat gossip (heartbeat.h); memberlist counts up from 0 and does not know it */
     BR_WATCH = 49, /* ours: examinations and verdicts (watch.h) */
-    BR_LINK = 50,  /* ours: the hello of a link (link.h) */
+    BR_LINK = 50,  /* ours: the hello of a link, and the invitation to dial one (link/wire.h) */
     BR_HAS_LABEL = 244,
 };
 

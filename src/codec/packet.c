@@ -150,6 +150,7 @@ static int open_message(struct opening *o, struct bruit_bytes message, size_t de
     case BR_USER:
     case BR_HEARTBEAT:
     case BR_WATCH:
+    case BR_LINK:
         o->info->messages++;
         return o->sink->leaf(o->sink->context, (enum br_message_type)message.data[0], body);
     case BR_COMPOUND:

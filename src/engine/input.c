@@ -95,9 +95,12 @@ static int take_packet_part(void *context, enum br_message_type type, struct bru
 {
     struct bruit_engine *engine = context;
     engine->core.stats.messages_in++;
-    if (type != BR_USER)
+    if (type != BR_USER && type != BR_LINK)
         return engine->detector->take(engine, type, body);
-    br_hosts_user_message(engine, body, engine->packet_from);
+    if (type == BR_USER)
+        br_hosts_user_message(engine, body, engine->packet_from);
+    else
+        br_links_take_invitation(&engine->links, body);
     return 0;
 }
 

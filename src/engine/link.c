@@ -11,7 +11,7 @@ static void on_link_up(void *context, const struct br_link *link)
     struct bruit_engine *engine = context;
     uint32_t slot = link->slot;
     for (unsigned i = 0; i < engine->host_count && link->stage == BR_LINK_UP; i++)
-        if (link->common >> i & 1 && engine->hosts[i].hooks.on_link_up != NULL)
+        if ((link->common & ~link->resumed) >> i & 1 && engine->hosts[i].hooks.on_link_up != NULL)
             engine->hosts[i].hooks.on_link_up(engine->hosts[i].state, slot);
     for (unsigned i = 0; i < engine->host_count && link->purpose == BR_LINK_DATA; i++) {
         const struct bruit_host *host = &engine->hosts[i];
@@ -25,6 +25,9 @@ static void on_link_up(void *context, const struct br_link *link)
 static void on_link_down(void *context, const struct br_link_report *report)
 {
     struct bruit_engine *engine = context;
+    /* Kernels test watch links each second. What has broken one may have broken the data links unnoticed. */
+    if (report->purpose == BR_LINK_WATCH && report->was_up && report->end == BR_LINK_END_ERROR)
+        br_links_check_all(&engine->links);
     if (report->purpose == BR_LINK_WATCH)
         br_engine_watch_link_down(engine, report);
     for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
@@ -47,6 +50,24 @@ static void on_link_writable(void *context, uint32_t slot, unsigned channel)
         host->hooks.on_link_writable(host->state, slot);
 }
 
+static bool probe_by_module(void *context, const struct br_link *link)
+{
+    const struct bruit_engine *engine = context;
+    for (unsigned i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (link->common >> i & 1 && host->hooks.probe_link != NULL) {
+            host->hooks.probe_link(host->state, link->slot);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_older_member(void *context, uint32_t slot)
+{
+    br_hosts_told(context, slot, BRUIT_CHANGE_PEER);
+}
+
 static uint32_t give_link_number(void *context)
 {
     return br_streams_next_number(context);
@@ -62,6 +83,8 @@ const struct br_link_listener br_engine_link_listener = {
     .down = on_link_down,
     .message = on_link_message,
     .writable = on_link_writable,
+    .probe = probe_by_module,
+    .met_older = on_older_member,
     .number = give_link_number,
     .drop = on_link_drop,
 };
@@ -127,6 +150,11 @@ bool bruit_host_can_link(const struct bruit_host *host, bruit_node node)
     return host->hooks.on_link_message != NULL && !core->leaving && br_view_is_listed(&core->view, node) &&
            br_view_is_live(&core->view, node) && node != core->self &&
            br_has_trait(core, node, BRUIT_TRAIT_LINKS);
+}
+
+bool bruit_host_must_dial(const struct bruit_host *host)
+{
+    return host->engine->links.has_met_older && host->engine->core.stats.streams_in == 0;
 }
 
 int bruit_host_link_open(struct bruit_host *host, bruit_node node)

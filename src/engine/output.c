@@ -106,6 +106,7 @@ static void write_send(struct bruit_engine *engine, const struct br_send *send, 
     case BR_SEND_WATCH_NOTE:
         br_watch_write(&engine->watch, send, w, br_packet_budget(&engine->wire, engine->path.size));
         break;
+    case BR_SEND_INVITATION: br_links_write_invitation(&engine->links, send, w); break;
     case BR_SEND_INDIRECT: write_indirect(engine, send, w); break;
     case BR_SEND_RELAYED: write_relayed(engine, send, w); break;
     case BR_SEND_ACK: write_ack(engine, send, w); break;
@@ -236,7 +237,8 @@ static size_t encode_message(struct bruit_engine *engine, const struct br_send *
     size_t budget = budget_of(engine);
     if (is_accused)
         add_accusation(engine, send, &builder);
-    else if (budget > builder.used && send->kind != BR_SEND_WATCH_PING && send->kind != BR_SEND_WATCH_NOTE)
+    else if (budget > builder.used && send->kind != BR_SEND_WATCH_PING && send->kind != BR_SEND_WATCH_NOTE &&
+             send->kind != BR_SEND_INVITATION)
         fill(engine, send, &builder, budget - builder.used);
     return finish_packet(engine, &builder, send, out);
 }
@@ -359,6 +361,8 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
             br_probe_sent(&engine->probe, send.seq, engine->core.now);
     }
     while (size == 0 && br_core_watches(&engine->core) && br_watch_next_send(&engine->watch, &send))
+        size = encode_message(engine, &send, buffer, capacity, out);
+    while (size == 0 && engine->links.may_invite && br_links_next_invitation(&engine->links, &send))
         size = encode_message(engine, &send, buffer, capacity, out);
     while (size == 0 && br_path_next(&engine->path, &send))
         size = encode_path_ping(engine, &send, buffer, capacity, out);

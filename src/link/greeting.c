@@ -42,7 +42,8 @@ static int write_hello(struct br_links *links, struct br_link *link, enum br_lin
                                   .life = br_core_own_life(core).word,
                                   .more = br_core_own_life(core).more,
                                   .purpose = link->purpose,
-                                  .refusal = (uint8_t)refusal};
+                                  .refusal = (uint8_t)refusal,
+                                  .receipts = 1};
     struct bruit_addr home = br_core_addr(core, core->self);
     if (link->is_dialled) {
         hello.addr = br_addr_ip(&home);
@@ -69,6 +70,7 @@ static int take_hello(struct br_links *links, struct br_link *link, const struct
     BR_ASSERT(hello->nonce.size == BR_LINK_NONCE_SIZE);
     memcpy(link->receiving.nonces, hello->nonce.data, BR_LINK_NONCE_SIZE);
     memcpy(link->sending.nonces + BR_LINK_NONCE_SIZE, hello->nonce.data, BR_LINK_NONCE_SIZE);
+    link->has_receipts = link->purpose == BR_LINK_DATA && hello->receipts != 0;
     return link->purpose == BR_LINK_DATA ? br_link_match_channels(links, link, hello->channels) : 0;
 }
 
@@ -107,13 +109,24 @@ static void take_answer(struct br_links *links, struct br_link *link, const stru
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOENT);
         return;
     }
+    if (hello.receipts == 0 && !links->has_met_older) {
+        links->has_met_older = true;
+        links->listener->met_older(links->context, link->slot);
+    }
+    /* 0.3 refuses us as long as its own dial hangs, so we must hit the short pause between two of them. */
+    if (hello.refusal == BR_LINK_CROSSED && hello.receipts == 0 && link->purpose == BR_LINK_DATA)
+        br_links_forgive(links, link->slot, BR_LINK_DATA);
     int status = hello.refusal == BR_LINK_WELCOME ? take_hello(links, link, &hello)
                  : hello.refusal == BR_LINK_FULL  ? BRUIT_EFULL
                                                   : BRUIT_EREMOTE;
-    if (status != 0)
+    if (status != 0) {
         br_link_close(links, link, BR_LINK_END_ORDERLY, status);
-    else
-        br_link_enter(links, link, BR_LINK_CONFIRMING);
+        return;
+    }
+    br_link_enter(links, link, BR_LINK_CONFIRMING);
+    struct br_link *older = br_links_find_up(links, link->slot, BR_LINK_DATA);
+    if (older != NULL && link->purpose == BR_LINK_DATA)
+        br_link_supersede(links, link, older);
 }
 
 void br_link_read_answer(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
@@ -159,7 +172,7 @@ static bool is_unfinished(const struct br_link *link, uint32_t slot, unsigned pu
     return link->slot == slot && link->purpose == purpose && link->stage < BR_LINK_UP;
 }
 
-/* When both dial at once, the link of the smaller name wins. */
+/* When both dial at once, the link of the smaller name wins, unless that dial does not get through. */
 static enum br_link_refusal judge_hello(const struct br_links *links, uint32_t slot,
                                         const struct br_link_hello *hello)
 {
@@ -176,13 +189,27 @@ static enum br_link_refusal judge_hello(const struct br_links *links, uint32_t s
     uint32_t accepted = 0;
     for (uint32_t i = 0; i < links->count; i++) {
         const struct br_link *link = links->items[i];
-        if (is_unfinished(link, slot, hello->purpose) && link->is_dialled &&
+        if (is_unfinished(link, slot, hello->purpose) && link->is_dialled && !br_link_is_hopeless(link) &&
             br_bytes_compare(self, hello->from) < 0)
             return BR_LINK_CROSSED;
         accepted +=
             !link->is_dialled && link->purpose == hello->purpose && link->slot != 0 && link->slot != slot;
     }
     return accepted < (is_watch ? BR_LINKS_WATCHERS_MAX : BRUIT_LINKS_MAX) ? BR_LINK_WELCOME : BR_LINK_FULL;
+}
+
+/* Their dial has won. If ours was blocked and they came at our invitation, an operator should know. */
+static void end_rivals(struct br_links *links, const struct br_link *link)
+{
+    const struct br_core *core = links->core;
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct br_link *rival = links->items[i];
+        if (rival == link || !is_unfinished(rival, link->slot, link->purpose))
+            continue;
+        if (rival->dial_error != 0 || (rival->invitations > 0 && rival->stage == BR_LINK_OPENING))
+            BR_TRACE(&core->tracer, link_inviting, .node = br_core_name(core, link->slot));
+        br_link_close(links, rival, BR_LINK_END_ORDERLY, BRUIT_ERESET);
+    }
 }
 
 int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
@@ -210,8 +237,9 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
         br_link_close(links, link, BR_LINK_END_ORDERLY, status);
         return 0;
     }
-    for (uint32_t i = 0; i < links->count; i++)
-        if (links->items[i] != link && is_unfinished(links->items[i], slot, link->purpose))
-            br_link_close(links, links->items[i], BR_LINK_END_ORDERLY, BRUIT_ERESET);
+    end_rivals(links, link);
+    struct br_link *older = br_links_find_up(links, slot, link->purpose);
+    if (older != NULL && older->has_receipts) /* If it still works, this spares both the replacement. */
+        br_link_owe_receipt(links, older, true);
     return 0;
 }

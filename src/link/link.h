@@ -12,16 +12,23 @@
  * A link is up with the other side's first record, which a replayed hello cannot produce. A side that closes on
  * purpose first says "bye". So an end without it comes from the kernel, or from something on the way.
  *
- * Timers: each stage before UP; the rest of a link that nobody wants; the bye; the pause of each want.
+ * A data link that stops delivering is *stalled*, and a newer link replaces it. Channels that *resume* move to the
+ * newer link with all that the other side has not read, so their modules notice nothing. A dial for a data link that
+ * does not get through *invites* the member to dial.
+ *
+ * Timers: each stage before UP; the rest of a link that nobody wants; the bye; the pause of each want; the receipt that
+ * we owe; the one that we wait for; the next invitation.
  *
  *     table.c     wants, the stages, and what the driver is told      greeting.c  the hellos
  *     traffic.c   records, channels and credit                       wire.c      the bytes
+ *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  */
 #ifndef BR_LINK_LINK_H
 #define BR_LINK_LINK_H
 
 #include "codec/frame.h"
 #include "link/wire.h"
+#include "member/send.h"
 #include "member/traits.h"
 
 #include <bruit/module.h>
@@ -52,7 +59,10 @@ enum br_link_end {
 struct br_channel {
     struct br_link_run *first; /* the frames to send */
     struct br_link_run *last;
-    size_t queued;        /* their bytes */
+    struct br_link_run *sent_first; /* of a channel that resumes: the frames without a receipt */
+    struct br_link_run *sent_last;
+    size_t queued;        /* the bytes to send */
+    size_t unreceipted;   /* the bytes from `sent_first` on */
     uint32_t credit;      /* bytes that we may send */
     uint32_t consumed;    /* bytes that have come since our last credit */
     struct br_buffer in;  /* the pieces of the message that is coming */
@@ -65,6 +75,10 @@ struct br_link {
     struct bruit_addr peer;
     bruit_time deadline;
     bruit_time since; /* when it came up */
+    bruit_time receipt_at; /* when we send a receipt; this and the next three are BRUIT_NEVER if unused */
+    bruit_time stall_at;   /* when silence makes us probe, or dial a replacement */
+    bruit_time stalled_since;
+    bruit_time invite_at;
     uint64_t bytes_in;
     uint64_t bytes_out;
     struct br_link_cipher sending;
@@ -76,7 +90,14 @@ struct br_link {
     struct br_channel *channels;    /* by our numbers, up to links.channel_count; NULL without common ones */
     uint32_t number;                /* of the stream */
     uint32_t slot;                  /* of the member; 0 from CLOSING on */
+    uint32_t awaited;               /* how many of our records they must have read */
+    uint32_t receipted;             /* how many they have */
+    int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
+    struct br_link_resume resume;   /* with `says_resume`: our first frame */
     uint16_t common;                /* by bit: our channels that they have too */
+    uint16_t resumed;               /* by bit: those that continue from an older link */
+    uint8_t doublings;              /* of the patience with a member that sends no receipts */
+    uint8_t invitations;            /* that this dial has sent */
     uint8_t ours[BR_LINK_CHANNELS_MAX]; /* by their number of a channel: ours + 1, or 0 */
     uint8_t turn;                       /* the channel that sends next */
     uint8_t purpose;                    /* enum br_link_purpose */
@@ -89,7 +110,15 @@ struct br_link {
     bool owes_bye;
     bool says_restart;
     bool says_idle;
-    bool has_failed; /* a record could not be written */
+    bool says_resume;
+    bool has_failed;    /* a record could not be written */
+    bool has_receipts;  /* both sides send them */
+    bool owes_receipt;  /* at once */
+    bool asks_receipt;  /* our next receipt asks for theirs */
+    bool is_probed;     /* a module has sent something that they answer */
+    bool is_superseded; /* we have told them how much of it we read, so we read and write no more */
+    bool is_invited;    /* we dial because they have asked us to */
+    bool owes_invitation;
 };
 
 struct br_link_want {
@@ -108,6 +137,7 @@ struct br_link_report {
     enum br_link_end end;
     int error;
     uint16_t channels; /* by bit: those that were told that it is up, or that want it */
+    bool was_up;
 };
 
 /* These functions are called during inputs. They may call all functions below. */
@@ -116,6 +146,10 @@ struct br_link_listener {
     void (*down)(void *context, const struct br_link_report *report);
     void (*message)(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message);
     void (*writable)(void *context, uint32_t slot, unsigned channel);
+    /* Lets a module send something that a member without receipts answers. False if no module can. */
+    bool (*probe)(void *context, const struct br_link *link);
+    /* The first answer of a member of 0.3 has come. */
+    void (*met_older)(void *context, uint32_t slot);
     /* Returns a stream number that is not in use. */
     uint32_t (*number)(void *context);
     /* Counts and logs what a peer did wrong. */
@@ -138,8 +172,11 @@ struct br_links {
     uint32_t want_capacity;
     const char *names[BR_LINK_CHANNELS_MAX]; /* NULL: no channel has this number */
     uint32_t message_max[BR_LINK_CHANNELS_MAX];
+    uint16_t resuming;     /* by bit: the channels that move to the link that replaces theirs */
     uint8_t channel_count; /* the highest number + 1 */
     bool may_owe;          /* the driver may have to be told something */
+    bool has_met_older;    /* a member of 0.3 has answered a hello of ours */
+    bool may_invite;       /* an invitation may be owed */
 };
 
 /* ---- table.c ---- */
@@ -149,7 +186,8 @@ void br_links_init(struct br_links *links, struct br_core *core, const struct br
 void br_links_fini(struct br_links *links);
 
 /* Adds a channel before the first link. `name` must outlive `links`. */
-void br_links_add_channel(struct br_links *links, unsigned channel, const char *name, uint32_t message_max);
+void br_links_add_channel(struct br_links *links, unsigned channel, const char *name, uint32_t message_max,
+                          bool resumes);
 
 /* `user` wants a link with a live member. Returns 0, BRUIT_EFULL or BRUIT_ENOMEM. */
 int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user);
@@ -191,6 +229,19 @@ uint32_t br_link_dialler(const struct br_core *core, const struct br_link_hello 
  */
 int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
                     const struct br_link_hello *hello);
+
+/* ---- stall.c ---- */
+
+/* Something on the way may have forgotten our connections: finds out which data links still deliver. */
+void br_links_check_all(struct br_links *links);
+
+/* ---- invite.c ---- */
+
+/* The next datagram to send, while `may_invite`. br_links_write_invitation() encodes it. */
+bool br_links_next_invitation(struct br_links *links, struct br_send *out);
+void br_links_write_invitation(const struct br_links *links, const struct br_send *send, struct br_writer *w);
+/* `body` follows the type byte of a datagram's message. */
+void br_links_take_invitation(struct br_links *links, struct bruit_bytes body);
 
 /* ---- traffic.c ---- */
 

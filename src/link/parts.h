@@ -4,14 +4,39 @@
 
 #include "link/link.h"
 
+/* A link that has been up for this long counts as a success. */
+#define BR_LINK_LASTING (30 * BRUIT_SECOND)
+/* A receiver renews the credit of a channel whenever it has consumed this many bytes. Part of the wire. */
+#define BR_LINK_CREDIT_STEP 262144
+
+/* Names a link on both of its sides. */
+static inline uint32_t br_link_id(const struct br_link *link)
+{
+    return (br_load_u32(link->sending.nonces) ^ br_load_u32(link->receiving.nonces)) | 1;
+}
+
+/* Compares two counts of records, which wrap around. */
+static inline bool br_link_is_later(uint32_t count, uint32_t other)
+{
+    return count != other && count - other < UINT32_MAX / 2;
+}
+
 /* ---- table.c ---- */
 
+void br_link_set_timer(struct br_links *links, bruit_time *timer, bruit_time delay);
+/* A link with this member that is not up yet, or NULL. */
+struct br_link *br_links_find_unfinished(const struct br_links *links, uint32_t slot,
+                                         enum br_link_purpose purpose);
+/* The next pause before we dial this member is the shortest one. */
+void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
+/* Begins a link with a live member; NULL without room or memory. */
+struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Adds a link in the stage OWED; NULL without room or memory. */
 struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Begins a stage before UP, with its timeout. */
 void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_stage stage);
-/* The first record has come. */
-void br_link_confirm(struct br_links *links, struct br_link *link);
+/* The first frame has come. `resume` is NULL unless that frame continues an older link. */
+void br_link_confirm(struct br_links *links, struct br_link *link, const struct br_link_resume *resume);
 /* Starts or stops the timer of a link that is up, after a change of wants or some traffic. */
 void br_link_review(struct br_links *links, struct br_link *link);
 /* We close it: says bye if the other side can read one, and tells the listener. */
@@ -42,5 +67,42 @@ int br_link_write_record(struct br_links *links, struct br_link *link);
 /* Tells the listener of the channels that have room again. */
 void br_link_tell_writable(struct br_links *links, struct br_link *link);
 bool br_link_has_queued(const struct br_links *links, const struct br_link *link);
+/* The bytes that we have sent and got no credit for, at most BR_LINK_CREDIT_STEP. */
+uint32_t br_link_uncredited(const struct br_links *links, const struct br_link *link);
+/* Makes our first frame on `link` say how much of `older` we have read. */
+void br_link_offer_resume(struct br_link *link, const struct br_link *older);
+/* Moves the channels that resume from `older` to `link`, and queues again what the other side has not read. */
+void br_link_move_channels(struct br_links *links, struct br_link *link, struct br_link *older,
+                           const struct br_link_resume *theirs);
+
+/* ---- stall.c ---- */
+
+/* Data has come, or they have asked. */
+void br_link_owe_receipt(struct br_links *links, struct br_link *link, bool at_once);
+/* Is a receipt due so soon that it should go with a record that we write anyway? */
+bool br_link_receipt_is_near(const struct br_links *links, const struct br_link *link);
+/* The record that we have just written needs a receipt. `is_urgent`: it asks for one at once. */
+void br_link_await(struct br_links *links, struct br_link *link, bool is_urgent);
+/* Bytes have come on a link that is up. */
+void br_link_heard(struct br_links *links, struct br_link *link);
+/* Finds out whether a data link that is up still delivers. */
+void br_link_check(struct br_links *links, struct br_link *link);
+/* It does not: dials its replacement, or closes it if that has failed for too long. */
+void br_link_stall(struct br_links *links, struct br_link *link);
+/* They have welcomed our `link`, which will take the place of `older`. */
+void br_link_supersede(struct br_links *links, struct br_link *link, struct br_link *older);
+/* `link` takes that place now. */
+void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older);
+/* For a link that is up. */
+void br_link_tick_stall(struct br_links *links, struct br_link *link);
+
+/* ---- invite.c ---- */
+
+void br_link_plan_invitation(struct br_links *links, struct br_link *link);
+void br_link_tick_invitation(struct br_links *links, struct br_link *link);
+/* The kernel has ended our dial. Returns whether the link stays for a moment, without a stream, and invites. */
+bool br_link_wait_for_guest(struct br_links *links, struct br_link *link, int error);
+/* Should this dial of ours give way to one of theirs, whichever name is smaller? */
+bool br_link_is_hopeless(const struct br_link *link);
 
 #endif

@@ -11,7 +11,6 @@
 /* The pause before a want dials again doubles from the first value, with each link that did not last. */
 #define REDIAL_FIRST (100 * BRUIT_MILLISECOND)
 #define REDIAL_DOUBLINGS_MAX 7
-#define LASTING (30 * BRUIT_SECOND)
 
 void br_links_init(struct br_links *links, struct br_core *core, const struct br_wire *wire,
                    struct br_scratch *scratch, const struct br_link_listener *listener, void *context)
@@ -47,12 +46,14 @@ void br_links_fini(struct br_links *links)
     br_alloc_free(&links->core->alloc, links->wants, links->want_capacity * sizeof *links->wants);
 }
 
-void br_links_add_channel(struct br_links *links, unsigned channel, const char *name, uint32_t message_max)
+void br_links_add_channel(struct br_links *links, unsigned channel, const char *name, uint32_t message_max,
+                          bool resumes)
 {
     BR_ASSERT(links->count == 0);
     BR_ASSERT(channel < BR_LINK_CHANNELS_MAX);
     links->names[channel] = name;
     links->message_max[channel] = message_max;
+    links->resuming |= (uint16_t)((unsigned)resumes << channel);
     if (channel >= links->channel_count)
         links->channel_count = (uint8_t)(channel + 1);
 }
@@ -81,6 +82,17 @@ struct br_link *br_links_find_up(const struct br_links *links, uint32_t slot, en
     return find_link(links, slot, purpose, BR_LINK_UP);
 }
 
+struct br_link *br_links_find_unfinished(const struct br_links *links, uint32_t slot,
+                                         enum br_link_purpose purpose)
+{
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct br_link *link = links->items[i];
+        if (link->slot == slot && link->purpose == purpose && link->stage < BR_LINK_UP)
+            return link;
+    }
+    return NULL;
+}
+
 struct br_link *br_links_find_stream(const struct br_links *links, uint32_t number)
 {
     for (uint32_t i = 0; i < links->count && number != 0; i++)
@@ -99,7 +111,7 @@ static struct br_link_want *find_want(const struct br_links *links, uint32_t slo
 
 /* ---- stages ---- */
 
-static void set_link_timer(struct br_links *links, bruit_time *timer, bruit_time delay)
+void br_link_set_timer(struct br_links *links, bruit_time *timer, bruit_time delay)
 {
     *timer = br_time_add(links->core->now, delay);
     links->deadline = br_time_min(links->deadline, *timer);
@@ -121,12 +133,25 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
     struct br_link_want *want = find_want(links, slot, purpose);
     if (want != NULL)
         want->dial_at = BRUIT_NEVER;
+    link->receipt_at = link->stall_at = link->stalled_since = link->invite_at = BRUIT_NEVER;
     link->slot = slot;
     link->purpose = (uint8_t)purpose;
     link->we_want = want != NULL;
     link->owes_want = true;
     links->items[links->count++] = link;
     br_link_enter(links, link, BR_LINK_OWED);
+    return link;
+}
+
+struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
+{
+    struct br_link *link = br_link_new(links, slot, purpose);
+    if (link == NULL)
+        return NULL;
+    link->is_dialled = true;
+    link->peer = br_core_addr(links->core, slot);
+    if (purpose == BR_LINK_DATA)
+        br_link_plan_invitation(links, link);
     return link;
 }
 
@@ -138,7 +163,11 @@ void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_st
     bool is_hurried =
         link->purpose == BR_LINK_WATCH && stage == BR_LINK_OPENING && config->probe_interval > 0;
     link->stage = (uint8_t)stage;
-    set_link_timer(links, &link->deadline, is_hurried ? config->probe_interval : config->stream_timeout);
+    if (stage >= BR_LINK_CONFIRMING) {
+        link->receipt_at = link->stall_at = link->invite_at = BRUIT_NEVER;
+        link->owes_invitation = false;
+    }
+    br_link_set_timer(links, &link->deadline, is_hurried ? config->probe_interval : config->stream_timeout);
     links->may_owe = true;
 }
 
@@ -153,17 +182,39 @@ void br_link_review(struct br_links *links, struct br_link *link)
         return;
     link->deadline = BRUIT_NEVER;
     if (is_needless(links, link))
-        set_link_timer(links, &link->deadline, link->purpose == BR_LINK_DATA ? DATA_LINGER : 0);
+        br_link_set_timer(links, &link->deadline, link->purpose == BR_LINK_DATA ? DATA_LINGER : 0);
 }
 
-void br_link_confirm(struct br_links *links, struct br_link *link)
+/* The dialler offers to resume, and the other side decides: it agrees if it still has the older link. */
+static void replace_link(struct br_links *links, struct br_link *link, const struct br_link_resume *resume)
+{
+    struct br_link *older = find_link(links, link->slot, link->purpose, BR_LINK_UP);
+    bool resumes =
+        resume != NULL && older != NULL && older->has_receipts && resume->older == br_link_id(older);
+    if (resume != NULL && link->is_dialled && !(resumes && older->is_superseded)) {
+        br_link_close(links, link, BR_LINK_END_ERROR,
+                      BRUIT_ERESET); /* We have given up what they continue. */
+        return;
+    }
+    if (older == NULL)
+        return;
+    if (resumes) {
+        br_link_move_channels(links, link, older, resume);
+        if (!link->is_dialled)
+            br_link_offer_resume(link, older);
+    }
+    br_link_note_replaced(links, link, older);
+    br_link_close(links, older, BR_LINK_END_ORDERLY, BRUIT_ERESET);
+}
+
+void br_link_confirm(struct br_links *links, struct br_link *link, const struct br_link_resume *resume)
 {
     BR_ASSERT(link->stage == BR_LINK_CONFIRMING);
-    struct br_link *older = find_link(links, link->slot, link->purpose, BR_LINK_UP);
-    if (older != NULL) /* the other side has lost it */
-        br_link_close(links, older, BR_LINK_END_ORDERLY, BRUIT_ERESET);
+    replace_link(links, link, resume);
     if (link->stage != BR_LINK_CONFIRMING)
         return;
+    if (link->is_invited)
+        BR_TRACE(&links->core->tracer, link_invited, .node = br_core_name(links->core, link->slot));
     link->stage = BR_LINK_UP;
     link->since = links->core->now;
     links->may_owe = true;
@@ -179,7 +230,14 @@ static void plan_redial(struct br_links *links, struct br_link_want *want, int e
     bruit_time pause = REDIAL_FIRST << doublings;
     want->failures += want->failures < UINT32_MAX;
     want->error = error;
-    set_link_timer(links, &want->dial_at, pause / 2 + br_rng_time_below(&links->rng, pause));
+    br_link_set_timer(links, &want->dial_at, pause / 2 + br_rng_time_below(&links->rng, pause));
+}
+
+void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
+{
+    struct br_link_want *want = find_want(links, slot, purpose);
+    if (want != NULL)
+        want->failures = 0;
 }
 
 /* Detaches the link from its member, and tells the listener unless another link stands in for it. */
@@ -193,7 +251,8 @@ static void end_link(struct br_links *links, struct br_link *link, enum br_link_
                                     .purpose = (enum br_link_purpose)link->purpose,
                                     .end = end,
                                     .error = error,
-                                    .channels = was_up ? link->common : 0};
+                                    .channels = was_up ? link->common : link->resumed,
+                                    .was_up = was_up};
     link->slot = 0;
     br_link_enter(links, link, stage);
     if (report.slot == 0)
@@ -201,12 +260,12 @@ static void end_link(struct br_links *links, struct br_link *link, enum br_link_
     bool has_other = find_link(links, report.slot, report.purpose, BR_LINK_OWED) != NULL;
     struct br_link_want *want = has_other ? NULL : find_want(links, report.slot, report.purpose);
     if (want != NULL) {
-        if (was_up && br_time_since(link->since, core->now) >= LASTING)
+        if (was_up && br_time_since(link->since, core->now) >= BR_LINK_LASTING)
             want->failures = 0;
         plan_redial(links, want, error);
         report.channels |= want->users;
     }
-    if (!was_up && want == NULL)
+    if (!was_up && want == NULL && report.channels == 0)
         return;
     if (was_up)
         BR_TRACE(&core->tracer, link_down, .node = br_core_name(core, report.slot),
@@ -224,7 +283,8 @@ void br_link_close(struct br_links *links, struct br_link *link, enum br_link_en
 {
     if (link->stage > BR_LINK_UP)
         return;
-    link->owes_bye = link->stage == BR_LINK_UP || (link->stage == BR_LINK_CONFIRMING && link->is_dialled);
+    link->owes_bye = (link->stage == BR_LINK_UP && !link->is_superseded) ||
+                     (link->stage == BR_LINK_CONFIRMING && link->is_dialled);
     end_link(links, link, link->stage >= BR_LINK_CONFIRMING ? BR_LINK_CLOSING : BR_LINK_CLOSED, end, error);
 }
 
@@ -292,7 +352,7 @@ int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose pu
         want = &wants[links->want_count++];
         *want = (struct br_link_want){.slot = slot, .purpose = (uint8_t)purpose, .dial_at = BRUIT_NEVER};
         if (find_link(links, slot, purpose, BR_LINK_OWED) == NULL)
-            set_link_timer(links, &want->dial_at, 0);
+            br_link_set_timer(links, &want->dial_at, 0);
         set_we_want(links, slot, purpose, true);
     }
     want->users |= (uint16_t)(1u << user);
@@ -327,8 +387,7 @@ static void end_pair(struct br_links *links, uint32_t slot, enum br_link_purpose
         remove_want(links, want);
     }
     for (struct br_link *link; (link = find_link(links, slot, purpose, BR_LINK_OWED)) != NULL;) {
-        if (link->stage == BR_LINK_UP)
-            report.channels |= link->common;
+        report.channels |= link->stage == BR_LINK_UP ? link->common : link->resumed;
         link->slot = 0;
         link->says_restart = says_restart;
         br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
@@ -400,12 +459,25 @@ void br_link_received(struct br_links *links, struct br_link *link, struct bruit
     link->bytes_in += bytes.size;
     if (link->stage == BR_LINK_GREETING)
         br_link_read_answer(links, link, bytes);
-    else if (link->stage == BR_LINK_CONFIRMING || link->stage == BR_LINK_UP)
+    else if (link->stage == BR_LINK_CONFIRMING || (link->stage == BR_LINK_UP && !link->is_superseded))
         br_link_read_records(links, link, bytes);
+}
+
+/* The link stays without a stream, until another one takes its place or its timer ends it. */
+static void detach_stream(struct br_links *links, struct br_link *link)
+{
+    link->number = 0;
+    link->is_chunk_out = false;
+    br_frame_free(&link->out, &links->core->alloc);
 }
 
 void br_link_closed(struct br_links *links, struct br_link *link, int error)
 {
+    if ((link->stage == BR_LINK_UP && link->is_superseded) ||
+        br_link_wait_for_guest(links, link, error == 0 ? BRUIT_ERESET : error)) {
+        detach_stream(links, link);
+        return;
+    }
     if (link->stage <= BR_LINK_UP) {
         bool is_fin = error == 0 && link->stage == BR_LINK_UP;
         end_link(links, link, BR_LINK_CLOSED, is_fin ? BR_LINK_END_FIN : BR_LINK_END_ERROR,
@@ -422,7 +494,7 @@ static void write_owed(struct br_links *links, struct br_link *link)
     if (link->out.bytes.size > 0 || link->has_failed || br_link_write_record(links, link) == 0)
         return;
     link->has_failed = true;
-    set_link_timer(links, &link->deadline, 0);
+    br_link_set_timer(links, &link->deadline, 0);
 }
 
 static bool take_link_op(struct br_links *links, struct br_link *link, struct bruit_stream_op *out)
@@ -471,13 +543,8 @@ static void dial_link(struct br_links *links, struct br_link_want *want)
 {
     const struct br_core *core = links->core;
     bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
-    struct br_link *link = takes_links ? br_link_new(links, want->slot, want->purpose) : NULL;
-    if (link == NULL) {
+    if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)
         plan_redial(links, want, takes_links ? BRUIT_EFULL : BRUIT_ENOENT);
-        return;
-    }
-    link->is_dialled = true;
-    link->peer = br_core_addr(core, want->slot);
 }
 
 static void expire_link(struct br_links *links, struct br_link *link)
@@ -491,8 +558,25 @@ static void expire_link(struct br_links *links, struct br_link *link)
     } else if (link->stage == BR_LINK_UP) {
         close_as_idle(links, link);
     } else {
-        br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ETIMEOUT);
+        br_link_close(links, link, BR_LINK_END_ERROR,
+                      link->dial_error != 0 ? link->dial_error : BRUIT_ETIMEOUT);
     }
+}
+
+static void tick_link(struct br_links *links, struct br_link *link)
+{
+    if (link->deadline <= links->core->now)
+        expire_link(links, link);
+    if (link->stage == BR_LINK_UP)
+        br_link_tick_stall(links, link);
+    else
+        br_link_tick_invitation(links, link);
+}
+
+static bruit_time deadline_of_link(const struct br_link *link)
+{
+    return br_time_min(br_time_min(link->deadline, link->invite_at),
+                       br_time_min(link->receipt_at, link->stall_at));
 }
 
 /* Without this, a module that talks to many members in turn would fill the table with idle links. */
@@ -515,15 +599,14 @@ void br_links_tick(struct br_links *links)
     if (links->deadline > now)
         return;
     for (uint32_t i = 0; i < links->count; i++)
-        if (links->items[i]->deadline <= now)
-            expire_link(links, links->items[i]);
+        tick_link(links, links->items[i]);
     make_room_to_dial(links);
     for (uint32_t i = 0; i < links->want_count; i++)
         if (links->wants[i].dial_at <= now)
             dial_link(links, &links->wants[i]);
     links->deadline = BRUIT_NEVER;
     for (uint32_t i = 0; i < links->count; i++)
-        links->deadline = br_time_min(links->deadline, links->items[i]->deadline);
+        links->deadline = br_time_min(links->deadline, deadline_of_link(links->items[i]));
     for (uint32_t i = 0; i < links->want_count; i++)
         links->deadline = br_time_min(links->deadline, links->wants[i].dial_at);
 }

@@ -4,6 +4,9 @@
  * Channels take turns in pieces, so a large message delays another module by one piece. Each direction of a channel
  * has a credit, which the receiver renews as it consumes. That bounds what waits in kernels, and lets a module slow
  * its sender down without holding up other channels.
+ *
+ * A channel that resumes keeps its frames until their receipt comes. Each credit has a receipt with it, so the credit
+ * bounds them too.
  */
 #include "base/check.h"
 #include "link/parts.h"
@@ -11,11 +14,13 @@
 #define LINK_PIECE_MAX 16384
 /* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
 #define CREDIT_FIRST 1048576
-#define CREDIT_STEP (CREDIT_FIRST / 4)
 #define RUN_SIZE_MIN 256
 #define RUN_SIZE_MAX (BR_LINK_HEAD_SIZE + LINK_PIECE_MAX)
-/* A want, a bye, and a credit for each channel. */
-#define CONTROL_SIZE_MAX (2 * (BR_LINK_HEAD_SIZE + 1) + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
+#define RECEIPT_SIZE 5
+#define RESUME_SIZE 11
+/* A want or a resume, a receipt, and a credit for each channel. */
+#define CONTROL_SIZE_MAX \
+    (2 * BR_LINK_HEAD_SIZE + RESUME_SIZE + RECEIPT_SIZE + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
 
 enum { BYE_RESTART = 1, BYE_IDLE = 2 };
 
@@ -27,6 +32,7 @@ struct br_link_run {
     struct br_link_run *next;
     uint32_t size;
     uint32_t capacity;
+    uint32_t record; /* once it is sent: the count of records up to its own */
     uint8_t bytes[];
 };
 
@@ -86,9 +92,73 @@ void br_link_free_channels(struct br_links *links, struct br_link *link)
     for (unsigned i = 0; i < links->channel_count; i++) {
         struct br_channel *channel = &link->channels[i];
         free_runs(links, channel->first);
+        free_runs(links, channel->sent_first);
         br_buffer_free(&channel->in, alloc);
     }
     br_alloc_free(alloc, link->channels, links->channel_count * sizeof *link->channels);
+}
+
+/* ---- resuming ---- */
+
+static void free_receipted(struct br_links *links, struct br_channel *channel, uint32_t read)
+{
+    while (channel->sent_first != NULL && !br_link_is_later(channel->sent_first->record, read)) {
+        channel->unreceipted -= channel->sent_first->size;
+        channel->sent_first = free_run(links, channel->sent_first);
+    }
+    if (channel->sent_first == NULL)
+        channel->sent_last = NULL;
+}
+
+static void keep_sent(struct br_channel *channel, struct br_link_run *run, uint32_t record)
+{
+    run->next = NULL;
+    run->record = record;
+    *(channel->sent_last == NULL ? &channel->sent_first : &channel->sent_last->next) = run;
+    channel->sent_last = run;
+    channel->unreceipted += run->size;
+}
+
+void br_link_offer_resume(struct br_link *link, const struct br_link *older)
+{
+    BR_ASSERT(link->owes_want);
+    link->says_resume = true;
+    link->resume =
+        (struct br_link_resume){.older = br_link_id(older), .read = (uint32_t)older->receiving.count};
+}
+
+/* Credits may have been lost too, so both sides begin with the first one again. */
+static void rewind_channel(struct br_links *links, struct br_channel *channel, uint32_t read)
+{
+    free_receipted(links, channel, read);
+    if (channel->sent_last != NULL) {
+        channel->sent_last->next = channel->first;
+        channel->last = channel->last == NULL ? channel->sent_last : channel->last;
+        channel->first = channel->sent_first;
+    }
+    channel->queued += channel->unreceipted;
+    channel->sent_first = channel->sent_last = NULL;
+    channel->unreceipted = channel->consumed = 0;
+    channel->credit = CREDIT_FIRST;
+}
+
+void br_link_move_channels(struct br_links *links, struct br_link *link, struct br_link *older,
+                           const struct br_link_resume *theirs)
+{
+    BR_ASSERT(link->stage == BR_LINK_CONFIRMING);
+    BR_ASSERT(older->stage == BR_LINK_UP);
+    for (unsigned number = 0; number < BR_LINK_CHANNELS_MAX; number++)
+        if (theirs->channels >> number & 1 && link->ours[number] != 0)
+            link->resumed |= (uint16_t)(1u << (link->ours[number] - 1));
+    link->resumed &= links->resuming & older->common;
+    older->common &= (uint16_t)~link->resumed;
+    for (unsigned i = 0; i < links->channel_count; i++) {
+        if (!(link->resumed >> i & 1))
+            continue;
+        link->channels[i] = older->channels[i];
+        older->channels[i] = (struct br_channel){0};
+        rewind_channel(links, &link->channels[i], theirs->read);
+    }
 }
 
 /* ---- sending ---- */
@@ -171,6 +241,14 @@ bool br_link_has_queued(const struct br_links *links, const struct br_link *link
     return false;
 }
 
+uint32_t br_link_uncredited(const struct br_links *links, const struct br_link *link)
+{
+    size_t bytes = 0;
+    for (unsigned i = 0; i < links->channel_count; i++)
+        bytes += has_channel(link, i) ? CREDIT_FIRST - link->channels[i].credit : 0;
+    return (uint32_t)least_of(bytes, BR_LINK_CREDIT_STEP);
+}
+
 void br_link_tell_writable(struct br_links *links, struct br_link *link)
 {
     for (unsigned i = 0; i < links->channel_count && link->stage == BR_LINK_UP; i++) {
@@ -189,15 +267,36 @@ static void write_flag(struct br_writer *w, enum br_link_frame_type type, uint8_
 
 static bool owes_credit(const struct br_link *link, unsigned number)
 {
-    return has_channel(link, number) && link->channels[number].consumed >= CREDIT_STEP &&
+    return has_channel(link, number) && link->channels[number].consumed >= BR_LINK_CREDIT_STEP &&
            !link->channels[number].is_paused;
 }
 
-static void write_control(const struct br_links *links, struct br_link *link, struct br_writer *w)
+static void write_want(const struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    if (link->owes_want)
+    uint8_t resume[RESUME_SIZE] = {link->we_want};
+    br_store_u32(resume + 1, link->resume.older);
+    br_store_u32(resume + 5, link->resume.read);
+    br_store_u16(resume + 9, links->resuming);
+    if (link->says_resume)
+        br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RESUME, 0, br_bytes(resume, sizeof resume)});
+    else
         write_flag(w, BR_LINK_WANT, link->we_want);
-    link->owes_want = false;
+    link->owes_want = link->says_resume = false;
+}
+
+static void write_receipt(struct br_link *link, struct br_writer *w)
+{
+    uint8_t receipt[RECEIPT_SIZE] = {[4] = link->asks_receipt};
+    br_store_u32(receipt, (uint32_t)link->receiving.count);
+    br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RECEIPT, 0, br_bytes(receipt, sizeof receipt)});
+    link->receipt_at = BRUIT_NEVER;
+    link->owes_receipt = link->asks_receipt = false;
+}
+
+/* Returns whether it has written any. */
+static bool write_credits(const struct br_links *links, struct br_link *link, struct br_writer *w)
+{
+    size_t before = br_writer_size(w);
     for (uint8_t i = 0; i < links->channel_count; i++) {
         uint8_t amount[4];
         if (!owes_credit(link, i))
@@ -206,13 +305,17 @@ static void write_control(const struct br_links *links, struct br_link *link, st
         br_link_frame_write(w, &(struct br_link_frame){BR_LINK_CREDIT, i, br_bytes(amount, sizeof amount)});
         link->channels[i].consumed = 0;
     }
+    return br_writer_size(w) > before;
 }
 
 /* A frame costs its head and its payload in credit. */
 static bool can_send_run(const struct br_link *link, unsigned number)
 {
-    return has_channel(link, number) && link->channels[number].first != NULL &&
-           link->channels[number].first->size <= link->channels[number].credit;
+    if (!has_channel(link, number))
+        return false;
+    const struct br_channel *channel = &link->channels[number];
+    return channel->first != NULL && channel->first->size <= channel->credit &&
+           channel->unreceipted + channel->first->size <= CREDIT_FIRST;
 }
 
 static void write_runs(struct br_links *links, struct br_link *link, struct br_writer *w)
@@ -229,10 +332,27 @@ static void write_runs(struct br_links *links, struct br_link *link, struct br_w
         br_write_bytes(w, br_bytes(run->bytes, run->size));
         channel->credit -= run->size;
         channel->queued -= run->size;
-        channel->first = free_run(links, run);
+        channel->first = run->next;
         if (channel->first == NULL)
             channel->last = NULL;
+        if (link->has_receipts && links->resuming >> link->turn & 1)
+            keep_sent(channel, run, (uint32_t)link->sending.count + 1);
+        else
+            (void)free_run(links, run);
     }
+}
+
+/* Returns whether the record has a piece or a credit. The loss of anything else holds nobody up. */
+static bool write_frames(struct br_links *links, struct br_link *link, struct br_writer *w)
+{
+    if (link->owes_want)
+        write_want(links, link, w);
+    bool has_credit = write_credits(links, link, w);
+    if (link->has_receipts && (has_credit || link->owes_receipt || br_link_receipt_is_near(links, link)))
+        write_receipt(link, w);
+    size_t before = br_writer_size(w);
+    write_runs(links, link, w);
+    return has_credit || br_writer_size(w) > before;
 }
 
 /* Room for the frames of the next record; 0 if there are none. */
@@ -240,9 +360,10 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
 {
     if (link->stage == BR_LINK_CLOSING)
         return link->owes_bye ? CONTROL_SIZE_MAX : 0;
-    if (link->stage != BR_LINK_UP && !(link->stage == BR_LINK_CONFIRMING && link->is_dialled))
+    if (link->is_superseded ||
+        (link->stage != BR_LINK_UP && !(link->stage == BR_LINK_CONFIRMING && link->is_dialled)))
         return 0;
-    bool owes = link->owes_want;
+    bool owes = link->owes_want || link->owes_receipt;
     size_t size = CONTROL_SIZE_MAX;
     for (unsigned i = 0; i < links->channel_count; i++) {
         owes |= owes_credit(link, i) || can_send_run(link, i);
@@ -262,17 +383,19 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
     if (br_buffer_reserve(&link->out.memory, &links->core->alloc, lead + size + BR_SEAL_TAG) != 0)
         return BRUIT_ENOMEM;
     struct br_writer w;
+    bool has_data = false, asks_receipt = link->asks_receipt;
     br_writer_init(&w, link->out.memory.data + lead, size);
     if (link->stage == BR_LINK_CLOSING) {
         write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
         link->owes_bye = false;
     } else {
-        write_control(links, link, &w);
-        write_runs(links, link, &w);
+        has_data = write_frames(links, link, &w);
     }
     BR_ASSERT(!w.failed);
     size = br_link_record_finish(links->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
     link->out.bytes = br_bytes(link->out.memory.data, size);
+    if (link->stage == BR_LINK_UP && (has_data || asks_receipt))
+        br_link_await(links, link, asks_receipt);
     return size == 0 ? BRUIT_EIO : 0;
 }
 
@@ -299,7 +422,7 @@ static void take_piece(struct br_links *links, struct br_link *link, unsigned nu
     struct br_channel *channel = &link->channels[number];
     struct bruit_bytes message = frame->payload;
     channel->consumed += (uint32_t)(BR_LINK_HEAD_SIZE + message.size);
-    links->may_owe |= channel->consumed >= CREDIT_STEP;
+    links->may_owe |= channel->consumed >= BR_LINK_CREDIT_STEP;
     if (channel->consumed > CREDIT_FIRST || channel->in_size + message.size > links->message_max[number]) {
         br_link_drop(links, link, BRUIT_DROP_LINK_OVERRUN);
         return;
@@ -338,6 +461,37 @@ static void take_bye(struct br_links *links, struct br_link *link, uint8_t reaso
     link->owes_bye = false;
 }
 
+static void take_receipt(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
+{
+    if (payload.size < RECEIPT_SIZE ||
+        br_link_is_later(br_load_u32(payload.data), (uint32_t)link->sending.count)) {
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+        return;
+    }
+    link->receipted = br_load_u32(payload.data);
+    for (unsigned i = 0; i < links->channel_count; i++)
+        if (has_channel(link, i))
+            free_receipted(links, &link->channels[i], link->receipted);
+    links->may_owe |= br_link_has_queued(links, link);
+    if (payload.data[4] == 1)
+        br_link_owe_receipt(links, link, true);
+}
+
+static void take_resume(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
+{
+    struct br_link_resume resume;
+    struct br_reader r;
+    br_reader_init(&r, payload);
+    link->they_want = br_read_u8(&r) == 1;
+    resume.older = br_read_u32(&r);
+    resume.read = br_read_u32(&r);
+    resume.channels = br_read_u16(&r);
+    if (r.failed)
+        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
+    else
+        br_link_confirm(links, link, &resume);
+}
+
 static void take_link_frame(struct br_links *links, struct br_link *link, const struct br_link_frame *frame)
 {
     uint8_t flag = frame->payload.size > 0 ? frame->payload.data[0] : 0;
@@ -346,16 +500,23 @@ static void take_link_frame(struct br_links *links, struct br_link *link, const 
     } else if (frame->type == BR_LINK_WANT) {
         link->they_want = flag == 1;
         if (link->stage == BR_LINK_CONFIRMING)
-            br_link_confirm(links, link);
+            br_link_confirm(links, link, NULL);
+    } else if (frame->type == BR_LINK_RESUME && link->has_receipts && link->stage == BR_LINK_CONFIRMING) {
+        take_resume(links, link, frame->payload);
+    } else if (frame->type == BR_LINK_RECEIPT && link->has_receipts && link->stage == BR_LINK_UP) {
+        take_receipt(links, link, frame->payload);
     } else if (frame->type > BR_LINK_BYE) {
         return;
     } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX ||
                link->ours[frame->channel] == 0) {
         br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-    } else if (frame->type == BR_LINK_CREDIT) {
-        take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
     } else {
-        take_piece(links, link, link->ours[frame->channel] - 1u, frame);
+        if (link->has_receipts)
+            br_link_owe_receipt(links, link, false);
+        if (frame->type == BR_LINK_CREDIT)
+            take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
+        else
+            take_piece(links, link, link->ours[frame->channel] - 1u, frame);
     }
 }
 
@@ -409,5 +570,10 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
     br_reader_init(&r, bytes);
     while (br_reader_left(&r) > 0 && link->stage <= BR_LINK_UP)
         read_link_record(links, link, &r);
+    if (link->stage != BR_LINK_UP)
+        return;
+    if (link->has_receipts && link->in_size > 0) /* On a slow path one record can take seconds. */
+        br_link_owe_receipt(links, link, false);
+    br_link_heard(links, link);
     br_link_review(links, link);
 }

@@ -20,6 +20,7 @@ static const struct br_mp_field hello_fields[] = {
     HELLO_FIELD(nonce, "Nonce", BR_MP_BYTES),
     HELLO_FIELD(port, "Port", BR_MP_U16),
     HELLO_FIELD(purpose, "Purpose", BR_MP_U8),
+    HELLO_FIELD(receipts, "Receipts", BR_MP_U8),
     HELLO_FIELD(refusal, "Refusal", BR_MP_U8),
     HELLO_FIELD(to, "To", BR_MP_TEXT),
 };
@@ -64,6 +65,30 @@ void br_link_channel_write(struct br_writer *w, uint8_t number, struct bruit_byt
     br_write_u8(w, number);
     br_write_u8(w, (uint8_t)name.size);
     br_write_bytes(w, name);
+}
+
+/* ---- invitation ---- */
+
+int br_link_invitation_decode(struct br_link_invitation *out, struct bruit_bytes body)
+{
+    struct br_reader r;
+    br_reader_init(&r, body);
+    out->stalled = br_read_u32(&r);
+    out->from = br_read_bytes(&r, br_read_u8(&r));
+    out->to = br_read_bytes(&r, br_read_u8(&r));
+    return r.failed || out->from.size == 0 ? BRUIT_EFORMAT : 0;
+}
+
+void br_link_invitation_encode(struct br_writer *w, const struct br_link_invitation *invitation)
+{
+    BR_ASSERT(invitation->from.size <= UINT8_MAX);
+    BR_ASSERT(invitation->to.size <= UINT8_MAX);
+    br_write_u8(w, BR_LINK);
+    br_write_u32(w, invitation->stalled);
+    br_write_u8(w, (uint8_t)invitation->from.size);
+    br_write_bytes(w, invitation->from);
+    br_write_u8(w, (uint8_t)invitation->to.size);
+    br_write_bytes(w, invitation->to);
 }
 
 /* ---- frames ---- */

@@ -8,6 +8,10 @@
  *
  * An envelope also authenticates the record's head, the nonces of both hellos and the number of the record. So nobody
  * can replay, reorder or reflect a record.
+ *
+ * An invitation to dial is a message in a datagram. A name is its size in one byte, and its bytes.
+ *
+ *     50  stalled:u32  from:name  to:name
  */
 #ifndef BR_LINK_WIRE_H
 #define BR_LINK_WIRE_H
@@ -50,11 +54,22 @@ struct br_link_hello {
     uint16_t port;
     uint8_t purpose;
     uint8_t refusal;
+    uint8_t receipts; /* 1: the sender knows the frames BR_LINK_RECEIPT and BR_LINK_RESUME */
 };
 
 /* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte. */
 int br_link_hello_decode(struct br_link_hello *out, struct bruit_bytes body);
 void br_link_hello_encode(struct br_writer *w, const struct br_link_hello *hello);
+
+struct br_link_invitation {
+    struct bruit_bytes from;
+    struct bruit_bytes to;
+    uint32_t stalled; /* the ID of the link that the sender wants replaced; 0 if it has none */
+};
+
+/* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte; further bytes are ignored. */
+int br_link_invitation_decode(struct br_link_invitation *out, struct bruit_bytes body);
+void br_link_invitation_encode(struct br_writer *w, const struct br_link_invitation *invitation);
 
 /* Reads the next entry of `channels`; false at their end, or if the reader has failed. */
 bool br_link_channel_read(struct br_reader *r, uint8_t *number, struct bruit_bytes *name);
@@ -62,11 +77,20 @@ void br_link_channel_write(struct br_writer *w, uint8_t number, struct bruit_byt
 
 /* A reader skips the types that it does not know. */
 enum br_link_frame_type {
-    BR_LINK_PIECE,  /* a part of a message */
-    BR_LINK_LAST,   /* its last part */
-    BR_LINK_CREDIT, /* u32: the receiver may send that many more bytes on the channel */
-    BR_LINK_WANT,   /* u8: whether the sender needs the link. The first frame of each side */
-    BR_LINK_BYE,    /* u8: 1 before a restart, 2 for an idle link. The sender closes the link on purpose */
+    BR_LINK_PIECE,   /* a part of a message */
+    BR_LINK_LAST,    /* its last part */
+    BR_LINK_CREDIT,  /* u32: the receiver may send that many more bytes on the channel */
+    BR_LINK_WANT,    /* u8: whether the sender needs the link. The first frame of each side */
+    BR_LINK_BYE,     /* u8: 1 before a restart, 2 for an idle link. The sender closes the link on purpose */
+    BR_LINK_RECEIPT, /* u32: the records that the sender has read. u8: 1 if it asks for a receipt at once */
+    BR_LINK_RESUME,  /* u8 as in a want, and a struct br_link_resume. The first frame, in place of the want */
+};
+
+/* The link replaces an older one. */
+struct br_link_resume {
+    uint32_t older;    /* its ID */
+    uint32_t read;     /* the records that the sender has read on it; it reads no more */
+    uint16_t channels; /* by bit, in the sender's numbers: those that it can continue */
 };
 
 struct br_link_frame {

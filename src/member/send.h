@@ -24,6 +24,7 @@ enum br_send_kind {
     BR_SEND_PATH,       /* a ping that tests the path to `slot` (spread/path.h) */
     BR_SEND_WATCH_PING, /* a ping to `slot` for watching (detect/watch/watch.h) */
     BR_SEND_WATCH_NOTE, /* a message of watching to `slot` */
+    BR_SEND_INVITATION, /* asks `slot` to dial a data link (link/link.h) */
 };
 
 struct br_send {

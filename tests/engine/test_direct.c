@@ -313,6 +313,73 @@ static void test_results_stay_true_under_faults(void **state)
     world_free(w);
 }
 
+/* Calls and replies of all sizes go both ways while firewalls forget connections, in one direction or in both. */
+static void test_calls_survive_forgotten_connections(void **state)
+{
+    struct br_rng rng;
+    (void)state;
+    br_rng_init(&rng, test_seed(), "forgotten");
+    for (int dial_error = 0; dial_error < 3; dial_error++) {
+        struct world *w = cluster_of(2, 0, false);
+        uint32_t sent[2] = {0};
+        w->nodes[br_rng_below(&rng, 2)].dial_error = (int[]){0, BRUIT_ETIMEOUT, BRUIT_EREFUSED}[dial_error];
+        w->latency = (1 + br_rng_below(&rng, 50)) * MS;
+        last_number = 0;
+        programs.is_ordered = true;
+        for (uint32_t round = 0; round < 12; round++) {
+            uint32_t forget_at = 1 + br_rng_below(&rng, 7), ways = 1 + br_rng_below(&rng, 3);
+            for (uint32_t step = 0; step < 8; step++) {
+                uint32_t from = round % 3 == 0 ? round % 2 : br_rng_below(&rng, 2);
+                size_t size = 4 + br_rng_below(&rng, br_rng_below(&rng, 8) == 0 ? 1500000 : 100);
+                if (step == forget_at && round > 0)
+                    world_forget_lines(w, br_rng_below(&rng, 2), ways & 1, ways & 2);
+                assert_true(start(w, step % 2 ? bruit_direct_send : bruit_direct_request, from, 1 - from,
+                                  size, 60 * S) > 0);
+                sent[from]++;
+                run(w, br_rng_below(&rng, 10) * 10 * MS);
+            }
+            run(w, 5 * S);
+            assert_int_equal(programs.nodes[0].ended, sent[0]);
+            assert_int_equal(programs.nodes[1].ended, sent[1]);
+        }
+        for (uint32_t node = 0; node < 2; node++)
+            for (uint32_t request = 1; request <= sent[node]; request++)
+                assert_int_equal(programs.nodes[node].results[request], 0);
+        for (uint32_t number = 1; number <= last_number; number++)
+            assert_int_equal(programs.taken[number], 1);
+        world_free(w);
+    }
+}
+
+static void test_a_request_outlasts_a_pause_of_its_receiver(void **state)
+{
+    struct world *w = cluster_of(2, 0, false);
+    (void)state;
+    assert_int_equal(outcome(w, bruit_direct_request, 0, 1, 100), 0);
+    world_pause(w, 1);
+    int request = start(w, bruit_direct_request, 0, 1, 100, 60 * S);
+    run(w, 4 * S);
+    world_resume(w, 1);
+    run(w, S);
+    assert_int_equal(programs.nodes[0].results[request], 0);
+    assert_int_equal(programs.nodes[1].taken, 2);
+    world_free(w);
+}
+
+/* Both orders of the names, because the smaller one wins when two dial at once. */
+static void test_a_member_that_only_dials_out_is_reached(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 8; i++) {
+        uint32_t hidden = i & 1;
+        detector = i & 4 ? BRUIT_DETECTOR_HEARTBEAT : BRUIT_DETECTOR_SWIM;
+        struct world *w = cluster_of(2, 0, false);
+        w->nodes[hidden].dial_error = i & 2 ? BRUIT_EREFUSED : BRUIT_ETIMEOUT;
+        assert_int_equal(outcome(w, bruit_direct_request, 1 - hidden, hidden, 100), 0);
+        world_free(w);
+    }
+}
+
 static void test_heartbeats_tell_who_takes_links(void **state)
 {
     detector = BRUIT_DETECTOR_HEARTBEAT;
@@ -351,6 +418,9 @@ int main(void)
         cmocka_unit_test(test_a_message_that_crosses_the_close_of_an_idle_link_arrives_once),
         cmocka_unit_test(test_plain_members_get_and_send_user_messages),
         cmocka_unit_test(test_results_stay_true_under_faults),
+        cmocka_unit_test(test_calls_survive_forgotten_connections),
+        cmocka_unit_test(test_a_request_outlasts_a_pause_of_its_receiver),
+        cmocka_unit_test(test_a_member_that_only_dials_out_is_reached),
         cmocka_unit_test(test_heartbeats_tell_who_takes_links),
     };
     for (size_t i = 0; i < sizeof payload; i++)

@@ -219,6 +219,63 @@ static void test_a_wanted_link_comes_back_after_a_restart(void **state)
     world_free(w);
 }
 
+static void test_a_link_that_delivers_nothing_is_replaced_within_five_seconds(void **state)
+{
+    struct world *w = cluster(2);
+    (void)state;
+    assert_int_equal(open_link(w, 0, 1), 0);
+    for (uint32_t round = 1; round <= 5; round++) {
+        world_run(w, S);
+        world_forget_lines(w, round % 2, true, round < 3);
+        assert_int_equal(send_to_n1(w, 0, 1), 0);
+        world_run(w, 4 * S);
+        assert_int_equal(talk_of(w, 0)->downs, round);
+        assert_int_equal(talk_of(w, 0)->ups, round + 1);
+        assert_int_equal(talk_of(w, 1)->ups, round + 1);
+        talk_of(w, 1)->messages = 0;
+    }
+    world_free(w);
+}
+
+static void test_a_stalled_link_that_cannot_be_replaced_ends(void **state)
+{
+    struct world *w = cluster(0);
+    (void)state;
+    assert_int_equal(open_link(w, 0, 1), 0);
+    world_run(w, S);
+    w->nodes[0].dial_error = w->nodes[1].dial_error = BRUIT_ETIMEOUT;
+    world_forget_lines(w, 0, true, true);
+    assert_int_equal(send_to_n1(w, 0, 1), 0);
+    world_run(w, 14 * S);
+    assert_false(bruit_host_link_is_up(talk_of(w, 0)->host, member(w, 0, 1)));
+    assert_int_equal(talk_of(w, 0)->error, BRUIT_ETIMEOUT);
+    world_free(w);
+}
+
+static uint64_t data_link_bytes(const struct world *w, uint32_t node)
+{
+    struct bruit_link link;
+    uint64_t bytes = 0;
+    for (size_t i = 0; bruit_link_get(w->nodes[node].engine, i, &link); i++)
+        bytes += link.is_watch ? 0 : link.bytes_in + link.bytes_out;
+    return bytes;
+}
+
+static void test_a_link_at_rest_carries_nothing(void **state)
+{
+    struct world *w = cluster(0);
+    (void)state;
+    assert_int_equal(open_link(w, 0, 1), 0);
+    world_run(w, S);
+    assert_int_equal(send_to_n1(w, 0, 1), 0);
+    world_run(w, 2 * S);
+    uint64_t bytes = data_link_bytes(w, 0);
+    world_run(w, 100 * S);
+    assert_int_equal(data_link_bytes(w, 0), bytes);
+    assert_int_equal(talk_of(w, 0)->downs, 0);
+    world_free(w);
+}
+
 static void test_a_second_holder_of_a_name_gets_no_link(void **state)
 {
     struct world *w = cluster(0);
@@ -265,6 +322,9 @@ int main(void)
         cmocka_unit_test(test_two_who_dial_at_once_get_one_link_until_neither_wants_it),
         cmocka_unit_test(test_members_without_the_module_or_without_links_are_named),
         cmocka_unit_test(test_a_wanted_link_comes_back_after_a_restart),
+        cmocka_unit_test(test_a_link_that_delivers_nothing_is_replaced_within_five_seconds),
+        cmocka_unit_test(test_a_stalled_link_that_cannot_be_replaced_ends),
+        cmocka_unit_test(test_a_link_at_rest_carries_nothing),
         cmocka_unit_test(test_a_second_holder_of_a_name_gets_no_link),
         cmocka_unit_test(test_a_broadcast_of_order_3_is_finished),
         cmocka_unit_test(test_a_module_with_the_capability_of_services_is_warned),

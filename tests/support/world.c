@@ -417,7 +417,12 @@ static void arrive_on_line(struct world *w, const struct world_flight *f)
 {
     struct world_node *node = &w->nodes[f->to];
     struct world_line *line = &w->lines[f->line];
-    if (f->kind == CONNECT) {
+    if (f->kind != SENT && line->is_deaf[f->side])
+        return;
+    if (f->kind == CONNECT && node->dial_error != 0) {
+        if (node->dial_error != BRUIT_ETIMEOUT)
+            refuse_line(w, line, node->dial_error);
+    } else if (f->kind == CONNECT) {
         const struct bruit_addr *from = &w->nodes[line->node[0]].addr;
         if (node->engine == NULL ||
             bruit_stream_accepted(node->engine, from, &line->stream[1], w->now) != 0) {
@@ -647,6 +652,16 @@ void world_resume(struct world *w, uint32_t node)
 void world_cut(struct world *w, uint32_t a, uint32_t b, bool cut)
 {
     w->cut[a][b] = w->cut[b][a] = cut;
+}
+
+void world_forget_lines(struct world *w, uint32_t node, bool inwards, bool outwards)
+{
+    for (size_t i = 0; i < w->line_count; i++)
+        for (int side = 0; side < 2; side++)
+            if (w->lines[i].node[side] == node) {
+                w->lines[i].is_deaf[side] |= inwards;
+                w->lines[i].is_deaf[1 - side] |= outwards;
+            }
 }
 
 void world_partition(struct world *w, uint32_t border, bool cut)

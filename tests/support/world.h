@@ -46,6 +46,7 @@ struct world_node {
     char name[16];
     uint8_t *buffer; /* of exactly the size that engines are promised */
     bool is_paused;
+    int dial_error;  /* what others get when they dial it: 0, BRUIT_EREFUSED, or BRUIT_ETIMEOUT for silence */
     bool is_touched; /* has to be pulled */
     uint64_t ticks;
     uint64_t trace_hash; /* over all its records */
@@ -74,6 +75,8 @@ struct world_line {
     uint32_t stream[2];
     struct bruit_addr to;
     bool is_open[2];
+    bool is_deaf
+        [2]; /* nothing more arrives at this side, as behind a firewall that has forgotten the connection */
     uint8_t *bytes; /* written towards the outside */
     size_t size;
 };
@@ -136,6 +139,8 @@ void world_resume(struct world *world, uint32_t node);
 /* Cuts (or heals) both directions between two; between those below `border` and the others. */
 void world_cut(struct world *world, uint32_t a, uint32_t b, bool cut);
 void world_partition(struct world *world, uint32_t border, bool cut);
+/* The connections that `node` has now deliver nothing more to it, from it, or both. Nobody is told. */
+void world_forget_lines(struct world *world, uint32_t node, bool inwards, bool outwards);
 
 int world_join(struct world *world, uint32_t node, uint32_t seed_node);
 void world_leave(struct world *world, uint32_t node, bruit_time timeout);

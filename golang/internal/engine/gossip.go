@@ -9,6 +9,8 @@ package engine
 // #endif
 // #include "abi/br_native.h"
 // #include "link/greeting.c"
+// #include "link/invite.c"
+// #include "link/stall.c"
 // #include "link/table.c"
 // #include "link/traffic.c"
 // #include "link/wire.c"

@@ -231,7 +231,8 @@ static int direct_init(void *self, struct bruit_host *host)
                                                         .on_link_down = direct_on_link_down,
                                                         .on_link_writable = direct_on_link_ready,
                                                         .on_unclaimed = direct_on_unclaimed,
-                                                        .on_delivered = direct_on_delivered});
+                                                        .on_delivered = direct_on_delivered,
+                                                        .link_resumes = true});
 }
 
 static void direct_fini(void *self)

@@ -183,6 +183,11 @@ static void topic_on_link_writable(void *self, bruit_node node)
     br_topic_flush(self);
 }
 
+static void topic_probe_link(void *self, bruit_node node)
+{
+    br_topic_probe(self, node);
+}
+
 static void topic_on_member(void *self, bruit_node node, uint32_t changes)
 {
     br_topic_member_changed(self, node, changes);
@@ -242,7 +247,8 @@ static int topic_init(void *self, struct bruit_host *host)
                                                         .on_link_message = topic_on_link_message,
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
-                                                        .on_link_writable = topic_on_link_writable});
+                                                        .on_link_writable = topic_on_link_writable,
+                                                        .probe_link = topic_probe_link});
 }
 
 static void topic_fini(void *self)

@@ -4,7 +4,7 @@
  * the next one on both sides of each ring. So the graph is connected without any negotiation.
  *
  * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, we also want the
- * member behind it. A member without feeds wants nobody.
+ * member behind it. A member without feeds wants nobody, unless those with feeds may be unable to reach it.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -116,6 +116,8 @@ void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t chang
         return;
     if (node < t->lacks_capacity)
         t->lacks[node] = false;
+    if (!t->has_rings && bruit_host_must_dial(t->host))
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_RETRY);
     place_member(t, node);
 }
 
@@ -151,6 +153,8 @@ static bool needs_session(struct br_topic *t, bruit_node node)
     if (t->feeds.count > 0)
         return true;
     int64_t until = t->awake_until;
+    if (bruit_host_must_dial(t->host))
+        until = br_topic_now(t) + (int64_t)RINGS_GREETING_TIME;
     if (t->has_horizon && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0)
         until = br_topic_later(until, (int64_t)(member.since + RINGS_GREETING_TIME - t->started));
     if (until <= br_topic_now(t))

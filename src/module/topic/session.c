@@ -210,3 +210,18 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
         br_topic_peer_reset(t, peer);
     return 0;
 }
+
+/*
+ * In a session, a have without names about an unknown feed gets a what. Outside one, only a hello that wants a session
+ * gets an answer, and a second hello ends that session again. If the link is too full for these frames, the member's
+ * next credit answers instead.
+ */
+void br_topic_probe(struct br_topic *t, bruit_node node)
+{
+    const struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    struct br_topic_frame frame = {.type = BR_TOPIC_HAVE};
+    if (peer == NULL || !peer->is_open)
+        frame = (struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello = {.is_first = true, .wants = true}};
+    if (br_topic_send(t, node, &frame) == 0 && peer == NULL)
+        (void)br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO});
+}

@@ -406,6 +406,8 @@ void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer);
 void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_topic_hello *hello);
 /* Returns what bruit_host_link_send() does. */
 int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer);
+/* Sends frames that a member of 0.3 answers, and that change nothing. */
+void br_topic_probe(struct br_topic *t, bruit_node node);
 /* Messages of unknown feeds that were born up to `time` may be missing: tells readers and neighbours. */
 void br_topic_raise_notice(struct br_topic *t, int64_t time);
 void br_topic_report_notice(struct br_topic *t);

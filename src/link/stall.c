@@ -1,0 +1,171 @@
+/*
+ * Finds the data links whose connection no longer delivers, and replaces it; see link.h.
+ *
+ * A firewall that forgets a connection tells neither end, and a kernel tries for a quarter of an hour. So each side
+ * sends a *receipt* soon after it has read data, and a sender that waits for one in complete silence calls the link
+ * *stalled*. A link at rest waits for nothing and sends nothing.
+ *
+ * A stalled link stays up while we dial its replacement, because the member may only be paused. Any byte on the old
+ * connection ends the stall and the dial.
+ *
+ * Release 0.3 sends no receipts. There a module *probes* the member with a message that it answers, and any byte counts
+ * as the receipt.
+ */
+#include "base/check.h"
+#include "base/time.h"
+#include "link/parts.h"
+
+/* One receipt covers all that comes in this time, so a busy link has about one a second. */
+#define RECEIPT_DELAY BRUIT_SECOND
+/* What the network may add: a round trip, and two retransmissions. With the dial, a replacement takes under 5 s. */
+#define STALL_PATIENCE (1500 * BRUIT_MILLISECOND)
+#define STALL_REDIAL BRUIT_SECOND
+/* A link that is stalled for this long, or for stream_timeout, ends without a replacement. */
+#define STALL_TIME_MAX (10 * BRUIT_SECOND)
+#define STALL_DOUBLINGS_MAX 5
+
+/* ---- what we owe ---- */
+
+void br_link_owe_receipt(struct br_links *links, struct br_link *link, bool at_once)
+{
+    BR_ASSERT(link->has_receipts);
+    if (at_once)
+        link->owes_receipt = links->may_owe = true;
+    else if (link->receipt_at == BRUIT_NEVER)
+        br_link_set_timer(links, &link->receipt_at, RECEIPT_DELAY);
+}
+
+bool br_link_receipt_is_near(const struct br_links *links, const struct br_link *link)
+{
+    return link->receipt_at <= br_time_add(links->core->now, RECEIPT_DELAY / 2);
+}
+
+/* ---- what we wait for ---- */
+
+static void wait_at_most(struct br_links *links, struct br_link *link, bruit_time patience)
+{
+    if (link->stalled_since == BRUIT_NEVER && br_time_add(links->core->now, patience) < link->stall_at)
+        br_link_set_timer(links, &link->stall_at, patience);
+}
+
+static bruit_time usual_patience(const struct br_link *link)
+{
+    return link->has_receipts ? RECEIPT_DELAY + STALL_PATIENCE : RECEIPT_DELAY;
+}
+
+void br_link_await(struct br_links *links, struct br_link *link, bool is_urgent)
+{
+    link->awaited = (uint32_t)link->sending.count;
+    if (!link->is_probed)
+        wait_at_most(links, link, is_urgent ? STALL_PATIENCE : usual_patience(link));
+}
+
+static void cancel_replacement(struct br_links *links, const struct br_link *link)
+{
+    struct br_link *newer = br_links_find_unfinished(links, link->slot, BR_LINK_DATA);
+    if (newer != NULL && newer->is_dialled && newer->stage < BR_LINK_CONFIRMING)
+        br_link_close(links, newer, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
+}
+
+void br_link_heard(struct br_links *links, struct br_link *link)
+{
+    BR_ASSERT(link->stage == BR_LINK_UP);
+    if (link->stall_at == BRUIT_NEVER)
+        return;
+    if (link->stalled_since != BRUIT_NEVER)
+        cancel_replacement(links, link);
+    link->stall_at = link->stalled_since = BRUIT_NEVER;
+    link->is_probed = false;
+    if (link->has_receipts ? br_link_is_later(link->awaited, link->receipted)
+                           : link->is_chunk_out || br_link_has_queued(links, link))
+        wait_at_most(links, link, usual_patience(link));
+}
+
+/*
+ * The answer to a probe comes only after all that we sent before. On the way 0.3 renews our credit in steps, so we
+ * allow time for one step at about 1.4 Mbit/s. A slower path gets twice the time with each replacement that did not
+ * last.
+ */
+static void probe_link(struct br_links *links, struct br_link *link)
+{
+    BR_ASSERT(!link->has_receipts);
+    bruit_time load = STALL_PATIENCE / BR_LINK_CREDIT_STEP * br_link_uncredited(links, link);
+    link->is_probed = links->listener->probe(links->context, link);
+    link->stall_at = BRUIT_NEVER;
+    if (link->is_probed)
+        wait_at_most(links, link, STALL_PATIENCE + (load << link->doublings));
+}
+
+void br_link_check(struct br_links *links, struct br_link *link)
+{
+    BR_ASSERT(link->stage == BR_LINK_UP);
+    if (link->has_receipts)
+        link->owes_receipt = link->asks_receipt = links->may_owe = true;
+    else if (!link->is_probed)
+        wait_at_most(links, link, 0);
+}
+
+void br_links_check_all(struct br_links *links)
+{
+    for (uint32_t i = 0; i < links->count; i++)
+        if (links->items[i]->stage == BR_LINK_UP && links->items[i]->purpose == BR_LINK_DATA)
+            br_link_check(links, links->items[i]);
+}
+
+/* ---- replacing ---- */
+
+void br_link_stall(struct br_links *links, struct br_link *link)
+{
+    const struct br_core *core = links->core;
+    BR_ASSERT(link->stage == BR_LINK_UP);
+    if (link->stalled_since == BRUIT_NEVER) {
+        link->stalled_since = core->now;
+        BR_TRACE(&core->tracer, link_stalled, .node = br_core_name(core, link->slot));
+    }
+    if (br_time_since(link->stalled_since, core->now) >=
+        br_time_max(STALL_TIME_MAX, core->config.stream_timeout)) {
+        br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ETIMEOUT);
+        return;
+    }
+    br_link_set_timer(links, &link->stall_at, STALL_REDIAL);
+    if (br_links_find_unfinished(links, link->slot, BR_LINK_DATA) == NULL)
+        (void)br_link_dial(links, link->slot, BR_LINK_DATA); /* without room, at the next attempt */
+}
+
+void br_link_supersede(struct br_links *links, struct br_link *link, struct br_link *older)
+{
+    BR_ASSERT(link->is_dialled);
+    BR_ASSERT(older->stage == BR_LINK_UP);
+    if (!link->has_receipts || !older->has_receipts)
+        return;
+    br_link_stall(links, older); /* so that it ends if `link` never comes up */
+    if (older->stage != BR_LINK_UP)
+        return;
+    older->is_superseded = true;
+    br_link_offer_resume(link, older);
+}
+
+void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older)
+{
+    const struct br_core *core = links->core;
+    if (older->stalled_since == BRUIT_NEVER)
+        return;
+    if (br_time_since(older->since, core->now) < BR_LINK_LASTING << older->doublings)
+        link->doublings = (uint8_t)(older->doublings + (older->doublings < STALL_DOUBLINGS_MAX));
+    BR_TRACE(&core->tracer, link_replaced, .node = br_core_name(core, link->slot));
+}
+
+void br_link_tick_stall(struct br_links *links, struct br_link *link)
+{
+    bruit_time now = links->core->now;
+    if (link->receipt_at <= now) {
+        link->receipt_at = BRUIT_NEVER;
+        br_link_owe_receipt(links, link, true);
+    }
+    if (link->stall_at > now)
+        return;
+    if (link->has_receipts || link->is_probed || link->stalled_since != BRUIT_NEVER)
+        br_link_stall(links, link);
+    else
+        probe_link(links, link);
+}
