@@ -209,7 +209,7 @@ static void free_unused_names(struct br_topic *t, struct br_topic_subject *subje
 static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t born)
 {
     feed->born = born;
-    feed->lost_born = feed->bulk_at = -BR_TOPIC_AGE_MAX;
+    feed->lost_born = feed->bulk_at = feed->hope_at = -BR_TOPIC_AGE_MAX;
     feed->parent = BR_TOPIC_NO_PARENT;
     br_ring_init(&feed->kept, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
     br_ring_init(&feed->waiting, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);

@@ -26,6 +26,9 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     int64_t now = br_topic_now(t);
     if (have->offer > br_topic_got(feed) && !feed->is_own)
         br_topic_feed_touch(feed, now - have->age);
+    if (edge->offer != 0 && edge->offer < have->offer && have->offer <= br_topic_got(feed) &&
+        edge->mode != BR_TOPIC_PUSH)
+        feed->hope_at = now;
     edge->offer = have->offer;
     edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
     edge->lost_born = now - have->lost_age;

@@ -118,6 +118,7 @@ struct br_topic_feed {
     int64_t wait_since; /* since when we wait for `goal` from this parent */
     uint64_t goal;      /* a position that a neighbour has announced; 0 if we are not behind */
     int64_t progress_at;
+    int64_t hope_at;    /* when a neighbour that may yet get our next piece last moved towards it */
     int64_t held_until; /* we take no parent before this time */
     uint32_t room_due;  /* nor before a message of this size fits; 0: any */
     uint8_t parent;     /* index of a peer, or BR_TOPIC_NO_PARENT */
@@ -131,6 +132,7 @@ struct br_topic_feed {
     bool is_own;
     bool is_admitted; /* it counts towards feeds_max */
     bool is_refused;
+    bool follows_gap;    /* we took the parent at a gap, and have not caught up since */
     bool has_readers;    /* readers have had a message or a gap of it */
     bool is_unconfirmed; /* we leave, and no neighbour has shown that it has all */
     struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];

@@ -5,6 +5,9 @@
  * a neighbour is ahead, that position is our *goal*. If the parent does not bring us there in time, the neighbour that
  * is most ahead replaces it. So a stopped parent is left behind long before anybody suspects it. If no neighbour keeps
  * the next message, we skip to the first one that is kept, and report the gap.
+ *
+ * A neighbour with little memory can be the first to have a message and the first to drop it. So we do not follow its
+ * gap while another neighbour may still bring the message.
  */
 #include "base/check.h"
 #include "module/topic/state.h"
@@ -19,7 +22,10 @@
 #define TREE_DOUBLINGS_MAX 5
 /* How long we wait for a neighbour that still keeps what the others have dropped. */
 #define TREE_SKIP_PATIENCE BR_TOPIC_SECOND
-/* How long we wait for another copy of a rejected message, and for the rest of a dead publisher's message. */
+/*
+ * How long we wait for another copy of a rejected message, for the rest of a dead publisher's message, and for a
+ * message that may be on its way to another neighbour.
+ */
 #define TREE_LONG_PATIENCE (5 * BR_TOPIC_SECOND)
 #define TREE_RETRY (100 * BR_TOPIC_MS)
 /* Reviews are done together, at most this often. */
@@ -41,6 +47,7 @@ void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer
     feed->wait_since = br_topic_now(t);
     feed->held_until = 0;
     feed->room_due = 0;
+    feed->follows_gap = false;
     ask_neighbour(t, feed, peer);
 }
 
@@ -86,16 +93,22 @@ struct tree_choice {
     uint8_t server;  /* the same among those that keep our next piece and may become the parent */
     uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
     bool has_spoiled;
+    bool has_keeper;  /* one keeps our next piece, though it may be slow or busy */
+    bool has_hopeful; /* one that is not our child has not come as far as that piece, or has not said so */
 };
 
 static struct tree_choice survey_edges(const struct br_topic *t, const struct br_topic_feed *feed)
 {
-    struct tree_choice c = {BR_TOPIC_NO_PARENT, BR_TOPIC_NO_PARENT, BR_TOPIC_NO_PARENT, false};
+    struct tree_choice c = {
+        .best = BR_TOPIC_NO_PARENT, .server = BR_TOPIC_NO_PARENT, .skipper = BR_TOPIC_NO_PARENT};
     const struct br_topic_edge *edges = feed->edges;
     uint64_t got = br_topic_got(feed);
     for (uint8_t i = 0; i < t->peer_end; i++) {
-        if (edges[i].offer <= got)
+        if (edges[i].offer <= got) {
+            c.has_hopeful |= t->peers[i].node != 0 && !t->peers[i].has_failed && edges[i].mode != BR_TOPIC_PUSH;
             continue;
+        }
+        c.has_keeper |= edges[i].floor <= got;
         if (c.best == BR_TOPIC_NO_PARENT || edges[i].offer > edges[c.best].offer)
             c.best = i;
         if (edges[i].floor > got) {
@@ -135,6 +148,46 @@ static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, u
     return br_topic_skip(t, feed, head, feed->born, BRUIT_GAP_REFUSED) ? now : now + TREE_RETRY;
 }
 
+/* Until when another neighbour may still bring what `dropper` has dropped. */
+static int64_t hope_ends(const struct br_topic_feed *feed, const struct tree_choice *c,
+                         const struct br_topic_edge *dropper)
+{
+    int64_t since = br_topic_later(dropper->lost_born, feed->hope_at);
+    if (c->has_keeper)
+        return br_topic_later(since, feed->wait_since) + TREE_LONG_PATIENCE;
+    return c->has_hopeful ? since + TREE_LONG_PATIENCE : INT64_MIN;
+}
+
+/* Only neighbours that have dropped our next piece can become the parent. */
+static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
+{
+    int64_t now = br_topic_now(t);
+    const struct br_topic_edge *edge = &feed->edges[c->skipper];
+    const struct br_topic_edge *parent = feed->parent == BR_TOPIC_NO_PARENT ? NULL : &feed->edges[feed->parent];
+    bool is_outrun = parent != NULL && parent->offer > parent->floor;
+    bool is_history = !feed->has_readers && br_topic_is_before_start(t, edge->lost_born);
+    int64_t due = feed->wait_since + TREE_SKIP_PATIENCE;
+    if (is_history)
+        due = c->has_hopeful || c->has_keeper ? feed->wait_since + TREE_SILENT_PATIENCE : now;
+    else if (is_outrun) /* If we are too slow for all, this parent would outrun us again while we wait. */
+        due = feed->follows_gap ? now : hope_ends(feed, c, parent);
+    else
+        due = br_topic_later(due, hope_ends(feed, c, edge));
+    if (now < due && is_outrun) { /* Its further pieces are of no use, and the others announce at once. */
+        br_topic_orphan(t, feed);
+        return now;
+    }
+    if (now < due)
+        return due;
+    uint8_t next = is_outrun ? feed->parent : c->skipper;
+    edge = &feed->edges[next];
+    if (!br_topic_skip(t, feed, br_topic_messages_at(edge->floor), edge->lost_born, BRUIT_GAP_EXPIRED))
+        return now + TREE_RETRY;
+    br_topic_adopt(t, feed, next);
+    feed->follows_gap = !is_history;
+    return now;
+}
+
 /* We have no parent that keeps our next piece. */
 static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
 {
@@ -143,22 +196,8 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
         br_topic_adopt(t, feed, c->server);
         return now;
     }
-    if (c->skipper != BR_TOPIC_NO_PARENT) {
-        const struct br_topic_edge *edge = &feed->edges[c->skipper];
-        const struct br_topic_edge *parent =
-            feed->parent == BR_TOPIC_NO_PARENT ? NULL : &feed->edges[feed->parent];
-        /* A parent that pushes on would outrun us again while we wait. */
-        bool is_outrun = parent != NULL && parent->offer > parent->floor;
-        bool is_history = !feed->has_readers && br_topic_is_before_start(t, edge->lost_born);
-        if (!is_outrun && !is_history && now < feed->wait_since + TREE_SKIP_PATIENCE)
-            return feed->wait_since + TREE_SKIP_PATIENCE;
-        uint8_t next = is_outrun ? feed->parent : c->skipper;
-        edge = &feed->edges[next];
-        if (!br_topic_skip(t, feed, br_topic_messages_at(edge->floor), edge->lost_born, BRUIT_GAP_EXPIRED))
-            return now + TREE_RETRY;
-        br_topic_adopt(t, feed, next);
-        return now;
-    }
+    if (c->skipper != BR_TOPIC_NO_PARENT)
+        return await_or_skip(t, feed, c);
     if (!c->has_spoiled || now < feed->wait_since + TREE_LONG_PATIENCE)
         return now + BR_TOPIC_SECOND;
     for (uint8_t i = 0; i < t->peer_end; i++)
@@ -196,6 +235,7 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
     if (c.best == BR_TOPIC_NO_PARENT) {
         feed->goal = 0;
         feed->switches = 0;
+        feed->follows_gap = false;
         return feed->partial == NULL ? BR_TOPIC_NEVER : await_rest(t, feed);
     }
     if (got >= feed->goal) {
