@@ -423,6 +423,37 @@ static void test_feeds_beyond_the_table_are_a_gap_of_unknown_size(void **state)
     assert_int_equal(readers[1].gaps[BRUIT_GAP_UNKNOWN], 1);
 }
 
+/* The busy publisher is stopped by feeds_max if its messages stay, and by the size of the table if they do not. */
+static void test_publisher_with_a_topic_for_each_request_harms_no_other(void **state)
+{
+    struct world *w = *state;
+    char topic[16];
+    options.feeds_max = 40;
+    options.keep_bytes = 64 * KIB;
+    grow(w, 3);
+    for (uint32_t round = 0, made = 0; round < 2; round++) {
+        int status = 0;
+        while (status == 0 && made < 2000) {
+            (void)snprintf(topic, sizeof topic, "reply/%u", (unsigned)made++);
+            status = try_publish(w, 0, topic, round == 0 ? 1 : 8 * KIB);
+            world_run(w, 20 * MS);
+            if (round == 1 && made < 100) /* Its large messages first have to push out the small ones. */
+                (void)try_publish(w, 0, "reply/39", 8 * KIB);
+            if (round == 1 && stats_of(w, 0).feeds < 2 * options.feeds_max + 512)
+                status = 0;
+        }
+        assert_int_equal(status, BRUIT_EBUSY);
+        assert_true(stats_of(w, 0).since_refusal < S);
+        world_run(w, S);
+        uint64_t before = readers[2].messages;
+        publish(w, 1, round == 0 ? "quiet" : "another", 1);
+        world_run(w, S);
+        assert_int_equal(readers[2].messages, before + 1);
+        assert_int_equal(readers[2].gaps[BRUIT_GAP_UNKNOWN], 0);
+        assert_memory_equal(stats_of(w, 2).busiest.data, "n0", 2);
+    }
+}
+
 static void test_member_that_was_apart_until_all_forgot_is_told(void **state)
 {
     struct world *w = *state;
@@ -570,6 +601,7 @@ int main(void)
         TEST(test_publisher_that_restarts_every_five_seconds_harms_nobody),
         TEST(test_refused_feed_is_a_gap_for_that_member_alone),
         TEST(test_feeds_beyond_the_table_are_a_gap_of_unknown_size),
+        TEST(test_publisher_with_a_topic_for_each_request_harms_no_other),
         TEST(test_member_that_was_apart_until_all_forgot_is_told),
         TEST(test_checked_messages_wait_for_their_verdicts_in_order),
         TEST(test_leave_waits_until_a_neighbour_has_the_last_message),

@@ -5,6 +5,9 @@
  * or were refused, because their heads prevent duplicates and tell neighbours exactly what they have missed. A feed is
  * *forgotten* after an hour of silence, or sooner if the table is full. The time of its last message then moves the
  * *horizon*, behind which we take no message, as it might be a duplicate.
+ *
+ * When room is short, the publisher with the most feeds bears it: its feeds give way to those of others, and are the
+ * first to be refused and forgotten. So a program that makes a topic for each request harms only its own topics.
  */
 #include "base/check.h"
 #include "base/text.h"
@@ -18,9 +21,28 @@
 #define FEED_SWEEP_PAUSE (100 * BR_TOPIC_MS)
 #define FEED_TRACE_PAUSE (10 * BR_TOPIC_SECOND)
 
+/*
+ * Places in the table. A busy publisher stops this much before the others would refuse its feeds, which would be a gap
+ * for all readers. And twice as many places behind that limit are for the other publishers.
+ */
+#define FEED_TABLE_MARGIN 512
+
 static uint32_t feed_table_max(const struct br_topic *t)
 {
-    return 2 * t->stats.feeds_max + 1024;
+    return 2 * t->stats.feeds_max + 2 * FEED_TABLE_MARGIN;
+}
+
+const struct br_topic_publisher *br_topic_busiest(const struct br_topic *t, bool by_admitted)
+{
+    const struct br_topic_publisher *busiest = NULL;
+    for (uint32_t i = 0; i < t->publishers.count; i++) {
+        const struct br_topic_publisher *publisher =
+            (const struct br_topic_publisher *)t->publishers.items[i];
+        if (busiest == NULL ||
+            (by_admitted ? publisher->admitted > busiest->admitted : publisher->feeds > busiest->feeds))
+            busiest = publisher;
+    }
+    return busiest;
 }
 
 struct br_topic_feed *br_topic_feed_find(const struct br_topic *t, uint64_t id)
@@ -92,11 +114,13 @@ static bool is_feed_at_rest(const struct br_topic_feed *feed)
     return feed->partial == NULL && feed->waiting.count == 0 && feed->goal == 0;
 }
 
-static void forget_idle_feeds(struct br_topic *t, int64_t idle)
+/* Publishers with at most `spared` feeds keep them. */
+static void forget_idle_feeds(struct br_topic *t, int64_t idle, uint32_t spared)
 {
     for (uint32_t i = t->feeds.count; i > 0; i--) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i - 1);
-        if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - feed->born < idle)
+        if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - feed->born < idle ||
+            feed->publisher->feeds <= spared)
             continue;
         br_topic_note_forgotten(t, feed->id, feed->head, feed->born);
         br_topic_feed_free(t, feed);
@@ -105,7 +129,7 @@ static void forget_idle_feeds(struct br_topic *t, int64_t idle)
 
 void br_topic_feeds_forget(struct br_topic *t)
 {
-    forget_idle_feeds(t, FEED_IDLE_MAX);
+    forget_idle_feeds(t, FEED_IDLE_MAX, 0);
     if (t->feeds.count > 0)
         br_topic_set_timer(t, BR_TOPIC_TIMER_FORGET, br_topic_now(t) + FEED_FORGET_INTERVAL);
     else
@@ -114,16 +138,39 @@ void br_topic_feeds_forget(struct br_topic *t)
 
 /* ---- admitting ---- */
 
+static void retire_feed(struct br_topic *t, struct br_topic_feed *feed)
+{
+    BR_ASSERT(feed->is_admitted);
+    feed->is_admitted = false;
+    feed->publisher->admitted--;
+    t->stats.feeds_in_use--;
+}
+
+/* Makes room for `publisher` with the quietest feed of one that would still have as many. */
+static void displace_feed(struct br_topic *t, const struct br_topic_publisher *publisher)
+{
+    const struct br_topic_publisher *busiest = br_topic_busiest(t, true);
+    struct br_topic_feed *quietest = NULL;
+    if (busiest->admitted < publisher->admitted + 2)
+        return;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (feed->publisher == busiest && feed->is_admitted &&
+            (quietest == NULL || feed->born < quietest->born))
+            quietest = feed;
+    }
+    BR_ASSERT(quietest != NULL);
+    retire_feed(t, quietest);
+}
+
 static void retire_feeds(struct br_topic *t, bool only_ended)
 {
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         if (!feed->is_admitted)
             continue;
-        if (only_ended ? br_topic_feed_is_ended(t, feed) : feed->kept.count == 0 && is_feed_at_rest(feed)) {
-            feed->is_admitted = false;
-            t->stats.feeds_in_use--;
-        }
+        if (only_ended ? br_topic_feed_is_ended(t, feed) : feed->kept.count == 0 && is_feed_at_rest(feed))
+            retire_feed(t, feed);
     }
 }
 
@@ -149,10 +196,13 @@ bool br_topic_feed_admit(struct br_topic *t, struct br_topic_feed *feed)
         if (!has_feed_room(t))
             t->swept_at = br_topic_now(t);
     }
+    if (!has_feed_room(t))
+        displace_feed(t, feed->publisher);
     bool was_refused = feed->is_refused;
     feed->is_admitted = has_feed_room(t);
     feed->is_refused = !feed->is_admitted;
     t->stats.feeds_in_use += feed->is_admitted;
+    feed->publisher->admitted += feed->is_admitted;
     if (feed->is_refused && !was_refused)
         br_topic_note_refusal(t, feed->subject->item.key, feed->publisher->item.key);
     return feed->is_admitted;
@@ -162,6 +212,7 @@ void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct 
 {
     char line[512];
     struct br_text text;
+    t->refused_at = br_topic_now(t);
     if (t->stats.feeds_refused++ > 0 && br_topic_now(t) < t->refusal_traced_at + FEED_TRACE_PAUSE)
         return;
     t->refusal_traced_at = br_topic_now(t);
@@ -222,18 +273,38 @@ static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t bo
     br_topic_feed_touch(feed, born);
 }
 
+/* May the table list another feed of this publisher? It forgets idle feeds if that helps. */
+static bool make_table_room(struct br_topic *t, const struct br_topic_frame *names)
+{
+    int64_t now = br_topic_now(t);
+    uint32_t limit = feed_table_max(t);
+    if (t->feeds.count < limit - FEED_TABLE_MARGIN)
+        return true;
+    const struct br_topic_publisher *publisher = br_topic_index_find(&t->publishers, names->publisher);
+    uint32_t modest = br_topic_busiest(t, false)->feeds / 2;
+    bool is_busy = publisher != NULL && publisher->feeds > modest;
+    if (!is_busy)
+        limit += 2 * FEED_TABLE_MARGIN;
+    else if (names->life == t->life)
+        limit -= FEED_TABLE_MARGIN;
+    if (t->feeds.count >= limit && may_sweep(t, true)) {
+        /* Twice the slack keeps the horizon away from the messages that neighbours still keep. */
+        int64_t idle = t->keep_time + 2 * br_topic_slack(t, now - t->keep_time);
+        forget_idle_feeds(t, idle, modest);
+        if (t->feeds.count >= limit && (!is_busy || modest < FEED_TABLE_MARGIN / 2))
+            forget_idle_feeds(t, idle, 0);
+        if (t->feeds.count >= limit)
+            t->swept_at = now;
+    }
+    return t->feeds.count < limit;
+}
+
 int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, int64_t born,
                       struct br_topic_feed **out)
 {
     int64_t now = br_topic_now(t);
     uint8_t key[8];
-    if (t->feeds.count >= feed_table_max(t) && may_sweep(t, true)) {
-        /* Twice the slack keeps the horizon away from the messages that neighbours still keep. */
-        forget_idle_feeds(t, t->keep_time + 2 * br_topic_slack(t, now - t->keep_time));
-        if (t->feeds.count >= feed_table_max(t))
-            t->swept_at = now;
-    }
-    if (t->feeds.count >= feed_table_max(t)) {
+    if (!make_table_room(t, names)) {
         br_topic_note_refusal(t, names->topic, names->publisher);
         return BRUIT_EBUSY;
     }
@@ -277,7 +348,8 @@ void br_topic_feed_free(struct br_topic *t, struct br_topic_feed *feed)
         subject->own = NULL;
     if (feed->evicted > t->evicted_blind)
         t->evicted_blind = feed->evicted;
-    t->stats.feeds_in_use -= feed->is_admitted;
+    if (feed->is_admitted)
+        retire_feed(t, feed);
     publisher->feeds--;
     br_topic_index_remove(&t->feeds, &feed->item, sizeof *feed);
     free_unused_names(t, subject, publisher);

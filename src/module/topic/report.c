@@ -92,6 +92,11 @@ bool bruit_topic_get(const struct bruit_engine *engine, size_t index, struct bru
     return true;
 }
 
+static bruit_time time_since_mark(const struct br_topic *t, int64_t mark)
+{
+    return mark < 0 ? BRUIT_NEVER : (bruit_time)(br_topic_now(t) - mark);
+}
+
 int bruit_topic_stats_get(const struct bruit_engine *engine, struct bruit_topic_stats *out)
 {
     const struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
@@ -101,6 +106,11 @@ int bruit_topic_stats_get(const struct bruit_engine *engine, struct bruit_topic_
     out->kept = t->log.count;
     out->topics = t->subjects.count;
     out->feeds = t->feeds.count;
+    const struct br_topic_publisher *busiest = br_topic_busiest(t, false);
+    out->busiest = busiest == NULL ? br_bytes(NULL, 0) : busiest->item.key;
+    out->busiest_feeds = busiest == NULL ? 0 : busiest->feeds;
+    out->since_refusal = time_since_mark(t, t->refused_at);
+    out->since_shortage = time_since_mark(t, t->outran_at);
     for (uint8_t i = 0; i < t->peer_end; i++) {
         out->neighbours += t->peers[i].is_open;
         out->neighbours_due += t->peers[i].we_want && !t->peers[i].is_open;

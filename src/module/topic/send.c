@@ -231,6 +231,8 @@ static int send_owed_frame(struct br_topic *t, struct br_topic_feed *feed, uint8
     int status = send_topic_have(t, feed, peer);
     if (status == 0 && is_outrun)
         edge->from = br_topic_floor(feed);
+    if (is_outrun && feed->is_admitted && br_topic_now(t) - feed->lost_born < t->keep_time)
+        t->outran_at = br_topic_now(t);
     return status;
 }
 

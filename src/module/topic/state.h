@@ -66,6 +66,7 @@ struct br_topic_publisher {
     uint64_t life;             /* the one that published last */
     int64_t born;              /* of that message */
     uint32_t feeds;
+    uint32_t admitted; /* of these */
 };
 
 /* One feed and one neighbour. */
@@ -216,6 +217,7 @@ struct br_topic {
     struct br_topic_index publishers;
     int64_t swept_at; /* when a search for room last found none */
     int64_t refusal_traced_at;
+    int64_t refused_at; /* when a feed last found no room */
     struct br_ring forgotten; /* uint64_t: marks of the feeds that we forgot last */
     bool has_horizon;
     int64_t horizon; /* when the newest message of any forgotten feed was born */
@@ -225,6 +227,7 @@ struct br_topic {
     /* tree.c, send.c */
     struct br_list changed;
     struct br_list watched;
+    int64_t outran_at; /* when a child last needed a message that we had dropped for lack of memory */
 
     /* session.c */
     struct br_topic_peer *peers; /* BR_TOPIC_PEERS_MAX, from the first session on */
@@ -354,6 +357,8 @@ void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born);
 bool br_topic_feed_is_ended(const struct br_topic *t, const struct br_topic_feed *feed);
 /* Counts the feed towards feeds_max if it can. */
 bool br_topic_feed_admit(struct br_topic *t, struct br_topic_feed *feed);
+/* The publisher with the most admitted feeds, or with the most listed ones; NULL without any. */
+const struct br_topic_publisher *br_topic_busiest(const struct br_topic *t, bool by_admitted);
 /* Counts and logs a feed that found no room. */
 void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct bruit_bytes publisher);
 void br_topic_feeds_forget(struct br_topic *t);
