@@ -58,32 +58,62 @@ func (m *Member) Publish(ctx context.Context, topic string, payload []byte) erro
 // delays nobody.
 type Subscription struct {
 	member *Member
-	prefix C.struct_bruit_bytes
-	cursor *C.uint64_t
+	reader *C.struct_bruit_topic_reader
+	err    error // of subscribing; Next reports it
 }
 
-// Subscribe returns a subscription to the messages from now on whose topics begin with prefix.
+// SubscribeOptions say which messages a subscription gets besides those that are published from now on.
+type SubscribeOptions struct {
+	Exact  bool // only the topic with exactly this name, instead of all that begin with it
+	Replay bool // also all older messages that are kept
+	Newest bool // also the newest older message of each topic, if it is kept
+}
+
+// Subscribe returns a subscription to the topics that begin with prefix. It gets nothing whose age shows that it was
+// published before, also if this member has just started.
 func (m *Member) Subscribe(prefix string) *Subscription {
-	s := m.Replay(prefix)
-	_ = m.read(func() error { // Next reports a closed member
-		*s.cursor = C.bruit_topic_newest(m.engine)
-		return nil
-	})
-	return s
+	return m.SubscribeWith(prefix, SubscribeOptions{})
 }
 
 // Replay is Subscribe, but begins with the oldest message that is kept: those of two minutes, up to 32 MiB.
 func (m *Member) Replay(prefix string) *Subscription {
-	return &Subscription{member: m, prefix: borrow(prefix), cursor: new(C.uint64_t)}
+	return m.SubscribeWith(prefix, SubscribeOptions{Replay: true})
+}
+
+// SubscribeWith is Subscribe with options. Next reports a mistake in them.
+func (m *Member) SubscribeWith(name string, options SubscribeOptions) *Subscription {
+	var flags C.uint32_t
+	if options.Exact {
+		flags |= C.BRUIT_TOPIC_EXACT
+	}
+	if options.Replay {
+		flags |= C.BRUIT_TOPIC_REPLAY
+	}
+	if options.Newest {
+		flags |= C.BRUIT_TOPIC_NEWEST
+	}
+	s := &Subscription{member: m, reader: new(C.struct_bruit_topic_reader)}
+	s.err = m.read(func() error {
+		if err := m.needModules(); err != nil {
+			return err
+		}
+		return check(C.bruit_topic_subscribe(m.engine, s.reader, borrow(name), flags, m.now()), whys{
+			ErrInvalid: "a name has at most 255 bytes, Exact needs one, and Replay and Newest exclude each other",
+		})
+	})
+	return s
 }
 
 // Next waits for the next message. If messages were missed, the error is a [*Gap].
 func (s *Subscription) Next(ctx context.Context) (message TopicMessage, err error) {
 	m := s.member
-	err = m.until(ctx, "no message has come", func(C.bruit_time) (bool, error) {
+	err = m.until(ctx, "no message has come", func(now C.bruit_time) (bool, error) {
 		var raw C.struct_bruit_topic_message
-		if !C.bruit_topic_next_sized(m.engine, s.cursor, s.prefix, &raw, C.sizeof_struct_bruit_topic_message) {
-			return false, m.needModules()
+		if s.err != nil {
+			return true, s.err
+		}
+		if !C.bruit_topic_read_sized(m.engine, s.reader, &raw, now, C.sizeof_struct_bruit_topic_message) {
+			return false, nil
 		}
 		if raw.gap != C.BRUIT_GAP_NONE {
 			return true, &Gap{C.GoString(C.bruit_gap_text(raw.gap)), copyText(raw.topic), copyText(raw.publisher),

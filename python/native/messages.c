@@ -16,44 +16,39 @@ static int publish_message(struct br_py_context *c)
     return 0;
 }
 
-static int find_newest(struct br_py_context *c)
+/* Python lends its reader for the call, and takes back a changed one. */
+static struct bruit_topic_reader *reader_of(const struct br_py_context *c)
 {
-    br_pack_uint(c->out, NULL, bruit_topic_newest(c->engine));
-    return 0;
+    BR_ASSERT(c->call->options != NULL);
+    return (struct bruit_topic_reader *)(uintptr_t)c->call->options; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+static int subscribe_reader(struct br_py_context *c)
+{
+    bruit_time waited = c->call->number < c->now ? c->call->number : c->now;
+    return bruit_topic_subscribe(c->engine, reader_of(c), c->call->name, reader_of(c)->flags,
+                                 c->now - waited);
 }
 
 static void pack_message(struct br_blob *out, const struct bruit_topic_message *message)
 {
-    br_pack_array(out, NULL, 7);
+    br_pack_array(out, NULL, 8);
     br_pack_text(out, NULL, message->topic);
     br_py_pack_bytes(out, message->payload);
     br_pack_text(out, NULL, message->publisher);
     br_pack_uint(out, NULL, message->feed);
     br_pack_uint(out, NULL, message->number);
+    br_pack_float(out, NULL, (double)message->age / BRUIT_SECOND);
     br_pack_string(out, NULL, bruit_gap_text(message->gap));
     br_pack_uint(out, NULL, message->lost);
 }
 
-static int read_messages(struct br_py_context *c, bool is_exact)
+static int read_messages(struct br_py_context *c)
 {
     struct bruit_topic_message message;
-    uint64_t cursor = c->call->number;
-    while (c->out->size < BR_PY_PAGE_SIZE && bruit_topic_next(c->engine, &cursor, c->call->name, &message))
-        /* A gap without a topic may concern any. */
-        if (!is_exact || message.topic.size == c->call->name.size || message.topic.size == 0)
-            pack_message(c->out, &message);
-    br_pack_uint(c->out, NULL, cursor);
+    while (c->out->size < BR_PY_PAGE_SIZE && bruit_topic_read(c->engine, reader_of(c), &message, c->now))
+        pack_message(c->out, &message);
     return 0;
-}
-
-static int read_topic(struct br_py_context *c)
-{
-    return read_messages(c, true);
-}
-
-static int read_prefix(struct br_py_context *c)
-{
-    return read_messages(c, false);
 }
 
 static int set_checked(struct br_py_context *c)
@@ -187,14 +182,13 @@ static int set_plain_state(struct br_py_context *c)
 }
 
 const struct br_py_operation br_py_message_operations[] = {
-    {"publish", publish_message, &bruit_topic_module},  /* name, value -> false for back-pressure */
-    {"newest", find_newest, &bruit_topic_module},       /* -> cursor */
-    {"read topic", read_topic, &bruit_topic_module},    /* name, number: cursor -> messages, cursor */
-    {"read prefix", read_prefix, &bruit_topic_module},  /* the same */
-    {"check", set_checked, &bruit_topic_module},        /* name: prefix, number: is checked */
-    {"unchecked", take_unchecked, &bruit_topic_module}, /* -> ticket and message, or nothing */
-    {"judge", judge_message, &bruit_topic_module},      /* number: ticket, options: verdict */
-    {"topics", list_topics, &bruit_topic_module},       /* -> topics */
+    {"publish", publish_message, &bruit_topic_module},    /* name, value -> false for back-pressure */
+    {"subscribe", subscribe_reader, &bruit_topic_module}, /* name, number: how long ago, options: reader */
+    {"read topic", read_messages, &bruit_topic_module},   /* options: reader -> messages */
+    {"check", set_checked, &bruit_topic_module},          /* name: prefix, number: is checked */
+    {"unchecked", take_unchecked, &bruit_topic_module},   /* -> ticket and message, or nothing */
+    {"judge", judge_message, &bruit_topic_module},        /* number: ticket, options: verdict */
+    {"topics", list_topics, &bruit_topic_module},         /* -> topics */
 
     {"send direct", send_direct, &bruit_direct_module}, /* name, value, number: timeout -> error, request */
     {"request direct", request_direct, &bruit_direct_module}, /* the same */

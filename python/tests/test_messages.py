@@ -34,6 +34,21 @@ async def test_every_reader_gets_its_topics_in_order():
     assert [each async for each in exact] == []
 
 
+async def test_a_new_member_reads_older_messages_only_on_request():
+    async with member("a") as a:
+        for payload in "old", "newest":
+            await a.topic("commands").publish(payload)
+        await asyncio.sleep(0.5)
+        b = member("b")
+        plain, newest = b.topic("commands"), b.topic("commands", newest=True)
+        async with b:
+            await b.join(a.addr)
+            message = await anext(newest)
+            assert message.payload == b"newest" and message.age > 0.4
+            await a.topic("commands").publish("later")
+            assert (await anext(plain)).payload == b"later"
+
+
 async def test_a_fast_publisher_waits_and_a_slow_reader_learns_of_its_loss():
     b = member("b")
     slow_readers = [b.topic("large")]

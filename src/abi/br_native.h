@@ -77,6 +77,7 @@
 #define bruit_topic_next(...) br_native_topic_next(__VA_ARGS__)
 #define bruit_topic_next_unchecked(...) br_native_topic_next_unchecked(__VA_ARGS__)
 #define bruit_topic_options_default(...) br_native_topic_options_default(__VA_ARGS__)
+#define bruit_topic_read(...) br_native_topic_read(__VA_ARGS__)
 #define bruit_topic_stats_get(...) br_native_topic_stats_get(__VA_ARGS__)
 #define bruit_uv_new(...) br_native_uv_new(__VA_ARGS__)
 #define bruit_uv_options_init(...) br_native_uv_options_init(__VA_ARGS__)

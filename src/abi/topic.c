@@ -25,6 +25,11 @@ BR_ABI_OUTPUT(bool, topic_next, topic_message, out,
                struct bruit_topic_message *out),
               (engine, cursor, prefix, out))
 
+BR_ABI_OUTPUT(bool, topic_read, topic_message, out,
+              (struct bruit_engine * engine, struct bruit_topic_reader *reader,
+               struct bruit_topic_message *out, bruit_time now),
+              (engine, reader, out, now))
+
 BR_ABI_OUTPUT(bool, topic_next_unchecked, topic_message, out,
               (struct bruit_engine * engine, struct bruit_topic_message *out), (engine, out))
 

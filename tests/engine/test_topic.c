@@ -306,6 +306,78 @@ static void test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest(void **state
     assert_int_equal(stats_of(w, 3).gaps, 0);
 }
 
+/* Returns the sizes of the messages that the reader has now, a decimal digit each. */
+static uint64_t read_sizes(struct world *w, uint32_t node, struct bruit_topic_reader *reader)
+{
+    struct bruit_topic_message m;
+    uint64_t sizes = 0;
+    while (bruit_topic_read(w->nodes[node].engine, reader, &m, w->now))
+        sizes = 10 * sizes + (m.gap == BRUIT_GAP_NONE ? m.payload.size : 9);
+    return sizes;
+}
+
+static void test_reader_on_a_new_member_gets_what_it_has_asked_for(void **state)
+{
+    static const struct {
+        uint32_t flags;
+        uint64_t before, after;
+    } cases[] = {{0, 0, 56}, {BRUIT_TOPIC_EXACT, 0, 5}, {BRUIT_TOPIC_EXACT | BRUIT_TOPIC_NEWEST, 3, 5}};
+    struct bruit_topic_reader subscriptions[3], replay;
+    struct world *w = *state;
+    grow(w, 3);
+    for (size_t size = 1; size <= 4; size++) {
+        publish(w, size == 1, size < 4 ? "rules" : "rules-staging", size);
+        world_run(w, 100 * MS);
+    }
+    start(w, world_add(w));
+    struct bruit_engine *engine = w->nodes[3].engine;
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(
+            bruit_topic_subscribe(engine, &subscriptions[i], bruit_text("rules"), cases[i].flags, w->now), 0);
+    assert_int_equal(bruit_topic_subscribe(engine, &replay, bruit_text("rules-"), BRUIT_TOPIC_REPLAY, w->now),
+                     0);
+    world_run(w, 2 * S);
+    assert_int_equal(read_sizes(w, 3, &replay), 4);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(read_sizes(w, 3, &subscriptions[i]), cases[i].before);
+    publish(w, 0, "rules", 5);
+    world_run(w, S);
+    publish(w, 0, "rules-staging", 6);
+    world_run(w, S);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(read_sizes(w, 3, &subscriptions[i]), cases[i].after);
+    assert_int_equal(bruit_topic_subscribe(engine, &replay, bruit_text(""), BRUIT_TOPIC_EXACT, w->now),
+                     BRUIT_EINVAL);
+}
+
+/* The reader's member gets all messages late, because its connections deliver nothing while it subscribes. */
+static void test_reader_gets_all_that_is_published_after_it_subscribed_and_nothing_older(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_reader reader;
+    struct br_rng rng;
+    br_rng_init(&rng, test_seed(), "reader");
+    grow(w, 3);
+    publish(w, 0, "a", 1);
+    for (int round = 0; round < 20; round++) {
+        uint32_t before = br_rng_below(&rng, 4), after = br_rng_below(&rng, 4);
+        uint64_t expected = 0;
+        world_run(w, 6 * S);
+        world_forget_lines(w, 2, true, true);
+        for (uint32_t i = 0; i < before; i++) {
+            publish(w, br_rng_below(&rng, 2), "a", 1);
+            world_run(w, (30 + br_rng_below(&rng, 300)) * MS);
+        }
+        assert_int_equal(bruit_topic_subscribe(w->nodes[2].engine, &reader, bruit_text("a"), 0, w->now), 0);
+        for (uint32_t i = 0; i < after; i++, expected = 10 * expected + 2) {
+            publish(w, br_rng_below(&rng, 2), "a", 2);
+            world_run(w, br_rng_below(&rng, 300) * MS);
+        }
+        world_run(w, 5 * S);
+        assert_int_equal(read_sizes(w, 2, &reader), expected);
+    }
+}
+
 static void test_cursor_is_overrun_only_by_its_own_topics_or_a_restart(void **state)
 {
     struct world *w = *state;
@@ -595,6 +667,8 @@ int main(void)
         TEST(test_stopped_member_delays_nobody_for_a_second),
         TEST(test_publisher_is_held_back_for_less_than_a_second),
         TEST(test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest),
+        TEST(test_reader_on_a_new_member_gets_what_it_has_asked_for),
+        TEST(test_reader_gets_all_that_is_published_after_it_subscribed_and_nothing_older),
         TEST(test_cursor_is_overrun_only_by_its_own_topics_or_a_restart),
         TEST(test_reader_goes_on_in_order_after_each_overrun),
         TEST(test_message_behind_half_a_message_has_its_own_bytes),

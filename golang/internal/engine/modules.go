@@ -55,6 +55,7 @@ package engine
 // #include "module/topic/index.c"
 // #include "module/topic/log.c"
 // #include "module/topic/module.c"
+// #include "module/topic/read.c"
 // #include "module/topic/receive.c"
 // #include "module/topic/report.c"
 // #include "module/topic/rings.c"

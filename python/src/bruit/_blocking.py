@@ -195,16 +195,16 @@ class BlockingMember(LocalMember):
         """As Member.events(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
         return BlockingIterator(self._member.events(), timeout)
 
-    def topic(self, name: str, *, check: Check | None = None, replay: bool = False,
+    def topic(self, name: str, *, check: Check | None = None, replay: bool = False, newest: bool = False,
               timeout: float | None = None) -> BlockingTopic:
         """As Member.topic(), with a `timeout` for each step as in events(). `check` runs on a thread of its own."""
-        return BlockingTopic(
-            background.call(lambda: self._member.topic(name, check=on_own_thread(check), replay=replay)), timeout)
+        return BlockingTopic(background.call(
+            lambda: self._member.topic(name, check=on_own_thread(check), replay=replay, newest=newest)), timeout)
 
-    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False,
+    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False, newest: bool = False,
                   timeout: float | None = None) -> BlockingSubscription:
-        return BlockingSubscription(
-            background.call(lambda: self._member.subscribe(prefix, check=on_own_thread(check), replay=replay)), timeout)
+        return BlockingSubscription(background.call(
+            lambda: self._member.subscribe(prefix, check=on_own_thread(check), replay=replay, newest=newest)), timeout)
 
     @property
     def topics(self) -> list[TopicInfo]:

@@ -248,18 +248,21 @@ class Member(LocalMember):
         """
         return EventReader(self._inbox)
 
-    def topic(self, name: str, *, check: Check | None = None, replay: bool = False) -> Topic:
+    def topic(self, name: str, *, check: Check | None = None, replay: bool = False, newest: bool = False) -> Topic:
         """A topic to publish on, and to read from now on; with `replay`, from the oldest message that we keep.
+
+        With `newest`, it begins with the newest message that was published before, if the members still keep it.
 
         `check`, a function or coroutine function, gets each Message of others before we read it or pass it on. It
         returns True, False (readers get Lost), or "reject" (it may be forged: ask another neighbour). Make the topic
         before start() so that no message passes unchecked.
         """
-        return Topic(self._inbox, self._judge, name, replay, check)
+        return Topic(self._inbox, self._judge, name, replay, newest, check)
 
-    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False) -> Subscription:
+    def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False,
+                  newest: bool = False) -> Subscription:
         """As topic(), to read all topics that begin with `prefix`."""
-        return Subscription(self._inbox, self._judge, prefix, replay, check)
+        return Subscription(self._inbox, self._judge, prefix, replay, newest, check)
 
     @property
     def topics(self) -> list[TopicInfo]:

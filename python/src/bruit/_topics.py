@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import inspect
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
@@ -21,13 +22,17 @@ CHECKS_MAX = 64  # that run at once; further messages wait in the engine, which 
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """A message of a topic. `feed` names one life of its publisher on this topic, in which `number` counts from 1."""
+    """A message of a topic. `feed` names one life of its publisher on this topic, in which `number` counts from 1.
+
+    `age` is the seconds from its publication until we read it, without the time on the wire.
+    """
 
     topic: str
     payload: bytes
     publisher: str
     feed: int = field(default=0, compare=False, repr=False)
     number: int = field(default=0, compare=False)
+    age: float = field(default=0.0, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +50,9 @@ class TopicInfo:
 Check = Callable[[Message], Verdict | Awaitable[Verdict]]
 
 
-def decode(fields: tuple[Any, ...]) -> Message | Lost:
-    topic, payload, publisher, feed, number, gap, lost = fields
-    return Lost(lost, topic, publisher, gap) if gap else Message(topic, payload, publisher, feed, number)
+def decode(fields: tuple[Any, ...], waited: float) -> Message | Lost:
+    topic, payload, publisher, feed, number, age, gap, lost = fields
+    return Lost(lost, topic, publisher, gap) if gap else Message(topic, payload, publisher, feed, number, age + waited)
 
 
 class Subscription(AsyncIterator[Message | Lost]):
@@ -56,19 +61,26 @@ class Subscription(AsyncIterator[Message | Lost]):
     It is a position in the messages that the member keeps, so an unread subscription costs nothing.
     """
 
-    _operation = "read prefix"
+    _flags: int = 0
 
-    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, check: Check | None) -> None:
+    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, newest: bool,
+                 check: Check | None) -> None:
+        if replay and newest:
+            raise Invalid("a subscription begins either with a replay or with the newest message: choose one")
         if len(to_bytes(name)) > lib.BRUIT_TOPIC_NAME_MAX:
             raise Invalid(f"the name of a topic has at most {lib.BRUIT_TOPIC_NAME_MAX} bytes")
         self.name = name
         self._inbox, self._judge = inbox, judge
-        self._pending: deque[Message | Lost] = deque()
+        self._pending: deque[tuple[Any, ...]] = deque()
+        self._fetched_at = made_at = time.monotonic()
         self._is_closed = False
         if check is not None:  # before the cursor is taken, so that no unchecked message lies behind it
             judge.add(self, check)
-        self._cursor = 0  # the oldest message at the time of the read, so a replay must read now
-        inbox.prepare(self._fetch if replay else self._skip_to_newest)
+        self._reader = ffi.new("struct bruit_topic_reader *")
+        self._reader.flags = self._flags | replay * lib.BRUIT_TOPIC_REPLAY | newest * lib.BRUIT_TOPIC_NEWEST
+        inbox.prepare(lambda: self._subscribe(time.monotonic() - made_at))
+        if replay or newest:  # they begin with what is kept at the first read
+            inbox.prepare(self._fetch)
 
     def __repr__(self) -> str:
         return f"<bruit.{type(self).__name__} {self.name!r}>"
@@ -82,18 +94,19 @@ class Subscription(AsyncIterator[Message | Lost]):
                 await asyncio.sleep(0)  # a busy topic must not starve other tasks
             while not self._is_closed:
                 with contextlib.suppress(IndexError):  # other threads take from it too
-                    return self._pending.popleft()
+                    return decode(self._pending.popleft(), time.monotonic() - self._fetched_at)
                 self._inbox.require_open()
                 if not self._fetch():
                     await self._inbox.news("topic")
         raise StopAsyncIteration
 
-    def _skip_to_newest(self) -> None:
-        [self._cursor] = self._inbox.engine.call("newest")
+    def _subscribe(self, seconds_ago: float) -> None:
+        self._inbox.engine.call("subscribe", self.name, number=int(seconds_ago * 1e9), options=self._reader)
 
     def _fetch(self) -> bool:
-        *rows, self._cursor = self._inbox.engine.call(self._operation, self.name, number=self._cursor)
-        self._pending.extend(map(decode, rows))
+        rows = self._inbox.engine.call("read topic", options=self._reader)
+        self._fetched_at = time.monotonic()
+        self._pending.extend(rows)
         return bool(rows)
 
     def close(self) -> None:
@@ -107,12 +120,13 @@ class Subscription(AsyncIterator[Message | Lost]):
 class Topic(Subscription):
     """One topic: publishes on it, and iterates over its messages, including our own."""
 
-    _operation = "read topic"
+    _flags = lib.BRUIT_TOPIC_EXACT
 
-    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, check: Check | None) -> None:
+    def __init__(self, inbox: Inbox, judge: "Judge", name: str, replay: bool, newest: bool,
+                 check: Check | None) -> None:
         if not name:
             raise Invalid("the name of the topic is empty: subscribe('') reads all topics")
-        super().__init__(inbox, judge, name, replay, check)
+        super().__init__(inbox, judge, name, replay, newest, check)
 
     def _covers(self, topic: str) -> bool:
         return to_bytes(topic) == to_bytes(self.name)
@@ -160,7 +174,7 @@ class Judge:
                 if len(self._running) >= CHECKS_MAX:
                     await asyncio.wait(self._running, return_when=asyncio.FIRST_COMPLETED)
                 elif taken := self._inbox.engine.call("unchecked"):
-                    task = self._inbox.spawn(self._judge(taken[0], Message(*taken[1][:5])))
+                    task = self._inbox.spawn(self._judge(taken[0], Message(*taken[1][:6])))
                     self._running.add(task)
                     task.add_done_callback(self._running.discard)
                 else:

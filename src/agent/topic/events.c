@@ -20,7 +20,7 @@ struct readers {
 };
 
 struct reader {
-    uint64_t cursor;  /* before the message that is being written */
+    struct bruit_topic_reader subscription; /* its cursor is before the message that is being written */
     uint64_t sent_id; /* the client's Last-Event-ID */
     uint64_t writing; /* the cursor of that message; 0: none */
     size_t offset;    /* in its payload */
@@ -74,16 +74,23 @@ static bool send_next(struct br_http_request *stream)
     struct reader *reader = stream->context;
     struct bruit_topic_message message;
     struct br_blob out = BR_BLOB_EMPTY;
-    uint64_t cursor = reader->cursor;
-    bool has_message =
-        bruit_topic_next(stream->agent->engine, &cursor, br_bytes_string(stream->rest), &message);
+    uint64_t before = reader->subscription.cursor, cursor = reader->writing - 1;
+    bool has_message;
+    if (reader->writing != 0) { /* A newer message must not take the place of the one that is half written. */
+        has_message = bruit_topic_next(stream->agent->engine, &cursor, br_bytes(NULL, 0), &message);
+    } else {
+        has_message =
+            bruit_topic_read(stream->agent->engine, &reader->subscription, &message, br_agent_now(stream->agent));
+        cursor = reader->subscription.cursor;
+        reader->subscription.cursor = before;
+    }
     if (reader->writing != 0 &&
         (!has_message || message.gap != BRUIT_GAP_NONE || cursor != reader->writing)) {
         br_http_finish(stream);
         return false;
     }
     if (!has_message) {
-        reader->cursor = cursor;
+        reader->subscription.cursor = cursor;
         return false;
     }
     if (reader->writing == 0)
@@ -91,7 +98,8 @@ static bool send_next(struct br_http_request *stream)
     write_piece(&out, reader, message.payload);
     if (reader->offset == message.payload.size) {
         br_blob_printf(&out, "\"}\nid: %" PRIu64 "\n\n", cursor);
-        *reader = (struct reader){.cursor = cursor, .sent_id = cursor};
+        reader->subscription.cursor = reader->sent_id = cursor;
+        reader->writing = 0;
     }
     bool is_sent = !out.failed;
     if (is_sent)
@@ -111,10 +119,10 @@ static void on_id_timer(uv_timer_t *timer)
         struct br_http_request *stream = BR_LIST_OF(link, struct br_http_request, link);
         struct reader *reader = stream->context;
         char line[32];
-        if (reader->writing != 0 || reader->sent_id == reader->cursor || !br_http_is_writable(stream))
+        if (reader->writing != 0 || reader->sent_id == reader->subscription.cursor || !br_http_is_writable(stream))
             continue;
-        reader->sent_id = reader->cursor;
-        (void)snprintf(line, sizeof line, "id: %" PRIu64 "\n\n", reader->cursor);
+        reader->sent_id = reader->subscription.cursor;
+        (void)snprintf(line, sizeof line, "id: %" PRIu64 "\n\n", reader->subscription.cursor);
         br_http_send_text(stream, br_bytes_string(line));
     }
 }
@@ -126,7 +134,7 @@ static void serve_reader(struct br_http_request *stream)
     const struct reader *reader = stream->context;
     for (unsigned i = 0; i < BR_TOPIC_BATCH_MAX && br_http_is_writable(stream) && send_next(stream); i++)
         continue;
-    if (reader->sent_id != reader->cursor)
+    if (reader->sent_id != reader->subscription.cursor)
         br_agent_ensure_timer(stream->agent, &readers->id_timer, on_id_timer, 5 * BRUIT_SECOND);
 }
 
@@ -147,34 +155,45 @@ static void free_reader(struct br_http_request *stream)
     free(stream->context);
 }
 
-/* A browser sends Last-Event-ID with the URL of its first request, so the header wins. Returns false after an error. */
-static bool choose_cursor(struct br_http_request *request, uint64_t *cursor)
+/* Returns false after an error. */
+static bool read_switch(struct br_http_request *request, const char *name, uint32_t flag, uint32_t *flags)
 {
-    const char *id = br_http_header(request, "Last-Event-ID"), *replay = br_http_param(request, "replay");
+    const char *value = br_http_param(request, name);
+    if (value != NULL && value[0] != 0 && !br_word_is_one_of(value, "true|false|1|0"))
+        br_http_fail(request, 400, "The parameter '%s' must be true or false", name);
+    else if (value != NULL && !br_word_is_one_of(value, "false|0"))
+        *flags |= flag;
+    return request->status == 200;
+}
+
+/* A browser sends Last-Event-ID with the URL of its first request, so the header wins. Returns false after an error. */
+static bool subscribe_client(struct br_http_request *request, struct bruit_topic_reader *out)
+{
+    const char *id = br_http_header(request, "Last-Event-ID"), *error = NULL;
+    uint32_t flags = 0;
     if (id == NULL || id[0] == 0)
         id = br_http_param(request, "cursor");
-    if (replay != NULL && replay[0] != 0 && !br_word_is_one_of(replay, "true|false|1|0"))
-        br_http_fail(request, 400, "The parameter 'replay' must be true or false");
-    else if (id != NULL && (id[0] == 0 || strlen(id) > 19 || id[strspn(id, "0123456789")] != 0))
-        br_http_fail(request, 400, "Last-Event-ID and 'cursor' must be the ID of an event of this stream");
-    else if (strlen(request->rest) > BRUIT_TOPIC_NAME_MAX)
-        br_http_fail(request, 400, "No topic has such a long name: the limit is %d bytes",
-                     BRUIT_TOPIC_NAME_MAX);
-    else if (id != NULL)
-        *cursor = strtoull(id, NULL, 10);
+    if (!read_switch(request, "replay", BRUIT_TOPIC_REPLAY, &flags) ||
+        !read_switch(request, "exact", BRUIT_TOPIC_EXACT, &flags) ||
+        !read_switch(request, "newest", BRUIT_TOPIC_NEWEST, &flags))
+        return false;
+    if (id != NULL && (id[0] == 0 || strlen(id) > 19 || id[strspn(id, "0123456789")] != 0))
+        error = "Last-Event-ID and 'cursor' must be the ID of an event of this stream";
     else
-        *cursor = replay != NULL && !br_word_is_one_of(replay, "false|0")
-                      ? 0
-                      : bruit_topic_newest(request->agent->engine);
-    return request->status == 200;
+        error = br_topics_subscribe(request->agent, out, br_bytes_string(request->rest),
+                                    id != NULL && !(flags & BRUIT_TOPIC_NEWEST) ? flags | BRUIT_TOPIC_REPLAY : flags,
+                                    id == NULL ? 0 : strtoull(id, NULL, 10));
+    if (error != NULL)
+        br_http_fail(request, 400, "%s", error);
+    return error == NULL;
 }
 
 static void serve_events(struct br_http_request *request)
 {
     struct readers *readers = request->state;
-    uint64_t cursor = 0;
+    struct bruit_topic_reader subscription;
     char ready[64];
-    if (!choose_cursor(request, &cursor))
+    if (!subscribe_client(request, &subscription))
         return;
     struct reader *reader = malloc(sizeof *reader);
     if (reader == NULL) {
@@ -182,15 +201,15 @@ static void serve_events(struct br_http_request *request)
         return;
     }
     /* A replay that finds nothing goes on from the newest message. The ID 0 would hide a restart after that. */
-    if (cursor == 0 && !bruit_topic_next(request->agent->engine, &(uint64_t){0},
-                                         br_bytes_string(request->rest), &(struct bruit_topic_message){0}))
-        cursor = bruit_topic_newest(request->agent->engine);
-    *reader = (struct reader){.cursor = cursor, .sent_id = cursor};
+    struct bruit_topic_reader trial = subscription;
+    if (trial.cursor == 0 && !bruit_topic_read(request->agent->engine, &trial, &(struct bruit_topic_message){0}, 0))
+        subscription = trial;
+    *reader = (struct reader){.subscription = subscription, .sent_id = subscription.cursor};
     request->context = reader;
     request->on_close = free_reader;
     request->on_drained = serve_reader;
     br_http_stream(request, &readers->streams);
-    (void)snprintf(ready, sizeof ready, "event: ready\ndata: {}\nid: %" PRIu64 "\n\n", cursor);
+    (void)snprintf(ready, sizeof ready, "event: ready\ndata: {}\nid: %" PRIu64 "\n\n", reader->sent_id);
     br_http_send_text(request, br_bytes_string(ready));
 }
 

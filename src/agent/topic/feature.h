@@ -12,6 +12,10 @@ extern const struct br_feature br_feature_direct;
 /* A subscriber gets at most this many messages in one turn of the loop, so that a replay delays no probe. */
 #define BR_TOPIC_BATCH_MAX 256
 
+/* bruit_topic_subscribe() for a client. A cursor other than 0 says where it begins. Returns NULL, or what is wrong. */
+const char *br_topics_subscribe(struct br_agent *agent, struct bruit_topic_reader *reader,
+                                struct bruit_bytes name, uint32_t flags, uint64_t cursor);
+
 /* Writes the map "topics" of `stats`, while a topic is far behind or refused. */
 void br_topics_write_stats(const struct br_agent *agent, struct br_blob *out);
 

@@ -3,19 +3,30 @@
 
 struct options {
     int64_t count, cursor;
-    bool is_raw, is_replay;
+    bool has_age, is_exact, is_newest, is_raw, is_replay;
 };
 
 static const struct br_flag flags[] = {
+    {"age", BR_FLAG_SWITCH, offsetof(struct options, has_age), NULL, NULL,
+     "Print before each payload how many seconds ago it was published. -format=json always does."},
     {"count", BR_FLAG_INT, offsetof(struct options, count), "number", "0",
      "End after this many messages. Default: no end."},
     {"cursor", BR_FLAG_INT, offsetof(struct options, cursor), "number", "0",
      "Begin after the message with this cursor, which -format=json shows."},
+    {"exact", BR_FLAG_SWITCH, offsetof(struct options, is_exact), NULL, NULL,
+     "Read only the topic with exactly this name, instead of all that begin with it."},
+    {"newest", BR_FLAG_SWITCH, offsetof(struct options, is_newest), NULL, NULL,
+     "Begin with the newest message of each topic, if the members still keep it."},
     {"raw", BR_FLAG_SWITCH, offsetof(struct options, is_raw), NULL, NULL,
      "Print only the payloads, byte for byte and without separators. Gaps go to standard error."},
     {"replay", BR_FLAG_SWITCH, offsetof(struct options, is_replay), NULL, NULL,
      "Begin with the oldest message that the agent keeps, instead of with the next one."},
 };
+
+static double age_of(struct br_reply record)
+{
+    return (double)br_reply_uint(record, "Age") / BRUIT_SECOND;
+}
 
 static void write_json(struct br_json *json, struct br_reply record, bool is_gap)
 {
@@ -28,6 +39,7 @@ static void write_json(struct br_json *json, struct br_reply record, bool is_gap
         br_json_text(json, "gap", br_reply_text(record, "Gap"));
         br_json_uint(json, "lost", br_reply_uint(record, "Lost"));
     } else {
+        br_json_printf(json, "age", "%.3f", age_of(record));
         br_json_bytes(json, "payload", br_reply_text(record, "Payload"));
     }
 }
@@ -78,6 +90,8 @@ static void write_record(struct br_cli *cli, struct br_reply record, bool is_gap
         br_blob_text(&cli->text, "\n");
     } else {
         write_origin(&cli->text, record);
+        if (options->has_age)
+            br_blob_printf(&cli->text, "%.3fs  ", age_of(record));
         br_quote(&cli->text, br_reply_text(record, "Payload"));
         br_blob_text(&cli->text, "\n");
     }
@@ -92,14 +106,21 @@ static int print_messages(struct br_cli *cli)
         return br_cli_error(cli, "-count and -cursor cannot be negative");
     if (options->is_raw && cli->is_json)
         return br_cli_error(cli, "-raw and -format=json exclude each other: choose one");
-    br_pack_map(&cli->request, NULL, 3);
+    if (options->is_raw && options->has_age)
+        return br_cli_error(cli, "-raw and -age exclude each other: choose one");
+    const char *name = cli->word_count > 0 ? cli->words[0] : "";
+    br_pack_map(&cli->request, NULL, 5);
     br_pack_uint(&cli->request, "Cursor", (uint64_t)options->cursor);
-    br_pack_string(&cli->request, "Prefix", cli->word_count > 0 ? cli->words[0] : "");
+    br_pack_bool(&cli->request, "Exact", options->is_exact);
+    br_pack_bool(&cli->request, "Newest", options->is_newest);
+    br_pack_string(&cli->request, "Prefix", name);
     br_pack_bool(&cli->request, "Replay", options->is_replay);
     if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "topic-subscribe", NULL))
         return 1;
     for (int64_t count = 0; br_session_read_record(&cli->session, &seq, &record) == 0;) {
         bool is_gap = br_reply_text(record, "Gap").size > 0;
+        if (options->is_exact && br_reply_text(record, "Topic").size > strlen(name))
+            continue; /* An agent of 0.3 takes every name for a prefix. */
         write_record(cli, record, is_gap);
         if (!br_cli_print_result(cli))
             return 1;
@@ -118,7 +139,8 @@ const struct br_command br_command_topic_subscribe = {
     .usage = "Usage: bruit topic subscribe [options] [prefix]\n\n"
              "  Prints the messages of all topics that begin with the prefix, a line each:\n"
              "  topic, publisher, number and payload. If messages were missed, it reports a\n"
-             "  gap in their place.\n",
+             "  gap in their place. Without -replay or -newest, it prints nothing that was\n"
+             "  published before.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},

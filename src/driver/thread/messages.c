@@ -87,8 +87,28 @@ int bruit_thread_subscribe(struct bruit_thread *thread, uint64_t *cursor)
     return bruit_thread_call(thread, find_newest, cursor);
 }
 
+struct subscribing {
+    struct bruit_topic_reader *reader;
+    struct bruit_bytes name;
+    uint32_t flags;
+};
+
+static int start_reader(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct subscribing *s = context;
+    return bruit_topic_subscribe(engine, s->reader, s->name, s->flags, now);
+}
+
+int bruit_thread_topic_subscribe(struct bruit_thread *thread, struct bruit_topic_reader *reader,
+                                 const char *name, uint32_t flags)
+{
+    BR_ASSERT(name != NULL);
+    return bruit_thread_call(thread, start_reader, &(struct subscribing){reader, bruit_text(name), flags});
+}
+
 struct reading {
     uint64_t *cursor;
+    struct bruit_topic_reader *reader; /* whose cursor that is; or NULL, and `prefix` counts */
     struct bruit_bytes prefix;
     struct bruit_topic_message **out;
 };
@@ -97,22 +117,21 @@ static int try_to_read(void *context, struct bruit_engine *engine, bruit_time no
 {
     const struct reading *reading = context;
     struct bruit_topic_message message;
-    uint64_t cursor = *reading->cursor;
-    (void)now;
-    if (!bruit_topic_next(engine, &cursor, reading->prefix, &message)) {
-        *reading->cursor = cursor;
+    uint64_t before = *reading->cursor;
+    if (reading->reader != NULL ? !bruit_topic_read(engine, reading->reader, &message, now)
+                                : !bruit_topic_next(engine, reading->cursor, reading->prefix, &message))
         return bruit_engine_module(engine, &bruit_topic_module) == NULL ? BRUIT_ENOENT : BR_THREAD_WAITS;
-    }
     struct bruit_topic_message *copy =
         malloc(sizeof *copy + message.topic.size + message.publisher.size + message.payload.size + 3);
-    if (copy == NULL)
+    if (copy == NULL) {
+        *reading->cursor = before;
         return BRUIT_ENOMEM;
+    }
     uint8_t *at = (uint8_t *)(copy + 1);
     *copy = message;
     copy_behind(&at, &copy->payload);
     copy_behind(&at, &copy->topic);
     copy_behind(&at, &copy->publisher);
-    *reading->cursor = cursor;
     *reading->out = copy;
     return 0;
 }
@@ -123,6 +142,14 @@ int bruit_thread_read(struct bruit_thread *thread, uint64_t *cursor, const char 
     BR_ASSERT(prefix != NULL);
     struct reading reading = {.prefix = bruit_text(prefix), .out = out};
     reading.cursor = cursor;
+    *out = NULL;
+    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, timeout);
+}
+
+int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_reader *reader,
+                            bruit_time timeout, struct bruit_topic_message **out)
+{
+    struct reading reading = {.cursor = &reader->cursor, .reader = reader, .out = out};
     *out = NULL;
     return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, timeout);
 }

@@ -146,7 +146,8 @@ static void evict_oldest(struct br_topic *t)
 static int64_t expiry_of(const struct br_topic *t, const struct br_topic_entry *entry)
 {
     int64_t stay = t->keep_time < TOPIC_STAY_MIN ? t->keep_time : TOPIC_STAY_MIN, step = 250 * BR_TOPIC_MS;
-    return (br_topic_later(entry->born + t->keep_time, entry->arrived + stay) / step + 1) * step;
+    return (br_topic_later(br_topic_entry_time(entry) + t->keep_time, entry->arrived + stay) / step + 1) *
+           step;
 }
 
 static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
@@ -201,13 +202,15 @@ void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry)
     br_topic_spread(t, feed);
 }
 
-bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost)
+bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost,
+                      int64_t born)
 {
     struct br_topic_entry *entry = br_topic_entry_new(t, feed, 0);
     if (entry == NULL)
         return false;
     entry->gap = (uint8_t)gap;
     entry->lost = lost;
+    entry->born = born;
     append_entry(t, entry);
     return true;
 }
@@ -229,87 +232,4 @@ void br_topic_log_fini(struct br_topic *t)
     while (t->log.count > 0)
         evict_oldest(t);
     br_ring_fini(&t->log);
-}
-
-/* ---- reading ---- */
-
-void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
-                       struct bruit_topic_message *out)
-{
-    *out = (struct bruit_topic_message){.cursor = entry->cursor,
-                                        .number = entry->number,
-                                        .lost = entry->lost,
-                                        .age = (bruit_time)(br_topic_now(t) - entry->born),
-                                        .gap = (enum bruit_gap)entry->gap};
-    if (entry->gap == BRUIT_GAP_NONE)
-        out->payload = br_bytes(entry->data, entry->size);
-    if (entry->feed != NULL) {
-        out->topic = entry->feed->subject->item.key;
-        out->publisher = entry->feed->publisher->item.key;
-        out->feed = entry->feed->id;
-    }
-}
-
-uint64_t bruit_topic_newest(struct bruit_engine *engine)
-{
-    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
-    if (t == NULL)
-        return 0;
-    br_topic_arm(t, BRUIT_EVENT_TOPIC);
-    return t->evicted + t->log.count;
-}
-
-/* The reader of a quiet topic has missed nothing if only other topics have pushed its cursor out of the log. */
-static bool has_overrun(const struct br_topic *t, uint64_t cursor, struct bruit_bytes prefix)
-{
-    if (cursor == 0)
-        return false;
-    if (cursor < t->origin || cursor > t->evicted + t->log.count || cursor < t->evicted_blind)
-        return true;
-    for (uint32_t i = 0; i < t->feeds.count; i++) {
-        const struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        if (feed->evicted > cursor && br_topic_has_prefix(feed->subject->item.key, prefix))
-            return true;
-    }
-    return false;
-}
-
-bool bruit_topic_next(struct bruit_engine *engine, uint64_t *cursor, struct bruit_bytes prefix,
-                      struct bruit_topic_message *out)
-{
-    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
-    if (t == NULL)
-        return false;
-    br_topic_arm(t, BRUIT_EVENT_TOPIC);
-    if (*cursor < t->evicted || *cursor > t->evicted + t->log.count) {
-        bool has_missed = has_overrun(t, *cursor, prefix);
-        *cursor = t->evicted;
-        if (has_missed) {
-            t->stats.overruns++;
-            *out = (struct bruit_topic_message){.cursor = *cursor, .gap = BRUIT_GAP_OVERRUN};
-            return true;
-        }
-    }
-    for (const struct br_topic_entry *entry;
-         (entry = br_topic_entry_at(&t->log, (uint32_t)(*cursor - t->evicted))) != NULL;) {
-        ++*cursor;
-        if (entry->feed == NULL || br_topic_has_prefix(entry->feed->subject->item.key, prefix)) {
-            br_topic_describe(t, entry, out);
-            return true;
-        }
-    }
-    return false;
-}
-
-const char *bruit_gap_text(enum bruit_gap gap)
-{
-    switch (gap) {
-    case BRUIT_GAP_NONE: break;
-    case BRUIT_GAP_EXPIRED: return "expired";
-    case BRUIT_GAP_REFUSED: return "refused";
-    case BRUIT_GAP_IGNORED: return "ignored";
-    case BRUIT_GAP_OVERRUN: return "overrun";
-    case BRUIT_GAP_UNKNOWN: return "unknown";
-    }
-    return "";
 }

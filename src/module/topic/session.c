@@ -113,7 +113,8 @@ void br_topic_raise_notice(struct br_topic *t, int64_t time)
 
 void br_topic_report_notice(struct br_topic *t)
 {
-    if (t->owes_notice_gap && br_topic_log_gap(t, NULL, BRUIT_GAP_UNKNOWN, 0))
+    int64_t born = t->notice + br_topic_slack(t, t->notice);
+    if (t->owes_notice_gap && br_topic_log_gap(t, NULL, BRUIT_GAP_UNKNOWN, 0, born))
         t->owes_notice_gap = false;
     if (t->owes_notice_gap)
         br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, br_topic_now(t) + BR_TOPIC_SECOND);

@@ -8,7 +8,7 @@
  * neighbour: an *edge* holds its position in the kept messages, and frames are written when its link has room.
  *
  *     rings.c    chooses neighbours          session.c  hellos, and losses that have no feed
- *     feed.c     admits and forgets feeds    log.c      kept messages, cursors, back-pressure
+ *     feed.c     admits and forgets feeds    log.c      kept messages and back-pressure; read.c has the readers
  *     receive.c  haves and pieces            verdict.c  messages that wait for the program
  *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
  *     module.c   hooks, timers, publishing   report.c   lists and counters
@@ -39,7 +39,7 @@ struct br_topic_entry {
     uint64_t number;
     uint64_t lost;
     uint64_t cursor; /* while it waits for a verdict: the ticket */
-    int64_t born;
+    int64_t born;    /* of a gap: that of the newest message that it stands for */
     int64_t arrived;
     uint32_t size;
     bruit_node source; /* the neighbour that sent its last piece */
@@ -217,7 +217,7 @@ struct br_topic {
     struct br_topic_index publishers;
     int64_t swept_at; /* when a search for room last found none */
     int64_t refusal_traced_at;
-    int64_t refused_at; /* when a feed last found no room */
+    int64_t refused_at;       /* when a feed last found no room */
     struct br_ring forgotten; /* uint64_t: marks of the feeds that we forgot last */
     bool has_horizon;
     int64_t horizon; /* when the newest message of any forgotten feed was born */
@@ -261,6 +261,12 @@ static inline struct br_topic_entry *br_topic_entry_at(const struct br_ring *rin
 {
     struct br_topic_entry *const *slot = (struct br_topic_entry *const *)br_ring_at(ring, index);
     return slot == NULL ? NULL : *slot;
+}
+
+/* The time from which an entry ages. A gap that we have found ourselves is news, however old its messages are. */
+static inline int64_t br_topic_entry_time(const struct br_topic_entry *entry)
+{
+    return entry->gap == BRUIT_GAP_NONE || entry->gap == BRUIT_GAP_IGNORED ? entry->born : entry->arrived;
 }
 
 static inline struct br_topic_feed *br_topic_feed_at(const struct br_topic *t, uint32_t place)
@@ -323,16 +329,23 @@ struct br_topic_entry *br_topic_entry_ignore(struct br_topic *t, struct br_topic
 bool br_topic_has_room(const struct br_topic *t, uint32_t size);
 /* Moves the pending entry behind the head of its feed into the log. */
 void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry);
-/* Adds a gap of `lost` messages behind the head of `feed`, which may be NULL. False without memory. */
-bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost);
+/*
+ * Adds a gap of `lost` messages behind the head of `feed`, which may be NULL. The last of them was born at `born`.
+ * False without memory.
+ */
+bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost,
+                      int64_t born);
 void br_topic_log_expire(struct br_topic *t);
 void br_topic_log_fini(struct br_topic *t);
-void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
-                       struct bruit_topic_message *out);
 /* Must our publisher wait? Then BRUIT_EVENT_TOPIC_WRITABLE follows. */
 bool br_topic_holds_back(struct br_topic *t);
 /* A piece of `entry` has gone to a neighbour. */
 void br_topic_taken(struct br_topic *t, struct br_topic_entry *entry, bool is_last);
+
+/* ---- read.c ---- */
+
+void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
+                       struct bruit_topic_message *out);
 
 /* ---- verdict.c ---- */
 

@@ -73,7 +73,7 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
     BR_ASSERT(head > feed->head);
     bool is_owed = feed->has_readers ||
                    !(br_topic_is_before_start(t, born) || br_topic_has_known(t, feed->id, head));
-    if (feed->waiting.count > 0 || (is_owed && !br_topic_log_gap(t, feed, gap, head - feed->head)))
+    if (feed->waiting.count > 0 || (is_owed && !br_topic_log_gap(t, feed, gap, head - feed->head, born)))
         return false;
     br_topic_drop_pending(t, feed);
     while (br_ring_pop(&feed->kept)) /* the log still has them, for our readers */
@@ -105,7 +105,8 @@ static struct tree_choice survey_edges(const struct br_topic *t, const struct br
     uint64_t got = br_topic_got(feed);
     for (uint8_t i = 0; i < t->peer_end; i++) {
         if (edges[i].offer <= got) {
-            c.has_hopeful |= t->peers[i].node != 0 && !t->peers[i].has_failed && edges[i].mode != BR_TOPIC_PUSH;
+            c.has_hopeful |=
+                t->peers[i].node != 0 && !t->peers[i].has_failed && edges[i].mode != BR_TOPIC_PUSH;
             continue;
         }
         c.has_keeper |= edges[i].floor <= got;
@@ -163,7 +164,8 @@ static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, con
 {
     int64_t now = br_topic_now(t);
     const struct br_topic_edge *edge = &feed->edges[c->skipper];
-    const struct br_topic_edge *parent = feed->parent == BR_TOPIC_NO_PARENT ? NULL : &feed->edges[feed->parent];
+    const struct br_topic_edge *parent =
+        feed->parent == BR_TOPIC_NO_PARENT ? NULL : &feed->edges[feed->parent];
     bool is_outrun = parent != NULL && parent->offer > parent->floor;
     bool is_history = !feed->has_readers && br_topic_is_before_start(t, edge->lost_born);
     int64_t due = feed->wait_since + TREE_SKIP_PATIENCE;
