@@ -27,6 +27,7 @@ type clock struct {
 	timer     *time.Timer
 	due       C.bruit_time // when the timer fires; 0 if it has fired
 	hasWaited bool         // for the readers
+	sleep     hostSleep
 }
 
 func (c *clock) stop() {
@@ -35,9 +36,16 @@ func (c *clock) stop() {
 	}
 }
 
-func (m *Member) now() C.bruit_time { return C.bruit_time(time.Since(m.origin)) }
+// now also counts the time for which the host was suspended, which Go's clock leaves out. The caller holds the lock.
+func (m *Member) now() C.bruit_time {
+	awake := time.Since(m.origin)
+	m.clock.sleep.look(m.origin, awake)
+	return C.bruit_time(awake + m.clock.sleep.total)
+}
 
-func (m *Member) timeOf(moment C.bruit_time) time.Time { return m.origin.Add(time.Duration(moment)) }
+func (m *Member) timeOf(moment C.bruit_time) time.Time {
+	return m.origin.Add(time.Duration(moment) - m.clock.sleep.total)
+}
 
 // input runs pass with the lock, and then a turn. It returns false if the member is closed.
 func (m *Member) input(pass func(now C.bruit_time)) bool {

@@ -1,8 +1,10 @@
 /*
  * The driver: one engine, two sockets and one timer on a libuv loop. driver.h describes its parts.
  *
- * The time is CLOCK_MONOTONIC, which libuv's timers use too. The timer is set to the first whole millisecond at or
- * after the deadline, so it never fires too early, and a deadline costs one wakeup.
+ * The time is CLOCK_MONOTONIC, which libuv's timers use too, plus the time for which the host has been suspended since
+ * our start. Without that, the engine would take what happened during its sleep for older than itself, and would keep
+ * what should have expired. The timer is set to the first whole millisecond at or after the deadline,
+ * so it never fires too early, and a deadline costs one wakeup.
  *
  * When a stopped process continues, its timer is overdue and its sockets are full. The engine must handle the
  * received data before it learns how late it is; otherwise it would take its own stall for silence of others. So
@@ -18,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PORT_DEFAULT 7946
@@ -314,9 +317,40 @@ void br_uv_handle_closed(struct bruit_uv *uv)
 
 /* ------------------------------------------------------------------ one turn */
 
+/* Less than this is not worth a jump of the clock. */
+#define SLEEP_MIN (100 * BRUIT_MILLISECOND)
+
+/*
+ * CLOCK_BOOTTIME goes on during a suspension. We may be preempted between two readings, so they are ordered to err only
+ * towards a shorter sleep: at the start it is read last, and later first.
+ */
+static void look_for_sleep(struct bruit_uv *uv, bruit_time monotonic)
+{
+    bool is_first = uv->sleep_due_at == 0;
+    uv->sleep_due_at = monotonic + BRUIT_MILLISECOND;
+#ifdef CLOCK_BOOTTIME
+    struct timespec boot;
+    if (clock_gettime(CLOCK_BOOTTIME, &boot) != 0)
+        return;
+    int64_t ahead = (int64_t)boot.tv_sec * (int64_t)BRUIT_SECOND + boot.tv_nsec -
+                    (int64_t)(is_first ? monotonic : uv_hrtime());
+    if (is_first)
+        uv->slept_before = ahead;
+    if (ahead - uv->slept_before < (int64_t)(uv->slept + SLEEP_MIN))
+        return;
+    uv->slept = (bruit_time)(ahead - uv->slept_before);
+    uv->woke_at = monotonic + uv->slept;
+#else
+    (void)is_first;
+#endif
+}
+
 bruit_time bruit_uv_now(struct bruit_uv *uv)
 {
     bruit_time now = uv_hrtime();
+    if (now >= uv->sleep_due_at)
+        look_for_sleep(uv, now);
+    now += uv->slept;
     if (now > uv->now)
         uv->now = now;
     return uv->now;
@@ -495,6 +529,7 @@ static void arm(struct bruit_uv *uv)
         uv->armed_ms = 0;
         return;
     }
+    deadline -= deadline < uv->slept ? deadline : uv->slept;
     /* libuv counts whole milliseconds of the same clock, rounded down: at this one the deadline has come.
      * What is due already has to wait for the next, so that nothing can keep the loop from its other work. */
     uint64_t target = uv->again ? 0 : deadline / BRUIT_MILLISECOND + (deadline % BRUIT_MILLISECOND != 0);
@@ -575,4 +610,5 @@ void bruit_uv_stats_get(const struct bruit_uv *uv, struct bruit_uv_stats *out)
     out->receive_calls = uv->udp.receive_calls;
     out->send_calls = uv->udp.send_calls;
     out->datagrams_sent -= uv->stats.send_failed + (uv->udp.out_queued - uv->udp.out_sent);
+    out->woke_at = uv->woke_at;
 }

@@ -31,6 +31,11 @@ struct bruit_uv {
     uv_loop_t *loop;
     struct bruit_engine *engine;
     bruit_time now; /* the latest time the engine may have been told */
+    bruit_time slept;     /* how long the host was suspended since our start; part of `now` */
+    int64_t slept_before; /* the same before our start */
+    bruit_time
+        sleep_due_at;   /* when, by CLOCK_MONOTONIC, we next look for a suspension; 0 before the first look */
+    bruit_time woke_at; /* when we noticed the last one; 0: never */
 
     void (*on_event)(struct bruit_uv *uv, void *context, const struct bruit_event *event);
     void *context;

@@ -14,7 +14,7 @@
 
 static inline bruit_time br_sim_clock_raw(const struct br_sim_clock *clock, bruit_time now)
 {
-    bruit_time passed = clock->stands_still ? 0 : now - clock->since;
+    bruit_time passed = now - clock->since;
     if (clock->drift == 0)
         return clock->base + passed;
     uint64_t rate = (uint64_t)((int64_t)BRUIT_SIM_MILLION + clock->drift);
@@ -38,8 +38,6 @@ static inline bruit_time br_sim_clock_when(const struct br_sim_clock *clock, bru
         return BRUIT_NEVER;
     if (time <= clock->shown || time <= clock->base)
         return now;
-    if (clock->stands_still)
-        return BRUIT_NEVER;
     bruit_time ahead = time - clock->base;
     if (clock->drift != 0) {
         uint64_t rate = (uint64_t)((int64_t)BRUIT_SIM_MILLION + clock->drift);

@@ -114,7 +114,6 @@ struct br_sim_clock {
     bruit_time since; /* true time */
     bruit_time shown; /* the latest it ever showed, as far as we know: it does not go back */
     int32_t drift;
-    bool stands_still; /* at `base` */
 };
 
 struct br_sim_shard;

@@ -1,6 +1,6 @@
 /*
- * A host that sleeps. Unlike in a pause, its kernel answers nothing, and its monotonic clock stands still, as
- * CLOCK_MONOTONIC does on Linux.
+ * A host that sleeps. Unlike in a pause, its kernel answers nothing. Its engine's clock goes on, because the drivers
+ * count the time of a suspension.
  *
  * Nothing is sent to such a host (br_sim_effect_of). Segments that were on their way already, and the timers of its own
  * kernel, are held until it wakes, because a connection loses no byte from its middle.
@@ -50,12 +50,9 @@ static void wake(struct br_sim_node *node)
 void bruit_sim_suspend(struct bruit_sim *sim, uint32_t index, bool is_suspended)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
-    struct br_sim_clock *clock = &node->clock;
     if (node->is_suspended == is_suspended)
         return;
-    clock->base = br_sim_clock_raw(clock, node->shard->now);
-    clock->since = node->shard->now;
-    clock->stands_still = node->is_suspended = is_suspended;
+    node->is_suspended = is_suspended;
     sim->suspended = is_suspended ? sim->suspended + 1 : sim->suspended - 1;
     if (!is_suspended)
         wake(node);

@@ -112,7 +112,7 @@ static void test_keepalive_finds_forgotten_connections(void **state)
     forget_watched_connections(true, BRUIT_ERESET);
 }
 
-static void test_only_the_wall_clock_of_a_suspended_host_goes_on(void **state)
+static void test_only_the_clocks_of_a_suspended_host_go_on(void **state)
 {
     struct seen seen = {0};
     struct bruit_sim *sim = make_pair(&seen, BRUIT_WATCH_ON);
@@ -128,7 +128,7 @@ static void test_only_the_wall_clock_of_a_suspended_host_goes_on(void **state)
     assert_int_equal(bruit_sim_path(sim, 1, 0, BRUIT_SIM_ALL), BRUIT_SIM_PATH_BLOCKED);
     assert_int_equal(bruit_sim_belief(sim, 1, 0), BRUIT_DEAD);
     bruit_sim_suspend(sim, 0, false);
-    assert_int_equal(bruit_sim_clock(sim, 0), clock);
+    assert_int_equal(bruit_sim_clock(sim, 0), clock + 20 * S);
     assert_int_equal(bruit_sim_wall_clock(sim, 0), wall + 20 * S);
     bruit_sim_run(sim, 100 * BRUIT_MICROSECOND);
     assert_int_equal(seen.datagrams, 0); /* Nothing has waited in its sockets. */
@@ -158,7 +158,7 @@ int main(void)
         cmocka_unit_test(test_a_node_behind_a_firewall_can_dial_but_not_be_dialled),
         cmocka_unit_test(test_a_firewall_drops_datagrams_that_nobody_asked_for),
         cmocka_unit_test(test_keepalive_finds_forgotten_connections),
-        cmocka_unit_test(test_only_the_wall_clock_of_a_suspended_host_goes_on),
+        cmocka_unit_test(test_only_the_clocks_of_a_suspended_host_go_on),
         cmocka_unit_test(test_a_wall_clock_is_as_wrong_as_it_is_set),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
