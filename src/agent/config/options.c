@@ -314,13 +314,28 @@ static bool has_consul_flag(int argc, char **argv)
     return false;
 }
 
+/*
+ * Zero stands for "not given", as in Serf. For these options it is a mistake, which must reach the check. So a source
+ * is read with a mark in their place, and afterwards the mark and zero change places.
+ */
+static void swap_zeros(struct br_options *options)
+{
+    const bruit_time time_mark = BRUIT_NEVER;
+    if (options->topic_feeds == 0 || options->topic_feeds == INT64_MIN)
+        options->topic_feeds = options->topic_feeds == 0 ? INT64_MIN : 0;
+    if (options->topic_keep == 0 || options->topic_keep == time_mark)
+        options->topic_keep = time_mark - options->topic_keep;
+}
+
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
 {
     struct br_flag flags[TABLE_SIZE];
     size_t count = br_options_flags(flags, TABLE_SIZE);
     int rest;
     memset(options, 0, sizeof *options);
+    swap_zeros(options);
     enum br_flags_result result = br_flags_read(flags, count, options, "bruit agent", argc, argv, &rest, why);
+    swap_zeros(options);
     if (result == BR_FLAGS_BAD_USAGE && has_consul_flag(argc, argv))
         return br_why(why, result, "%s\n" BR_CONSUL_POINTER ".", why);
     if (result != BR_FLAGS_OK)
@@ -393,7 +408,9 @@ static int merge_source(struct br_options *target, struct br_options *source, ch
 static int merge_file(struct br_options *options, const char *path, char *why)
 {
     struct br_options source = {.node = NULL};
+    swap_zeros(&source);
     int error = br_config_read(table, TABLE_SIZE, &source, &options->files, path, why);
+    swap_zeros(&source);
     if (error == 0)
         error = merge_source(options, &source, why);
     br_options_release(&source);

@@ -241,6 +241,7 @@ static bool admit_to_memory(struct br_http_connection *connection, uint64_t size
 {
     if (size <= SMALL_BODY_MAX || connection->http->held <= BR_HTTP_HELD_MAX)
         return true;
+    connection->http->stats.short_at_ms = uv_now(connection->timer.loop);
     br_http_fail(&connection->request, 503, "This agent holds %zu MiB for slow clients: try again later",
                  BR_HTTP_HELD_MAX >> 20);
     return false;

@@ -22,6 +22,8 @@
 
 /* A refused body is read up to this size, so that the client gets to see the refusal. */
 #define DISCARDED_MAX ((size_t)16 << 20)
+/* The same for a client that has the rights for its request, and has only sent too much. */
+#define OVERSIZED_MAX ((size_t)1 << 30)
 
 /* After this time in handlers, further requests wait for the next turn, so that the agent keeps answering probes. */
 #define TURN_TIME_MAX (10 * BRUIT_MILLISECOND)
@@ -311,14 +313,38 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
     return connection;
 }
 
+/* The library answers only after the body, or closes without reading it, which makes the client's sending fail. */
+static void answer_before_body(struct br_http_connection *connection)
+{
+    br_http_refuse_directly(connection, connection->request.status,
+                            br_blob_string(&connection->request.json.out));
+    connection->is_answered = true;
+}
+
+/* What has come of a refused body is freed at once, or it would make the agent refuse the other bodies too. */
+static void refuse_body(struct br_http_connection *connection)
+{
+    set_state(connection, BR_HTTP_REFUSING);
+    connection->discarded += connection->body.size;
+    connection->http->held -= connection->held;
+    connection->held = 0;
+    br_blob_release(&connection->body);
+}
+
 static int receive_headers(struct br_http_connection *connection, const char *method, const char *version)
 {
     const char *length = br_http_header(&connection->request, "Content-Length");
     uint64_t size = length == NULL ? 0 : strtoull(length, NULL, 10);
-    bool is_admitted = br_http_admit(connection, method, version) && br_http_admit_body(connection, size);
+    bool waits = br_http_header(&connection->request, "Expect") != NULL;
+    connection->has_rights = br_http_admit(connection, method, version);
+    bool is_admitted = connection->has_rights && br_http_admit_body(connection, size);
     set_state(connection, is_admitted ? BR_HTTP_RECEIVING : BR_HTTP_REFUSING);
-    if (is_admitted || (size <= DISCARDED_MAX && br_http_header(&connection->request, "Expect") == NULL))
+    if (is_admitted || (size <= DISCARDED_MAX && !waits))
         return BR_MHD_YES;
+    if (connection->has_rights && !waits && size <= OVERSIZED_MAX) {
+        answer_before_body(connection);
+        return BR_MHD_YES;
+    }
     set_state(connection, BR_HTTP_ANSWERING);
     return br_http_queue_answer(connection);
 }
@@ -326,15 +352,12 @@ static int receive_headers(struct br_http_connection *connection, const char *me
 static int receive_body(struct br_http_connection *connection, struct bruit_bytes piece)
 {
     if (connection->state == BR_HTTP_RECEIVING && !br_http_admit_body(connection, piece.size))
-        set_state(connection, BR_HTTP_REFUSING);
-    /* The library answers only after the body, and one without a length may never end. */
+        refuse_body(connection);
+    /* A body without a length may never end. */
     if (connection->state == BR_HTTP_REFUSING && !connection->is_answered &&
         connection->body.size + connection->discarded + piece.size > BR_HTTP_BODY_MAX &&
-        br_http_header(&connection->request, "Content-Length") == NULL) {
-        br_http_refuse_directly(connection, connection->request.status,
-                                br_blob_string(&connection->request.json.out));
-        connection->is_answered = true;
-    }
+        br_http_header(&connection->request, "Content-Length") == NULL)
+        answer_before_body(connection);
     if (connection->state == BR_HTTP_RECEIVING) {
         br_blob_add(&connection->body, piece);
         connection->held += piece.size;
@@ -342,7 +365,8 @@ static int receive_body(struct br_http_connection *connection, struct bruit_byte
     } else {
         connection->discarded += piece.size;
     }
-    return connection->body.failed || connection->discarded > DISCARDED_MAX ? BR_MHD_NO : BR_MHD_YES;
+    size_t discarded_max = connection->has_rights ? OVERSIZED_MAX : DISCARDED_MAX;
+    return connection->body.failed || connection->discarded > discarded_max ? BR_MHD_NO : BR_MHD_YES;
 }
 
 static void call_handler(struct br_http_connection *connection)

@@ -41,6 +41,7 @@ struct br_http_stats {
     size_t streams;
     uint64_t requests;
     uint64_t refused; /* requests that reached no handler */
+    uint64_t short_at_ms; /* the loop's time when a body or an answer last found no memory; 0: never */
 };
 
 /* Loads the library and listens. Returns 0, or an error with a sentence in `why`. */

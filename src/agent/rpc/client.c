@@ -36,6 +36,9 @@ static const unsigned transitions[BR_CLIENT_CLOSED + 1] = {
 /* The socket's send buffer, which the kernel doubles. By default it grows to megabytes that no limit here counts. */
 #define KERNEL_BUFFER (128 << 10)
 
+/* A payload that is too large is read up to this size, because most clients read the refusal only after sending. */
+#define OVERSIZED_MAX ((size_t)1 << 30)
+
 /* Time for the commands of all clients in one turn of the loop: far below the 500 ms in which a probe needs its ack. */
 #define TURN_BUDGET (20 * BRUIT_MILLISECOND)
 
@@ -195,6 +198,16 @@ static bool has_turn_budget(struct br_rpc *rpc)
     return rpc->turn_spent < TURN_BUDGET;
 }
 
+static void refuse_payload(struct br_client *client, struct br_request *request)
+{
+    br_request_error(request, "The payload is too large: the limit is %zu bytes",
+                     client->decoder.command->body_max);
+    client->rpc->stats.cut_too_big++;
+    client->is_oversized = true;
+    br_client_refuse(client, client->decoder.seq, request->why);
+    br_client_log_refusal(client, request->why);
+}
+
 /* Executes the request at `*offset` of the input and moves the offset. Returns false without a complete request. */
 static bool execute_next_request(struct br_client *client, size_t *offset)
 {
@@ -211,11 +224,11 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
         result = BR_MP_MORE;
     if (result == 0)
         br_client_execute(client, &request);
+    else if (result == BRUIT_ETOOBIG && client->decoder.expects_body && client->is_authenticated &&
+             client->decoder.command->body_max > 0)
+        refuse_payload(client, &request);
     else if (result == BRUIT_ETOOBIG)
-        br_client_reject_oversized(client, client->decoder.expects_body && client->is_authenticated &&
-                                                   client->decoder.command->body_max > 0
-                                               ? "a payload larger than 8 MiB"
-                                               : "a request larger than 1 MiB");
+        br_client_reject_oversized(client, "a request larger than 1 MiB");
     else if (result != BR_MP_MORE)
         br_client_cut_off(client, &client->rpc->stats.cut_malformed,
                           client->decoder.expects_body
@@ -302,7 +315,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
     (void)buffer;
     client->last_read = size > 0 ? (size_t)size : 0;
     *(client->state == BR_CLIENT_DRAINING ? &client->discarded : &client->input.size) += client->last_read;
-    if (size < 0 || client->discarded > 2 * (size_t)BR_RPC_OBJECT_MAX)
+    if (size < 0 ||
+        client->discarded > (client->is_oversized ? OVERSIZED_MAX : 2 * (size_t)BR_RPC_OBJECT_MAX))
         br_client_close(client);
     else
         process_input(client);

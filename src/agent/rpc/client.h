@@ -9,7 +9,8 @@
 
 /*
  * Maximum bytes of input and output that the server holds for all clients together. From half of it on, slow clients
- * lose records. One client may hold as much as stays free; beyond that it is disconnected.
+ * lose records. One client may hold as much as stays free. Beyond that, those that have left records unread for longer
+ * are disconnected, and then the client itself.
  */
 #define BR_RPC_HELD_MAX ((size_t)192 << 20)
 
@@ -26,6 +27,7 @@ struct br_rpc {
     unsigned batched;            /* commands since the last after_command() */
     struct br_client *executing; /* the client whose input is being processed, or NULL */
     struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */
+    uint64_t reader_cut_ms;      /* the loop's time when a slow reader last had to make room; 0: never */
     uint64_t turn_ms;            /* the loop's time in the current turn */
     bruit_time turn_spent;       /* on commands */
 };
@@ -57,6 +59,9 @@ struct br_client {
     size_t held, input_held; /* this client's part of stats.held, and the input's part of that */
     size_t last_read;        /* bytes */
     size_t discarded;        /* bytes of input while draining */
+    bool is_oversized;       /* it drains because its payload is too large */
+    size_t records_queued;   /* writes of records that the kernel has not taken */
+    uint64_t behind_ms; /* the loop's time when the first of them was queued, or the last one was written */
     struct br_call *blocking_call;
     uint64_t dropped;        /* records, since the log last reported their number */
     uint64_t stalled_ms;     /* the loop's time of the first dropped record, or of a later read */
@@ -76,6 +81,9 @@ extern const struct br_rpc_command br_rpc_session_commands[];
 
 /* session.c: checks the client's permission, executes the command and answers. */
 void br_client_execute(struct br_client *client, struct br_request *request);
+
+/* session.c: answers with an error, and ends the connection once the client can have read it. */
+void br_client_refuse(struct br_client *client, uint64_t seq, const char *error);
 
 /* session.c: runs after_command() if batched commands wait for it. */
 void br_rpc_end_batch(struct br_rpc *rpc);

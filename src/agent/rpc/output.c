@@ -97,12 +97,51 @@ bool br_client_is_writable(const struct br_call *call)
     return client->state < BR_CLIENT_DRAINING && call->queued == 0 && queued_bytes(client) == 0;
 }
 
+/*
+ * Disconnects the clients that have left records unread for longest, until `excess` bytes are about to be freed. Only
+ * those that have been behind for longer than `client` give way to it. Returns whether that was enough.
+ */
+static bool make_room_for(const struct br_client *client, size_t excess)
+{
+    struct br_rpc *rpc = client->rpc;
+    for (;;) {
+        struct br_client *slowest = NULL;
+        size_t freed = 0;
+        BR_LIST_EACH(link, &rpc->clients)
+        {
+            struct br_client *other = BR_LIST_OF(link, struct br_client, link);
+            if (other->state == BR_CLIENT_CLOSED)
+                freed += queued_bytes(other);
+            else if (other->records_queued > 0 && (slowest == NULL || other->behind_ms < slowest->behind_ms))
+                slowest = other;
+        }
+        if (freed >= excess || slowest == NULL || slowest == client)
+            return freed >= excess;
+        rpc->reader_cut_ms = uv_now(client->tcp.loop);
+        br_client_cut_off(slowest, &rpc->stats.cut_output, "it does not read, and others need the memory");
+    }
+}
+
+size_t br_rpc_count_stopped_readers(const struct br_rpc *rpc, uint64_t patience_ms, uint64_t memory_ms)
+{
+    uint64_t now_ms = uv_now(rpc->turn_timer.loop);
+    size_t count = 0;
+    BR_LIST_EACH(link, &rpc->clients)
+    {
+        const struct br_client *client = BR_LIST_OF(link, const struct br_client, link);
+        count += client->records_queued > 0 && now_ms - client->behind_ms >= patience_ms;
+    }
+    return count == 0 && rpc->reader_cut_ms != 0 && now_ms - rpc->reader_cut_ms < memory_ms ? 1 : count;
+}
+
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size)
 {
     BR_ASSERT(old_size <= client->held);
     client->held = client->held - old_size + new_size;
     client->rpc->stats.held = client->rpc->stats.held - old_size + new_size;
-    return new_size <= old_size || client->held + client->rpc->stats.held <= BR_RPC_HELD_MAX;
+    size_t needed = client->held + client->rpc->stats.held;
+    return new_size <= old_size || needed <= BR_RPC_HELD_MAX ||
+           make_room_for(client, needed - BR_RPC_HELD_MAX);
 }
 
 void br_client_report_drops(struct br_client *client, const char *occasion)
@@ -133,6 +172,10 @@ static void on_written(uv_write_t *request, int status)
 {
     struct queued_write *write = (struct queued_write *)request;
     struct br_client *client = request->data;
+    if (write->stream != NULL) {
+        client->records_queued--;
+        client->behind_ms = uv_now(client->tcp.loop);
+    }
     if (write->stream != NULL && --write->stream->queued == 0 && write->stream->list == NULL)
         free(write->stream);
     (void)br_client_account(client, sizeof *write + write->bytes.capacity, 0);
@@ -170,6 +213,8 @@ static bool queue_write(struct br_client *client, struct br_blob *bytes, struct 
     *bytes = BR_BLOB_EMPTY;
     if (stream != NULL)
         stream->queued++;
+    if (stream != NULL && client->records_queued++ == 0)
+        client->behind_ms = uv_now(client->tcp.loop);
     bool fits = br_client_account(client, 0, sizeof *write + write->bytes.capacity);
     if (uv_write(&write->request, (uv_stream_t *)&client->tcp, parts, write->shared != NULL ? 2 : 1,
                  on_written) != 0)

@@ -52,6 +52,12 @@ struct bruit_addr br_rpc_bound(const struct br_rpc *rpc);
 
 void br_rpc_stats_get(const struct br_rpc *rpc, struct br_rpc_stats *out);
 
+/*
+ * The clients that have left a record unread for `patience_ms`. It is at least 1 if such a client was disconnected to
+ * make room within `memory_ms`.
+ */
+size_t br_rpc_count_stopped_readers(const struct br_rpc *rpc, uint64_t patience_ms, uint64_t memory_ms);
+
 /* Executes the commands of br_request_postpone() again. */
 void br_rpc_resume_postponed(struct br_rpc *rpc);
 

@@ -45,8 +45,7 @@ const struct br_rpc_command br_rpc_session_commands[] = {
     {0},
 };
 
-/* Answers with an error, and ends the connection once the client can have read it. */
-static void refuse_and_disconnect(struct br_client *client, uint64_t seq, const char *error)
+void br_client_refuse(struct br_client *client, uint64_t seq, const char *error)
 {
     br_client_answer(client, NULL, seq, error, NULL);
     br_client_drain(client);
@@ -90,9 +89,9 @@ void br_client_execute(struct br_client *client, struct br_request *request)
         size_t max = client->rpc->clients_max;
         br_request_error(request, "Too many clients: this agent serves %zu at once; close some%s", max,
                          max < BR_RPC_CLIENTS_MAX ? ", or raise its limit of open files (ulimit -Hn)" : "");
-        refuse_and_disconnect(client, request->seq, request->why);
+        br_client_refuse(client, request->seq, request->why);
     } else if (!client->decoder.has_handshake && !is_handshake) {
-        refuse_and_disconnect(client, request->seq, "Handshake required");
+        br_client_refuse(client, request->seq, "Handshake required");
         br_client_log_refusal(client, "Handshake required");
     } else if (!client->is_authenticated && !is_handshake && !is_auth) {
         br_client_answer(client, NULL, request->seq, "Authentication required", NULL);
@@ -101,7 +100,7 @@ void br_client_execute(struct br_client *client, struct br_request *request)
     } else if (request->command == NULL) {
         char name[BR_LOG_SHOWN_MAX];
         (void)br_log_shown(br_bytes_string(client->decoder.unknown_name), name);
-        refuse_and_disconnect(client, request->seq, "Unsupported command");
+        br_client_refuse(client, request->seq, "Unsupported command");
         br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
     } else {
         dispatch_request(client, request);
