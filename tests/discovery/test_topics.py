@@ -1,7 +1,9 @@
 """Topics and direct messages through the agent: commands, HTTP, metrics and findings."""
 import base64
+import contextlib
 import json
 import os
+import signal
 import subprocess
 from typing import Any
 from urllib.parse import quote
@@ -167,3 +169,60 @@ def test_direct_messages_and_requests(lab: Lab) -> None:
         asking.answer().expect(status, words)
     alpha.put("bruit/direct/send/beta?timeout=50ms", status=504)
     beta.put("bruit/direct/respond/12", status=400)
+
+
+def findings(node: Node) -> list[str]:
+    return [finding["id"] for finding in json.loads(node.get("bruit/doctor").text)["findings"]]
+
+
+@discovery()
+def test_a_subscriber_chooses_its_topic_and_its_beginning(lab: Lab) -> None:
+    [alpha] = cluster(lab, 1)
+    for name, payload in ("rules", b"old"), ("rules", b"new"), ("rules-staging", b"other"):
+        alpha.put("bruit/topic/" + name, payload)
+    same(topic(alpha, "subscribe", "rules", "-exact", "-newest", "-count=1", "-raw"), b"new")
+    assert json.loads(topic(alpha, "subscribe", "rules", "-replay", "-count=1", "-format=json"))["age"] > 0
+    assert b"choose one" in topic(alpha, "subscribe", "rules", "-replay", "-newest", code=1)
+    newest, exact = Events(alpha, "rules?newest"), Events(alpha, "rules?exact")
+    same([newest.payload(), newest.payload()], [b"new", b"other"])
+    alpha.put("bruit/topic/rules-staging", b"x")
+    alpha.put("bruit/topic/rules", b"y")
+    same(exact.payload(), b"y")
+
+
+@discovery()
+def test_a_body_far_above_the_limit_is_answered(lab: Lab) -> None:
+    [alpha] = cluster(lab, 1)
+    same(alpha.send("PUT", "bruit/topic/big", bytes(80 * MIB)).connection.getresponse().status, 413)
+    same(findings(alpha), [])
+
+
+@discovery()
+def test_one_refused_upload_makes_room_for_the_others(lab: Lab) -> None:
+    [alpha] = cluster(lab, 1)
+    headers = {"Content-Length": str(8 * MIB)}
+    clients = [alpha.send("PUT", "bruit/topic/t", b"", headers=headers).connection for _ in range(20)]
+    for _ in range(128):
+        for client in clients:
+            client.send(bytes(MIB // 16))
+        alpha.get("bruit/topics")  # so that the agent reads all bodies at the same pace
+    statuses = [client.getresponse().status for client in clients]
+    assert statuses.count(200) >= 15 and set(statuses) <= {200, 503}, statuses
+    same("uploads-refused" in findings(alpha), 503 in statuses)
+
+
+@discovery()
+def test_stopped_subscribers_hold_up_no_publisher(lab: Lab) -> None:
+    [alpha] = cluster(lab, 1)
+    with contextlib.ExitStack() as stack:
+        for number in range(26):
+            name = f"t{number}/"
+            subscriber = stack.enter_context(subprocess.Popen(
+                [alpha.argv(None)[0], "topic", "subscribe", "-replay", name, "-rpc-addr=" + alpha.rpc_text],
+                stdout=subprocess.PIPE))
+            stack.callback(subscriber.kill)
+            alpha.put("bruit/topic/" + name, b"first")
+            assert subscriber.stdout is not None and b"first" in subscriber.stdout.readline()
+            subscriber.send_signal(signal.SIGSTOP)
+            topic(alpha, "publish", name, given=bytes(8 * MIB))
+        same(findings(alpha), ["stopped-subscriber"])

@@ -8,7 +8,7 @@
 /* A finding lists this many subjects and counts the others. */
 #define SUBJECTS_MAX 5
 
-_Static_assert(BR_FAULT_COUNT <= 32, "br_doctor_peer.faults has one bit for each fault");
+_Static_assert(BR_FAULT_COUNT <= 64, "br_doctor_peer.faults has one bit for each fault");
 
 void br_diagnosis_release(struct br_diagnosis *diagnosis)
 {
@@ -62,10 +62,10 @@ void br_diagnosis_add(struct br_diagnosis *diagnosis, enum br_fault fault, const
 void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_doctor_peer *peer)
 {
     BR_ASSERT(peer != NULL);
-    if ((peer->faults & 1u << fault) == 0)
+    if ((peer->faults & UINT64_C(1) << fault) == 0)
         br_diagnosis_add(diagnosis, fault, "%.*s (%s%s)", BR_PRINT_BYTES(peer->name), peer->address,
                          fault == BR_FAULT_FAILED ? peer->cause : "");
-    peer->faults |= 1u << fault;
+    peer->faults |= UINT64_C(1) << fault;
 }
 
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis)
@@ -101,9 +101,24 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
 void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct br_reply topics = br_reply_field(stats, "topics");
+    struct bruit_bytes busiest = br_reply_text(topics, "busiest");
+    static const struct {
+        const char *key;
+        enum br_fault fault;
+    } signs[] = {{"short_of_memory", BR_FAULT_TOPIC_MEMORY},
+                 {"stopped_readers", BR_FAULT_STOPPED_READER},
+                 {"uploads_refused", BR_FAULT_HTTP_MEMORY},
+                 {"was_suspended", BR_FAULT_SUSPENDED}};
     if (br_reply_text(topics, "feeds_refused").size == 0)
         return;
-    if (!br_reply_is(topics, "feeds_refused", "0"))
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
+        if (br_reply_text(topics, signs[i].key).size > 0 && !br_reply_is(topics, signs[i].key, "0"))
+            br_diagnosis_add_peer(diagnosis, signs[i].fault, diagnosis->self);
+    if (!br_reply_is(topics, "feeds_refused", "0") && busiest.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_FEEDS_FULL, "%.*s (%s; %.*s has the most feeds)",
+                         BR_PRINT_BYTES(diagnosis->self->name), diagnosis->self->address,
+                         BR_PRINT_BYTES(busiest));
+    else if (!br_reply_is(topics, "feeds_refused", "0"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_FEEDS_FULL, diagnosis->self);
     struct bruit_bytes topic = br_reply_text(topics, "lagging"), lag = br_reply_text(topics, "lag_seconds");
     if (!br_reply_is(topics, "lag_seconds", "0"))
@@ -133,7 +148,8 @@ static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
 static void diagnose_flaps(struct br_diagnosis *diagnosis)
 {
     for (size_t i = 0; i < diagnosis->peer_count; i++)
-        if (diagnosis->peers[i].has_flapped && diagnosis->peers[i].faults == 0)
+        if (diagnosis->peers[i].has_flapped &&
+            (diagnosis->peers[i].faults & ((UINT64_C(1) << BR_FAULT_FLAPPING) - 1)) == 0)
             br_diagnosis_add_peer(diagnosis, BR_FAULT_FLAPPING, &diagnosis->peers[i]);
 }
 

@@ -40,6 +40,12 @@ enum br_fault {
     BR_FAULT_LEAVING,
     BR_FAULT_FAILED,
     BR_FAULT_FLAPPING,
+    BR_FAULT_LINK_STALLED,
+    BR_FAULT_DIALS_OUT,
+    BR_FAULT_TOPIC_MEMORY,
+    BR_FAULT_STOPPED_READER,
+    BR_FAULT_HTTP_MEMORY,
+    BR_FAULT_SUSPENDED,
     BR_FAULT_SPARE_KEYS,
     BR_FAULT_OPEN_HTTP,
     BR_FAULT_COUNT
@@ -63,7 +69,7 @@ struct br_doctor_peer {
     struct bruit_bytes name, status; /* borrowed */
     char address[BRUIT_ADDR_TEXT_MAX];
     char cause[160]; /* of its failure, with the evidence; or empty */
-    uint32_t faults; /* one bit for each fault that was reported for it */
+    uint64_t faults; /* one bit for each fault that was reported for it */
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;
     bool has_failed, has_returned, has_flapped; /* in the last minutes */

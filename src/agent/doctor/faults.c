@@ -29,8 +29,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "For disk, find out why the disk of that agent is slow."},
     [BR_FAULT_FEEDS_FULL] =
         {"feeds-full", "it has no room for some publishers of topics",
-         "Its subscribers get gaps instead of their messages. Each publisher of each topic needs one feed.",
-         "`bruit topic list -feeds` shows them as refused. Use fewer topics, or raise -topic-feeds on all agents."},
+         "It refuses new topics, or its subscribers get gaps. Each publisher of each topic needs one feed.",
+         "`bruit topic list -feeds` shows them. Use fewer topics, or raise -topic-feeds on all agents."},
     [BR_FAULT_TOPIC_LAG] =
         {"topic-lag", "this agent is behind on this topic",
          "Messages come late. If the neighbours drop them first, subscribers get a gap.",
@@ -58,7 +58,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Check the network between the two sides. If the others are gone for good, run `bruit force-leave NAME`."},
     [BR_FAULT_NO_LINK] =
         {"no-link", "it is alive, but TCP connections from this agent to it fail",
-         "This agent cannot watch it, so its crash may be known late. Syncs and large messages fail too.",
+         "Its crash may be known late. Syncs, large messages and direct messages fail, and topics may not reach it.",
          "Allow TCP as well as UDP on the gossip port, and check a proxy in front of it."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
@@ -105,6 +105,31 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"flapping", "it failed, returned and failed again in the last three minutes",
          "Its process crashes or stalls, or the network loses it for seconds.",
          "`bruit why NAME` shows who accused it, and on what evidence. Run `bruit doctor` on its host too."},
+    [BR_FAULT_LINK_STALLED] =
+        {"link-stalled", "the connection with it delivered nothing for seconds, in the last three minutes",
+         "A firewall or NAT forgot the connection, or the member was paused. Topics and direct messages waited.",
+         "If it recurs, look for reloads, failovers and short idle timeouts of firewalls between the two hosts."},
+    [BR_FAULT_DIALS_OUT] =
+        {"dials-out", "a connection to it did not open, so it dialled instead",
+         "Topics and direct messages reach it, but not from members that cannot be dialled either.",
+         "Allow incoming TCP as well as UDP on its gossip port: firewall, security group, port mapping."},
+    [BR_FAULT_TOPIC_MEMORY] =
+        {"topic-memory", "it dropped messages for lack of memory while a neighbour was fetching them",
+         "That neighbour had to ask another one. If none kept them, its subscribers got a gap.",
+         "Raise -topic-memory of this agent, or look for a neighbour that reports topic-lag."},
+    [BR_FAULT_STOPPED_READER] =
+        {"stopped-subscriber", "a client of this agent does not read its subscription",
+         "It will read a gap, or is disconnected when others need its memory. Nobody else is held up.",
+         "Look for a program on this host that is stopped, or whose output is blocked."},
+    [BR_FAULT_HTTP_MEMORY] =
+        {"uploads-refused",
+         "it refused large HTTP bodies in the last three minutes, because it held 128 MiB of them",
+         "Those clients got the status 503, and nothing of theirs was published or written.",
+         "Upload fewer large messages at once, and repeat after a 503."},
+    [BR_FAULT_SUSPENDED] =
+        {"suspended", "its host woke from a suspension in the last three minutes",
+         "Others saw it fail. Its subscribers get a gap for the messages that have expired.",
+         "Nothing is to do, unless this host should not sleep."},
     [BR_FAULT_SPARE_KEYS] =
         {"spare-keys", "more than one key is installed",
          "A key change was not finished. Whoever has one of these keys can still send to the cluster.",

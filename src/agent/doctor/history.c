@@ -46,6 +46,12 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         br_diagnosis_add_peer(diagnosis, BR_FAULT_NAMES, peer);
     else if (is_refusal && age < STRANGER_MS)
         br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
+    else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS &&
+             br_doctor_peer_is(peer, "alive"))
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_LINK_STALLED, peer);
+    else if ((br_reply_is(line, "Kind", "link_inviting") || br_reply_is(line, "Kind", "link_invited")) &&
+             age < FAILURE_MS)
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_DIALS_OUT, peer);
     else if (br_reply_is(line, "Kind", "stalled") && age < STALL_MS)
         *last_stall_ms = time_ms;
     else if (br_reply_is(line, "Kind", "refuting") && time_ms - *last_stall_ms < STALL_EFFECT_MS)

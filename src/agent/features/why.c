@@ -65,9 +65,13 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
     struct bruit_member member;
     size_t start = out->size, list = br_rpc_begin(out, "Unwatched");
     for (size_t i = 0; bruit_link_get(engine, i, &link); i++) {
-        if (!link.is_watch || link.is_up || link.failures < LINK_FAILURES_MIN ||
-            bruit_member_get(engine, link.node, &member) != 0 || member.state != BRUIT_ALIVE ||
-            member.evidence & BRUIT_EVIDENCE_ABSENT)
+        /* The dial for a data link takes ten seconds to time out, and has invited the member meanwhile. */
+        bool is_blocked = link.is_watch
+                              ? link.failures >= LINK_FAILURES_MIN
+                              : link.error == BRUIT_ETIMEOUT ||
+                                    (link.error == BRUIT_EREFUSED && link.failures >= LINK_FAILURES_MIN);
+        if (link.is_up || !is_blocked || bruit_member_get(engine, link.node, &member) != 0 ||
+            member.state != BRUIT_ALIVE || member.evidence & BRUIT_EVIDENCE_ABSENT)
             continue;
         br_pack_map(out, NULL, 2);
         br_pack_string(out, "Error", bruit_strerror(link.error));

@@ -24,6 +24,7 @@ struct reader {
     uint64_t sent_id; /* the client's Last-Event-ID */
     uint64_t writing; /* the cursor of that message; 0: none */
     size_t offset;    /* in its payload */
+    bruit_time served_at; /* when it last took something */
     bool is_text;
 };
 
@@ -79,8 +80,8 @@ static bool send_next(struct br_http_request *stream)
     if (reader->writing != 0) { /* A newer message must not take the place of the one that is half written. */
         has_message = bruit_topic_next(stream->agent->engine, &cursor, br_bytes(NULL, 0), &message);
     } else {
-        has_message =
-            bruit_topic_read(stream->agent->engine, &reader->subscription, &message, br_agent_now(stream->agent));
+        has_message = bruit_topic_read(stream->agent->engine, &reader->subscription, &message,
+                                       br_agent_now(stream->agent));
         cursor = reader->subscription.cursor;
         reader->subscription.cursor = before;
     }
@@ -119,7 +120,8 @@ static void on_id_timer(uv_timer_t *timer)
         struct br_http_request *stream = BR_LIST_OF(link, struct br_http_request, link);
         struct reader *reader = stream->context;
         char line[32];
-        if (reader->writing != 0 || reader->sent_id == reader->subscription.cursor || !br_http_is_writable(stream))
+        if (reader->writing != 0 || reader->sent_id == reader->subscription.cursor ||
+            !br_http_is_writable(stream))
             continue;
         reader->sent_id = reader->subscription.cursor;
         (void)snprintf(line, sizeof line, "id: %" PRIu64 "\n\n", reader->subscription.cursor);
@@ -131,7 +133,9 @@ static void on_id_timer(uv_timer_t *timer)
 static void serve_reader(struct br_http_request *stream)
 {
     struct readers *readers = stream->state;
-    const struct reader *reader = stream->context;
+    struct reader *reader = stream->context;
+    if (br_http_is_writable(stream))
+        reader->served_at = br_agent_now(stream->agent);
     for (unsigned i = 0; i < BR_TOPIC_BATCH_MAX && br_http_is_writable(stream) && send_next(stream); i++)
         continue;
     if (reader->sent_id != reader->subscription.cursor)
@@ -147,6 +151,19 @@ static void serve_readers(struct br_agent *agent, const struct bruit_event *even
     {
         serve_reader(BR_LIST_OF(link, struct br_http_request, link));
     }
+}
+
+size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time patience)
+{
+    const struct readers *readers = br_feature_state(agent, &br_feature_topic_events);
+    size_t count = 0;
+    BR_LIST_EACH(link, &readers->streams)
+    {
+        const struct br_http_request *stream = BR_LIST_OF(link, const struct br_http_request, link);
+        const struct reader *reader = stream->context;
+        count += !br_http_is_writable(stream) && bruit_uv_now(agent->uv) - reader->served_at >= patience;
+    }
+    return count;
 }
 
 static void free_reader(struct br_http_request *stream)
@@ -181,7 +198,8 @@ static bool subscribe_client(struct br_http_request *request, struct bruit_topic
         error = "Last-Event-ID and 'cursor' must be the ID of an event of this stream";
     else
         error = br_topics_subscribe(request->agent, out, br_bytes_string(request->rest),
-                                    id != NULL && !(flags & BRUIT_TOPIC_NEWEST) ? flags | BRUIT_TOPIC_REPLAY : flags,
+                                    id != NULL && !(flags & BRUIT_TOPIC_NEWEST) ? flags | BRUIT_TOPIC_REPLAY
+                                                                                : flags,
                                     id == NULL ? 0 : strtoull(id, NULL, 10));
     if (error != NULL)
         br_http_fail(request, 400, "%s", error);
@@ -202,7 +220,8 @@ static void serve_events(struct br_http_request *request)
     }
     /* A replay that finds nothing goes on from the newest message. The ID 0 would hide a restart after that. */
     struct bruit_topic_reader trial = subscription;
-    if (trial.cursor == 0 && !bruit_topic_read(request->agent->engine, &trial, &(struct bruit_topic_message){0}, 0))
+    if (trial.cursor == 0 &&
+        !bruit_topic_read(request->agent->engine, &trial, &(struct bruit_topic_message){0}, 0))
         subscription = trial;
     *reader = (struct reader){.subscription = subscription, .sent_id = subscription.cursor};
     request->context = reader;

@@ -3,7 +3,6 @@
 
 #include "agent/api/command.h"
 #include "agent/config/cgroup.h"
-#include "text/quote.h"
 
 #include <stdlib.h>
 
@@ -12,9 +11,6 @@
 
 /* In a container, kept messages take at most this part of its memory. */
 #define CONTAINER_SHARE 16
-
-/* A slow or stopped neighbour is left behind within a second, so a longer lag has another cause. */
-#define LAG_WORTH_REPORTING (5 * BRUIT_SECOND)
 
 struct topics {
     struct br_calls publishers; /* in their order; `value` points to a struct held_message */
@@ -179,26 +175,6 @@ static const char *execute_list(struct br_request *request)
             write_topic(request->out, &topic);
     br_rpc_end_array(request->out, start);
     return NULL;
-}
-
-void br_topics_write_stats(const struct br_agent *agent, struct br_blob *out)
-{
-    struct bruit_topic_feed feed, slowest = {.lag = 0};
-    uint64_t refused = 0;
-    for (size_t i = 0; bruit_topic_feed_get(agent->engine, i, &feed); i++) {
-        refused += feed.is_refused && !feed.is_ended;
-        if (feed.lag > slowest.lag && feed.lag >= LAG_WORTH_REPORTING)
-            slowest = feed;
-    }
-    if (refused == 0 && slowest.lag == 0)
-        return;
-    struct br_blob name = BR_BLOB_EMPTY;
-    br_quote(&name, slowest.topic);
-    br_pack_map(out, "topics", 3);
-    br_rpc_write_decimal(out, "feeds_refused", refused);
-    br_rpc_write_decimal(out, "lag_seconds", slowest.lag / BRUIT_SECOND);
-    br_pack_text(out, "lagging", br_blob_bytes(&name));
-    br_blob_release(&name);
 }
 
 /* ---- HTTP ---- */

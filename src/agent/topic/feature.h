@@ -16,7 +16,10 @@ extern const struct br_feature br_feature_direct;
 const char *br_topics_subscribe(struct br_agent *agent, struct bruit_topic_reader *reader,
                                 struct bruit_bytes name, uint32_t flags, uint64_t cursor);
 
-/* Writes the map "topics" of `stats`, while a topic is far behind or refused. */
+/* The HTTP subscribers that have taken nothing for `patience`, although an event waits. */
+size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time patience);
+
+/* Writes the map "topics" of `stats`, while something holds up topics or lately did. */
 void br_topics_write_stats(const struct br_agent *agent, struct br_blob *out);
 
 #endif
