@@ -51,7 +51,7 @@ static const struct br_tool_usage usage = {
         "  Each seed is a random cluster with a random network and random faults. When the faults have ended,\n"
         "  the cluster must recover; the rules are checked all the time (\"bruit sim run --language\" lists\n"
         "  them). The scenario of a failing seed is written to a file. The exit codes are those of bruit-sim\n"
-        "  run. All seeds from 2000M on run like agents. Every tenth is about topics, and\n"
+        "  run. Half of the seeds run like agents, and all from 2000M on do. Every tenth is about topics, and\n"
         "  so are all from 1000M up to there.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],

@@ -135,7 +135,7 @@ static void test_each_situation_is_drawn_often_enough(void **state)
     uint32_t counts[COUNT] = {0}, rare = 0;
     char text[BR_SWARM_TEXT_MAX];
     (void)state;
-    for (uint64_t seed = BR_SWARM_AGENT_SEEDS; seed < BR_SWARM_AGENT_SEEDS + SEEDS / 2; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct br_scenario *scenario;
         struct br_scenario_error error;
         size_t size = br_swarm_text(seed, text);

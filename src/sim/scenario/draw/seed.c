@@ -5,10 +5,10 @@
 
 typedef void (*kind_fn)(struct br_draw *d);
 
-/* By the last digit, so that a few seeds in a row have every kind. */
+/* By the last digit, so that a few seeds in a row have every kind. What users run gets half. */
 static const kind_fn kinds[10] = {
-    br_draw_two_clusters, br_draw_engines, br_draw_engines, br_draw_engines, br_draw_engines,
-    br_draw_two_clusters, br_draw_engines, br_draw_engines, br_draw_engines, br_draw_topics,
+    br_draw_two_clusters, br_draw_engines, br_draw_agents,  br_draw_engines, br_draw_agents,
+    br_draw_agents,       br_draw_agents,  br_draw_engines, br_draw_agents,  br_draw_topics,
 };
 
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
