@@ -56,6 +56,6 @@ const struct br_command br_command_sim = {
     .synopsis = "Simulates clusters",
     .usage = "Usage: bruit sim COMMAND [FLAGS]\n\n"
              "  Simulates clusters with the program " PROGRAM ". See \"bruit sim --help\".\n",
-    .completes = "aggregate|detect|replay|run|shrink|spread|state|swarm|topic|tune|watch",
+    .completes = "aggregate|detect|replay|run|shrink|spread|state|stories|swarm|topic|tune|watch",
     .run_unparsed = exec_simulator,
 };

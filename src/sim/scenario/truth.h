@@ -16,7 +16,7 @@
 
 #include "sim/scenario/run.h"
 
-#define BR_TRUTH_NODES_MAX 100
+#define BR_TRUTH_NODES_MAX 64
 
 /* After this time in touch, a node knows another's process and has its links. */
 #define BR_TRUTH_STEADY (5 * BRUIT_SECOND)

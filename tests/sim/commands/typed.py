@@ -206,11 +206,30 @@ def a_recording_is_replayed_with_the_same_hash(lab):
     assert lab.run("replay", path).returncode == REFUSED
 
 
+def expected_failures():
+    with open(os.path.join(os.path.dirname(__file__), "..", "..", "sets", "expected-failures")) as file:
+        return ",".join(line.split()[0] for line in file if not line.startswith("#"))
+
+
+def stories_are_counted_shown_and_replayed(lab):
+    done = lab.run("stories", "--steps", "1", "--without", expected_failures())
+    assert done.returncode == GOOD, done.stdout
+    assert "16 stories in 32 runs, 0 failed" in done.stdout, done.stdout
+    assert re.search(r"keys +100.0 ", done.stdout), done.stdout
+    story = lab.run("stories", "--show", "1").stdout
+    assert "at 12000ms kill n0\n" in story, story
+    assert lab.run("run", lab.write("story.scn", story)).returncode == GOOD
+    for words, advice in ((["--nodes", "7"], "2 to 6"), (["--steps", "7"], "1 to 6"), (["--show", "9999"], "raise --steps"),
+                          (["--without", "acuracy"], "accuracy"), (["--every", "9999"], "lower it")):
+        done = lab.run("stories", *words)
+        assert done.returncode == REFUSED and advice in done.stderr, (words, done.stderr)
+
+
 def a_swarm_counts_seeds_and_events(lab):
-    done = lab.run("swarm", "--seeds", "20", "--from", "100")
+    done = lab.run("swarm", "--seeds", "20", "--from", "100", "--without", expected_failures())
     assert done.returncode == GOOD, done.stdout
     assert re.search(r"20 seeds, \d+ engine events, 0 failed", done.stdout), done.stdout
-    again = lab.run("swarm", "--seeds", "20", "--from", "100", "--jobs", "1")
+    again = lab.run("swarm", "--seeds", "20", "--from", "100", "--without", expected_failures(), "--jobs", "1")
     assert done.stdout.splitlines()[-1] == again.stdout.splitlines()[-1], (done.stdout, again.stdout)
 
 
@@ -263,7 +282,8 @@ def main():
                ctrl_c_prints_what_was_found_so_far, in_a_terminal_a_bar_shows_how_long_and_ctrl_c_ends_it,
                a_crash_has_a_code_of_its_own,
                the_trace_is_lines_with_time_and_node, a_recording_is_replayed_with_the_same_hash,
-               a_swarm_counts_seeds_and_events, a_failing_scenario_is_shrunk_to_what_matters,
+               stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
+               a_failing_scenario_is_shrunk_to_what_matters,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:

@@ -1,0 +1,114 @@
+/* The stories of <bruit/sim.h>: their order, and that a played story and its scenario say the same. */
+#include <bruit/sim.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static unsigned count_stories(uint32_t nodes, uint32_t steps)
+{
+    struct bruit_sim_story story = {.nodes = nodes};
+    unsigned count = 0;
+    for (uint32_t length = 1; bruit_sim_story_next(&story, steps); length = story.count, count++)
+        assert_in_range(story.count, length, steps);
+    return count;
+}
+
+static struct bruit_sim_story find_story(uint32_t nodes, const char *wanted)
+{
+    struct bruit_sim_story story = {.nodes = nodes};
+    char text[BRUIT_SIM_STORY_TEXT_MAX] = "";
+    while (strcmp(text, wanted) != 0) {
+        assert_true(bruit_sim_story_next(&story, 3));
+        size_t size = bruit_sim_story_text(&story, text);
+        assert_int_equal(size, strlen(text));
+    }
+    return story;
+}
+
+/* Four ways to end, and three faults of three lengths. A third node adds a line, a fourth a split. */
+static void test_nodes_that_are_alike_make_one_story(void **state)
+{
+    (void)state;
+    assert_int_equal(count_stories(2, 1), 4 + 3 * 3);
+    assert_int_equal(count_stories(3, 1), 4 + 4 * 3);
+    assert_int_equal(count_stories(4, 1), 4 + 5 * 3);
+    assert_int_equal(count_stories(6, 1), 4 + 6 * 3);
+    assert_true(count_stories(3, 2) > 30 * count_stories(3, 1));
+}
+
+static void test_only_a_node_that_is_down_starts(void **state)
+{
+    (void)state;
+    struct bruit_sim_story story = {.nodes = 3};
+    while (bruit_sim_story_next(&story, 3)) {
+        bool is_down[3] = {false};
+        for (uint32_t i = 0; i < story.count; i++) {
+            const struct bruit_sim_step *step = &story.steps[i];
+            bool is_start = step->action >= BRUIT_SIM_START && step->action <= BRUIT_SIM_START_ELSEWHERE;
+            if (!is_start && step->action > BRUIT_SIM_POWER_OFF)
+                continue;
+            assert_int_equal(is_down[step->node], is_start);
+            is_down[step->node] = !is_start;
+        }
+    }
+}
+
+struct seconds {
+    unsigned dark, stopped, paused, limit;
+};
+
+static bool count_seconds(struct bruit_sim *sim, void *context)
+{
+    struct seconds *seconds = context;
+    seconds->dark += bruit_sim_path(sim, 0, 2, BRUIT_SIM_ALL) == BRUIT_SIM_PATH_BLOCKED;
+    seconds->stopped += bruit_sim_condition(sim, 0) == BRUIT_SIM_STOPPED;
+    seconds->paused += bruit_sim_condition(sim, 1) == BRUIT_SIM_PAUSED;
+    return bruit_sim_now(sim) < seconds->limit * BRUIT_SECOND;
+}
+
+static int play(const struct bruit_sim_story *story, uint32_t nodes, struct seconds *seconds)
+{
+    struct bruit_sim_config config;
+    struct bruit_sim *sim;
+    bruit_sim_config_default(&config);
+    config.nodes = nodes;
+    assert_int_equal(bruit_sim_new(&sim, &config, NULL, 0), 0);
+    assert_int_equal(bruit_sim_preload(sim), 0);
+    int error = bruit_sim_story_play(sim, story, count_seconds, seconds);
+    assert_true(error != 0 || bruit_sim_all_agree(sim, NULL));
+    bruit_sim_free(sim);
+    return error;
+}
+
+static void test_a_played_story_does_what_its_text_says(void **state)
+{
+    (void)state;
+    struct bruit_sim_story story = find_story(3, "nodes 3\n"
+                                                 "at 12000ms partition n0 for 70000ms\n"
+                                                 "at 12000ms kill n0\n"
+                                                 "at 82000ms restart n0 without state\n"
+                                                 "at 87000ms pause n1 for 5000ms\n");
+    struct seconds seconds = {.limit = 10000};
+    assert_int_equal(play(&story, 3, &seconds), 0);
+    assert_int_equal(seconds.dark, 70);
+    assert_int_equal(seconds.stopped, 70);
+    assert_int_equal(seconds.paused, 5);
+    seconds = (struct seconds){.limit = 20};
+    assert_int_equal(play(&story, 3, &seconds), BRUIT_ECHANGED);
+    assert_int_equal(seconds.dark, 8);
+    assert_int_equal(play(&story, 4, &seconds), BRUIT_EINVAL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_nodes_that_are_alike_make_one_story),
+        cmocka_unit_test(test_only_a_node_that_is_down_starts),
+        cmocka_unit_test(test_a_played_story_does_what_its_text_says),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
