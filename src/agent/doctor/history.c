@@ -19,6 +19,15 @@
 /* A stall counts as the cause of a refutation that follows within this time. */
 #define STALL_EFFECT_MS 15000
 
+/* A restarted member also refutes the alive of its predecessor, although nobody has accused it. */
+static bool refutes_accusation(struct br_reply line)
+{
+    static const char alive[] = "Refuting an alive";
+    struct bruit_bytes text = br_reply_text(line, "Text");
+    return br_reply_is(line, "Kind", "refuting") &&
+           (text.size == 0 || memmem(text.data, text.size, alive, sizeof alive - 1) == NULL);
+}
+
 /* Turns one recorded line into a finding or a note on its member. Lines come oldest first. */
 static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, uint64_t now_ms,
                           uint64_t *last_stall_ms)
@@ -54,7 +63,7 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         br_diagnosis_add_peer(diagnosis, BR_FAULT_DIALS_OUT, peer);
     else if (br_reply_is(line, "Kind", "stalled") && age < STALL_MS)
         *last_stall_ms = time_ms;
-    else if (br_reply_is(line, "Kind", "refuting") && time_ms - *last_stall_ms < STALL_EFFECT_MS)
+    else if (refutes_accusation(line) && time_ms - *last_stall_ms < STALL_EFFECT_MS)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STARVED, peer);
 }
 

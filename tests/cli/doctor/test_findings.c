@@ -130,6 +130,8 @@ static void test_old_faults_are_no_findings(void **state)
     line("a", "packet_dropped", "the label of another cluster", 300);
     line("a", "stalled", "This process was stalled for 2 s", 200);
     line("a", "refuting", "Refuting a suspect message (from: b)", 100); /* for another reason, then */
+    line("a", "stalled", "This process was stalled for 2 s", 90);
+    line("a", "refuting", "Refuting an alive message (from: a)", 89); /* It has restarted. */
     pings();
     views(2, 2);
     store(0);
