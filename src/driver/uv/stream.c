@@ -4,8 +4,10 @@
 #include "base/check.h"
 #include "driver/uv/driver.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 struct br_uv_stream {
@@ -137,6 +139,19 @@ static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)stream->uv->udp.scratch, BR_UDP_DATAGRAM_MAX);
 }
 
+/*
+ * If data and a reset wait together, libuv reads the data and reports an orderly end. But a reset may come from a
+ * firewall, while an orderly end is evidence of a crash. The socket still has the error.
+ */
+static bool was_reset(const struct br_uv_stream *stream)
+{
+    uv_os_fd_t fd;
+    int error = 0;
+    socklen_t size = sizeof error;
+    return uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 &&
+           getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error == ECONNRESET;
+}
+
 static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *buffer)
 {
     struct br_uv_stream *stream = handle->data;
@@ -145,7 +160,7 @@ static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *buffer)
         return;
     uv->stats.wakeups++;
     if (size < 0) {
-        end(stream, stream_error((int)size));
+        end(stream, stream_error(size == UV_EOF && was_reset(stream) ? UV_ECONNRESET : (int)size));
     } else {
         struct bruit_bytes bytes = {(const uint8_t *)buffer->base, (size_t)size};
         (void)bruit_recv_stream(uv->engine, stream->number, bytes,
