@@ -196,7 +196,7 @@ func (m *Member) ForceLeave(ctx context.Context, name string, prune bool) error 
 // Reach says how much of the cluster a member reaches. Members that left or crashed do not count.
 type Reach struct {
 	Reached, Total int
-	CutOff         bool      // it reaches less than half, so members that seem failed may be well
+	CutOff         bool      // it reaches at most half, so members that seem failed may be well
 	Since          time.Time // when it was cut off
 }
 

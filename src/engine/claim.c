@@ -199,7 +199,7 @@ static bool may_move(const struct br_core *core, uint32_t slot)
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
     return (is_overdue || br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED) &&
-           !br_view_is_minority(core);
+           !br_view_is_outnumbered(core);
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */

@@ -101,6 +101,11 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node)
     return br_view_is_known(&core->view, node) ? br_process_number(core, node) : 0;
 }
 
+bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
+{
+    return br_process_is_restarting(&host->engine->core, node);
+}
+
 bool bruit_member_has_trait(const struct bruit_engine *engine, bruit_node node, enum bruit_trait trait)
 {
     return br_view_is_known(&engine->core.view, node) && br_has_trait(&engine->core, node, trait);

@@ -59,6 +59,8 @@ void br_host_member_returned(struct bruit_host *host);
 
 /* The life of a member or of ourselves, to be noted for bruit_member_succession(); 0 while it is unknown or none. */
 uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
+/* Has the member announced a restart, from which it has not returned yet? */
+bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
 /* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */
 int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_set);
 

@@ -61,7 +61,7 @@ class Reaped(MemberEvent):
 
 @dataclass(frozen=True, slots=True)
 class CutOff:
-    """We reach less than half of the members. Those that count as failed here may be well."""
+    """We reach at most half of the members. Those that count as failed here may be well."""
 
     reached: int
     total: int

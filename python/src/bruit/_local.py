@@ -67,7 +67,7 @@ class LocalMember:
 
     @property
     def reach(self) -> Reach:
-        """How much of the cluster we reach. With less than half we are cut off."""
+        """How much of the cluster we reach. With at most half we are cut off."""
         return Reach(*self._engine.call("reach"))
 
     @property

@@ -2,7 +2,7 @@
  * The roll call: pings all members, to learn whether we are on the larger side of a partition.
  *
  *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
- *                             -> IDLE, cut off        we accuse nobody; after the longest suspicion the absent fail
+ *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
  * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. So does one that
  * refuses, if we have seen a crash: a mass crash closes links, and a firewall that rejects our traffic closes none.
@@ -210,7 +210,7 @@ void br_roll_call_review_cut(struct br_watch *w)
         return;
     for (uint32_t place = 0; place < view->count; place++)
         absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
-    if (2 * absent > br_view_live_count(view))
+    if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view)))
         return;
     w->roll.rest_until = 0;
     br_roll_call_begin(w, true);
@@ -282,16 +282,29 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     return 0;
 }
 
-static void become_cut_off(struct br_watch *w)
+/*
+ * The absent fail about when probes alone would have failed the last of them. Exactly half of the members do not wait,
+ * because no side has a majority that could report them.
+ */
+static bruit_time absence_time(const struct br_watch *w, uint32_t present, uint32_t total)
 {
     const struct bruit_config *config = &w->core->config;
+    BR_ASSERT(!br_is_majority(present, total));
+    if (2 * present == total)
+        return w->step;
+    bruit_time shortest =
+        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
+    bruit_time probing = br_time_mul(config->probe_interval, total - present - 1);
+    return br_time_min(br_time_add(shortest, probing), br_time_mul(shortest, config->suspicion_max_mult));
+}
+
+static void become_cut_off(struct br_watch *w, bruit_time fail_after)
+{
     struct br_roll_call *roll = &w->roll;
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
-    bruit_time shortest =
-        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
     if (!br_roll_call_is_cut_off(w))
-        br_watch_set_timer(w, &roll->fail_at, br_time_mul(shortest, config->suspicion_max_mult));
+        br_watch_set_timer(w, &roll->fail_at, fail_after);
     roll->stage = BR_ROLL_CALL_IDLE; /* the marks stay until the view has them */
     roll->step_at = BRUIT_NEVER;
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
@@ -315,7 +328,9 @@ static void end_pass(struct br_watch *w)
     roll->has_seen_crash = roll->has_seen_crash || has_seen_crash(w);
     count_roll(w, &present, &total);
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
-    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : !br_is_minority(present, total);
+    bool is_last_of_two = total == 2; /* Its verdict reaches nobody. */
+    bool is_majority =
+        is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total) || is_last_of_two;
     bool is_over = br_time_since(roll->started, w->core->now) >= w->window;
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
@@ -324,7 +339,7 @@ static void end_pass(struct br_watch *w)
     else if (is_sample)
         call_all(w);
     else if (is_over)
-        become_cut_off(w);
+        become_cut_off(w, absence_time(w, present, total));
 }
 
 /* The absent have been silent since the call began, so all reach their verdicts together, as one list. */

@@ -10,7 +10,7 @@
  * Values that belong to a member are removed in the same way, when that member has been dead, gone or forgotten for a
  * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, or when
  * the owner disappears. An unknown owner counts as forgotten only after we have known other members for a grace
- * period.
+ * period. A member removes nothing while only a minority believes that the owner is gone.
  *
  * A new life removes the values that an earlier life of its name has owned. Others cannot: after a quick restart the
  * name was never gone. Only a process that finds the record "r" continues the old life. bruit_announce_restart() writes
@@ -20,6 +20,8 @@
 #include "base/bytes.h"
 #include "base/siphash.h"
 #include "module/kv/core.h"
+
+#include <bruit/status.h>
 
 /* Limits of one tick: alarms or tombstones handled, and siblings searched for an owner. */
 #define BUDGET 256
@@ -142,13 +144,15 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
     BR_ASSERT(br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
     bruit_time since = gone_since(kv, owner), now = br_kv_now(kv);
-    bool is_unknown = bruit_member_find(bruit_host_engine(kv->host), owner) == 0;
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_status_member former;
+    bool is_unknown = bruit_member_find(engine, owner) == 0 && bruit_status_find(engine, owner, &former) != 0;
     bool is_ours = br_bytes_equal(owner, br_kv_own_name(kv)); /* then only an earlier life has an alarm */
     if (since == BRUIT_NEVER && !is_ours)
         return;
     if (is_ours)
         remove_sibling(kv, sibling);
-    else if (is_unknown && !knows_cluster(kv))
+    else if (bruit_status_is_in_doubt(engine, owner) || (is_unknown && !knows_cluster(kv)))
         set_alarm(kv, sibling, br_time_add(now, br_time_max(kv->options.owner_grace, BRUIT_SECOND)));
     else if (br_time_since(since, now) < kv->options.owner_grace)
         set_owner_alarm(kv, sibling, since);

@@ -248,6 +248,8 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
     struct br_absence *absence = find_absence(services, name, &index);
     bruit_time now = bruit_host_now(services->host);
     BR_ASSERT(status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
+    if (absence != NULL && bruit_status_is_in_doubt(bruit_host_engine(services->host), name))
+        return false;
     if (absence != NULL) /* one that we knew has been removed, after reconnect_timeout or by force */
         return status == BRUIT_STATUS_NONE && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until <= now);
     absence = add_absence(services, name, index);

@@ -34,6 +34,8 @@ struct br_status_removal {
 struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we became a minority */
+    bruit_time tally_since; /* when the present tally began */
+    uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
     bool may_have_absent; /* some live member may be absent from a roll call */
@@ -90,6 +92,10 @@ void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 /* Some member's status or evidence has changed. */
 void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
+void br_reach_member_failed(struct br_status *s, uint32_t entry);
+void br_reach_member_answered(struct br_status *s, uint32_t entry);
+/* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */
+void br_reach_settle(struct br_status *s);
 
 /* ---- verify.c ---- */
 

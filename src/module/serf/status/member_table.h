@@ -34,6 +34,8 @@ struct br_roll_entry {
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
     bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
+    bool is_settled : 1;       /* its failure no longer counts towards a cut (reach.c) */
+    bool has_answered : 1;     /* it has acked a probe in the present tally (reach.c) */
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     bool used;
 };

@@ -264,6 +264,8 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     bool announced = said_goodbye || is_still_left(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
+    if (!announced)
+        br_reach_member_failed(s, entry);
     if (announced)
         br_status_report_leave(s, entry, false);
     else
@@ -341,8 +343,10 @@ static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct br
     uint32_t entry = br_roll_of_node(&s->roll, node);
     (void)rtt;
     (void)payload;
-    if (entry != BR_ROLL_NONE)
-        s->roll.entries[entry].is_unconfirmed = false;
+    if (entry == BR_ROLL_NONE)
+        return;
+    s->roll.entries[entry].is_unconfirmed = false;
+    br_reach_member_answered(s, entry);
 }
 
 /* ------------------------------------------------------------------ joining and leaving */
@@ -500,6 +504,7 @@ static void reap(struct br_status *s)
 {
     catch_up(s);
     emit_all_untold(s);
+    br_reach_settle(s);
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, i))
             erase(s, i, false);

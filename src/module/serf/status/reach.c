@@ -1,46 +1,118 @@
 /*
- * Whether we are cut off: struct bruit_reach in <bruit/status.h> has the rule.
+ * Whether we are cut off: member/reach.h says who counts, and this file applies it to the roll.
+ *
+ * A failure counts until a majority has answered us after it, which proves that we did not lose the majority with it.
+ * A *tally* collects these answers. When it is complete, it settles the failures from before its start.
  *
  * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
  */
-#include "base/time.h"
 #include "member/reach.h"
+
+#include "base/check.h"
+#include "base/time.h"
 #include "module/serf/status/core.h"
 
-static enum br_standing standing_of(const struct br_status *s, const struct bruit_status_member *member)
+static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
-    enum bruit_state state = member->status == BRUIT_STATUS_ALIVE    ? BRUIT_ALIVE
-                             : member->status == BRUIT_STATUS_FAILED ? BRUIT_DEAD
-                                                                     : BRUIT_LEFT;
-    return br_standing_of(state, br_cause_make(member->cause, member->evidence),
-                          br_time_since(member->leave_time, bruit_host_now(s->host)),
-                          s->options.cut_off_timeout);
+    struct bruit_status_member member;
+    if (!s->roll.entries[entry].used)
+        return BR_UNCOUNTED;
+    br_roll_describe(&s->roll, entry, &member);
+    enum bruit_state state = member.status == BRUIT_STATUS_ALIVE    ? BRUIT_ALIVE
+                             : member.status == BRUIT_STATUS_FAILED ? BRUIT_DEAD
+                                                                    : BRUIT_LEFT;
+    return br_standing_of(state, br_cause_make(member.cause, member.evidence),
+                          s->roll.entries[entry].is_settled);
 }
 
-/* Returns when the first failure stops counting. */
-static bruit_time count_reach(const struct br_status *s, struct bruit_reach *out)
+/* Returns how many of the reached have answered in the present tally, ourselves included. */
+static uint32_t count_reach(const struct br_status *s, struct bruit_reach *out)
 {
-    bruit_time first = BRUIT_NEVER;
+    uint32_t answered = 0;
     *out = (struct bruit_reach){0};
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        struct bruit_status_member member;
-        if (!s->roll.entries[entry].used)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        enum br_standing standing = standing_of(s, &member);
+        enum br_standing standing = standing_of(s, entry);
         out->reached += standing == BR_REACHED;
         out->total += standing != BR_UNCOUNTED;
-        if (standing == BR_OUT_OF_REACH && member.status == BRUIT_STATUS_FAILED)
-            first = br_time_min(first, br_time_add(member.leave_time, s->options.cut_off_timeout));
+        answered +=
+            standing == BR_REACHED && (s->roll.entries[entry].has_answered || br_status_is_self(s, entry));
     }
-    return first;
+    return answered;
 }
+
+/* ---- settling failures ---- */
+
+static void begin_tally(struct br_status *s)
+{
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        s->roll.entries[entry].has_answered = false;
+    s->reach.tally_since = bruit_host_now(s->host);
+    s->reach.answers_owed = 1;
+}
+
+/* Settles the failures up to `until`. Returns true if later ones still count. */
+static bool settle_failures(struct br_status *s, bruit_time until)
+{
+    bool has_later = false;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        struct br_roll_entry *e = &s->roll.entries[entry];
+        if (e->status != BRUIT_STATUS_FAILED || standing_of(s, entry) != BR_OUT_OF_REACH)
+            continue;
+        e->is_settled = e->leave_time <= until;
+        has_later |= !e->is_settled;
+    }
+    return has_later;
+}
+
+void br_reach_member_failed(struct br_status *s, uint32_t entry)
+{
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
+    e->is_settled = br_host_is_restarting(s->host, e->node);
+    if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
+        begin_tally(s);
+}
+
+void br_reach_member_answered(struct br_status *s, uint32_t entry)
+{
+    struct bruit_reach count;
+    if (s->reach.answers_owed == 0 || s->roll.entries[entry].has_answered)
+        return;
+    s->roll.entries[entry].has_answered = true;
+    if (--s->reach.answers_owed > 0)
+        return;
+    uint32_t answered = count_reach(s, &count);
+    if (!br_is_majority(answered, count.total))
+        s->reach.answers_owed = count.total / 2 + 1 - answered;
+    else if (settle_failures(s, s->reach.tally_since))
+        begin_tally(s);
+}
+
+static bool has_acks(const struct br_status *s)
+{
+    return bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;
+}
+
+/* With heartbeats, all members behind a cut fail within seconds. So a majority that outlasts a failure settles it. */
+void br_reach_settle(struct br_status *s)
+{
+    if (s->roll.count[BRUIT_STATUS_FAILED] == 0)
+        return;
+    if (has_acks(s) && s->reach.answers_owed == 0 && settle_failures(s, 0))
+        begin_tally(s);
+    else if (has_acks(s) && s->reach.answers_owed > 0)
+        s->reach.answers_owed = 1; /* Members may have left, so that fewer answers are enough. */
+    else if (!has_acks(s) && !s->reach.is_minority)
+        (void)settle_failures(s, br_time_since(s->options.reap_interval, bruit_host_now(s->host)));
+}
+
+/* ---- the cut ---- */
 
 void br_reach_review_soon(struct br_status *s)
 {
     const uint32_t *count = s->roll.count;
     if (s->reach.is_minority || s->reach.may_have_absent ||
-        count[BRUIT_STATUS_FAILED] > count[BRUIT_STATUS_ALIVE])
+        count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
         s->reach.review_at = 0;
 }
 
@@ -65,15 +137,18 @@ void br_reach_review(struct br_status *s)
     struct br_reach *reach = &s->reach;
     struct bruit_reach count;
     bruit_time now = bruit_host_now(s->host);
-    bruit_time first_expiry = count_reach(s, &count);
-    bool is_minority = br_is_minority(count.reached, count.total) && !s->leaving;
+    (void)count_reach(s, &count);
+    bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total) && !s->leaving;
     if (is_minority && !reach->is_minority)
         reach->since = now;
+    /* Members return from a cut one by one. Answers from before its end say nothing of those that are still away. */
+    if (!is_minority && reach->is_minority && reach->answers_owed > 0)
+        begin_tally(s);
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
-    bool is_cut_off = is_minority && now < end;
-    reach->review_at = is_minority ? br_time_min(first_expiry, is_cut_off ? end : BRUIT_NEVER) : BRUIT_NEVER;
+    bool is_cut_off = is_minority && now < end && count.total > 2; /* The last of two goes on answering. */
+    reach->review_at = is_cut_off ? end : BRUIT_NEVER;
     set_cut_off(s, is_cut_off, &count);
 }
 
@@ -96,7 +171,22 @@ bool bruit_is_cut_off(const struct bruit_engine *engine)
 
 bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct bruit_bytes name)
 {
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && standing_of(s, entry) == BR_OUT_OF_REACH;
+}
+
+/* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
+bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
     struct bruit_status_member member;
-    return bruit_status_find(engine, name, &member) == 0 &&
-           standing_of(br_status_of(engine), &member) == BR_OUT_OF_REACH;
+    if (s == NULL)
+        return false;
+    if (bruit_status_find(engine, name, &member) != 0)
+        return s->reach.is_minority;
+    if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
+        return false;
+    return s->reach.is_minority || (has_acks(s) && !(member.evidence & BRUIT_EVIDENCE_WITNESSED) &&
+                                    bruit_status_is_out_of_reach(engine, name));
 }

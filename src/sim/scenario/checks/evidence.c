@@ -100,7 +100,7 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         note_examined(run, evidence, node, fields->node);
     } else if (record->id == br_trace_id_roll_call) {
         const struct br_trace_roll_call *fields = record->fields;
-        for (uint32_t i = 0; i < run->count && 2 * fields->present < fields->total; i++)
+        for (uint32_t i = 0; i < run->count && 2 * fields->present <= fields->total; i++)
             note_examined(run, evidence, node, bruit_sim_name(run->sim, i));
     } else if (record->id == br_trace_id_cause) {
         const struct br_trace_cause *fields = record->fields;
