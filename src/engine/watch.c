@@ -39,6 +39,13 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         if (!is_listed || br_stream_examine(engine, act->slot, act->number, act->until) != 0)
             br_watch_dial_ended(&engine->watch, act->slot, act->number, BRUIT_ENOMEM, false);
         break;
+    case BR_WATCH_SUSPECT:
+        if (is_listed)
+            (void)br_claim_suspect(engine,
+                                   &(struct br_suspect){.incarnation = core->view.incarnation[act->slot],
+                                                        .node = br_core_name(core, act->slot),
+                                                        .from = br_core_name(core, core->self)});
+        break;
     case BR_WATCH_DECLARE:
         if (is_listed && br_view_is_live(&core->view, act->slot))
             (void)br_claim_verdict(engine, act->slot, act->cause, BR_TELL_DEAD);

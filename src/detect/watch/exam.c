@@ -20,6 +20,8 @@
 #define ICMP_TRIES 3
 /* The listener of a dying process outlives its links by a moment, and resets what it has accepted. */
 #define REDIALS_MAX 4
+/* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
+#define STEPS_BEFORE_SUSPICION 4
 
 static const char *finding_text(unsigned finding)
 {
@@ -458,6 +460,10 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
     ask_witnesses(w, exam);
+    /* A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. */
+    if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
+        w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
+        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
     if (br_time_since(exam->asked_at, now) >= w->window / 4 && !have_all_reported(w, exam) && !exam->is_open)
         br_roll_call_begin(w, false);
 }
