@@ -65,7 +65,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         return is_news;
     }
     struct br_roll_entry *e = &s->roll.entries[entry];
-    if (route == BY_MESSAGE)
+    /* A member that was frozen may repeat a join from before the leave, which proves nothing. */
+    if (route == BY_MESSAGE && time >= e->status_time)
         e->is_unconfirmed = false;
     if (time == e->status_time && route == BY_MESSAGE)
         e->is_time_synced = false;
