@@ -185,6 +185,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
         br_name_claimed(engine, &event.addr);
         return;
     }
+    br_watch_hint(&engine->watch, slot, 0, "another address claims its name");
     br_hosts_conflict(engine, slot, &event.addr);
 }
 
@@ -198,7 +199,8 @@ static bool may_move(const struct br_core *core, uint32_t slot)
         return core->view.state[slot] == BRUIT_LEFT;
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
-    return (is_overdue || br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED) &&
+    enum bruit_cause cause = br_cause_kind(core->view.cause[slot]);
+    return (is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED) &&
            !br_view_is_outnumbered(core);
 }
 

@@ -12,6 +12,7 @@
  */
 #include "base/array.h"
 #include "base/check.h"
+#include "codec/addr.h"
 #include "detect/watch/parts.h"
 #include "member/pick.h"
 
@@ -414,6 +415,22 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
     send_report(w, asker, subject, finding_of(exam), br_time_since(exam->silent_since, core->now));
 }
 
+/*
+ * A witness speaks of a name at an address. If it reaches the name elsewhere while our address stays silent for the
+ * window, we have missed a move. The process that we knew has ended, and a sync with the witness brings its successor.
+ */
+static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, uint32_t from,
+                                unsigned finding)
+{
+    BR_ASSERT(exam->slot != 0);
+    bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step;
+    if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->is_open || were_we_stalled ||
+        br_time_since(exam->silent_since, w->core->now) < exam_window(w, exam->slot))
+        return;
+    if (br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_MOVED, .slot = exam->slot}))
+        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
+}
+
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     struct br_exam *exam = find_exam(w, subject);
@@ -424,6 +441,11 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         struct br_witness *witness = &exam->witnesses[i];
         if (witness->slot != from)
             continue;
+        struct bruit_addr ours = br_core_addr(w->core, subject);
+        if (note->addr.size != 0 && !br_addr_equal(&ours, &note->addr)) {
+            take_report_of_move(w, exam, from, note->flag);
+            return;
+        }
         if (witness->finding != note->flag && note->flag != BR_FOUND_NOTHING_YET)
             BR_TRACE(&w->core->tracer, witness, .node = note->subject, .from = note->from,
                      .what = finding_text(note->flag));

@@ -2,6 +2,7 @@
 #include "detect/watch/message.h"
 
 #include "base/check.h"
+#include "codec/addr.h"
 
 static struct bruit_bytes read_note_name(struct br_reader *r)
 {
@@ -33,6 +34,11 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
         out->subject = read_note_name(&r);
     if (out->kind == BR_NOTE_REPORT)
         out->silence_ms = br_read_u32(&r);
+    if (out->kind == BR_NOTE_REPORT && br_reader_left(&r) > 0) {
+        uint16_t port = br_read_u16(&r);
+        if (br_addr_make(&out->addr, read_note_name(&r), port) != 0)
+            br_reader_fail(&r);
+    }
     if (out->kind == BR_NOTE_VERDICTS) {
         out->verdicts = br_reader_rest(&r);
         while (br_verdict_read(&r, &verdict))
@@ -53,6 +59,10 @@ void br_note_encode(struct br_writer *w, const struct br_note *note)
         write_note_name(w, note->subject);
     if (note->kind == BR_NOTE_REPORT)
         br_write_u32(w, note->silence_ms);
+    if (note->kind == BR_NOTE_REPORT && note->addr.size != 0) {
+        br_write_u16(w, note->addr.port);
+        write_note_name(w, br_addr_ip(&note->addr));
+    }
 }
 
 bool br_verdict_read(struct br_reader *r, struct br_dead *out)

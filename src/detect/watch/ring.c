@@ -362,8 +362,10 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
                            .number = send->seq,
                            .silence_ms = send->silence_ms,
                            .from = br_core_name(core, core->self)};
-    if (send->about != 0)
+    if (send->about != 0) {
         note.subject = br_core_name(core, send->about);
+        note.addr = br_core_addr(core, send->about);
+    }
     if (note.kind == BR_NOTE_VERDICTS)
         br_verdicts_write(w, send->seq, writer, room);
     else

@@ -96,6 +96,7 @@ enum br_watch_act_kind {
     BR_WATCH_DIAL,    /* ping `slot` over a stream; report to br_watch_dial_opened() and _ended() */
     BR_WATCH_SUSPECT, /* `slot` is silent, and shall get the chance to refute that */
     BR_WATCH_DECLARE, /* `slot` is dead, for `cause` */
+    BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
     BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
     BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
