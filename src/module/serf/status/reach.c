@@ -147,7 +147,7 @@ void br_reach_review(struct br_status *s)
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
-    bool is_cut_off = is_minority && now < end && count.total > 2; /* The last of two goes on answering. */
+    bool is_cut_off = is_minority && now < end;
     reach->review_at = is_cut_off ? end : BRUIT_NEVER;
     set_cut_off(s, is_cut_off, &count);
 }
