@@ -219,7 +219,8 @@ def stories_are_counted_shown_and_replayed(lab):
     story = lab.run("stories", "--show", "1").stdout
     assert "at 12000ms kill n0\n" in story, story
     assert lab.run("run", lab.write("story.scn", story)).returncode == GOOD
-    for words, advice in ((["--nodes", "7"], "2 to 6"), (["--steps", "7"], "1 to 6"), (["--show", "9999"], "raise --steps"),
+    for words, advice in ((["--nodes", "7"], "2 to 6"), (["--steps", "7"], "1 to 6"),
+                          (["--show", "9999"], "raise --steps"),
                           (["--without", "acuracy"], "accuracy"), (["--every", "9999"], "lower it")):
         done = lab.run("stories", *words)
         assert done.returncode == REFUSED and advice in done.stderr, (words, done.stderr)
