@@ -133,7 +133,8 @@ static void note_crash(struct br_run *run, void *state, uint32_t node)
     bool is_crash = !run->nodes[node].has_left && !run->nodes[node].has_announced;
     for (uint32_t i = 0; state != NULL && i < run->count; i++) {
         const struct br_truth_node *nodes = run->truth->nodes;
-        bool is_owed = is_crash && is_witness_of_end(run, i, node) && nodes[i].watches && nodes[node].watches;
+        bool is_owed = is_crash && br_truth_runs(run, i) && is_witness_of_end(run, i, node) && nodes[i].watches &&
+                       nodes[node].watches;
         *restart_of(run, state, i, node) = (struct restart){.is_owed = is_owed && run->truth->is_lossless};
         restart_of(run, state, node, i)->is_owed = false;
     }
