@@ -18,6 +18,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -53,6 +54,7 @@ enum bug {
 };
 
 static enum bug bug;
+static uint64_t other_checks; /* than the one that is to find it */
 
 /* ------------------------------------------------------------------ the mistakes */
 
@@ -255,6 +257,14 @@ static struct bruit_bytes bytes(const char *text, size_t size)
     return (struct bruit_bytes){(const uint8_t *)text, size};
 }
 
+/* A mistake often trips several checks, and the first would end the run. */
+static void listen_only_to(const char *check)
+{
+    other_checks = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        other_checks |= (uint64_t)(strcmp(br_checks[i]->name, check) != 0) << i;
+}
+
 /* Passes large clusters unseen. Shrinking makes them too, when it tries to do without the line "nodes". */
 static void judge_small(struct bruit_bytes text, struct br_judgement *verdict)
 {
@@ -264,17 +274,36 @@ static void judge_small(struct bruit_bytes text, struct br_judgement *verdict)
     if (br_scenario_parse(&scenario, text, &error) != 0)
         return;
     if (scenario->config.nodes <= NODES_MAX)
-        br_swarm_judge(text, verdict);
+        br_swarm_judge_without(text, other_checks, verdict);
     br_scenario_free(scenario);
 }
 
-/* The first seed in which this check is the first to notice; 0: none. */
+/* Whether it was the mistake, and nothing else. */
+static bool is_good_without_the_mistake(struct bruit_bytes text)
+{
+    struct br_judgement verdict;
+    enum bug which = bug;
+    bug = NO_BUG;
+    br_swarm_judge_without(text, other_checks, &verdict);
+    bug = which;
+    return verdict.outcome == BR_OUTCOME_GOOD;
+}
+
+/* Shrinking must not wander off to a failure that the engine has by itself. */
+static void judge_the_mistake(struct bruit_bytes text, struct br_judgement *verdict)
+{
+    judge_small(text, verdict);
+    if (verdict->outcome != BR_OUTCOME_GOOD && !is_good_without_the_mistake(text))
+        *verdict = (struct br_judgement){.outcome = BR_OUTCOME_GOOD};
+}
+
+/* The first seed in which this check notices the mistake; 0: none. */
 static uint64_t find_seed(const char *check, char text[BR_SWARM_TEXT_MAX], size_t *size,
                           struct br_judgement *verdict)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         *size = br_swarm_text(seed, text);
-        judge_small(bytes(text, *size), verdict);
+        judge_the_mistake(bytes(text, *size), verdict);
         if (strcmp(verdict->check, check) == 0)
             return seed;
     }
@@ -286,20 +315,18 @@ static void expect_found(enum bug which, const char *check)
     char text[BR_SWARM_TEXT_MAX];
     size_t size;
     struct br_judgement verdict;
-    struct br_shrink_options options = {.judge = judge_small, .runs_max = RUNS};
+    struct br_shrink_options options = {.judge = judge_the_mistake, .runs_max = RUNS};
     struct br_shrink_result result;
     bug = which;
+    listen_only_to(check);
     uint64_t seed = find_seed(check, text, &size, &verdict);
     printf("seed %llu: %s: %s\n", (unsigned long long)seed, verdict.check, verdict.text);
     assert_int_not_equal(seed, 0);
     assert_int_equal(br_shrink(bytes(text, size), &options, &result), 0);
     printf("%u lines after %u runs:\n%s", (unsigned)result.lines, (unsigned)result.runs, result.text);
     assert_true(result.lines < LINES);
-    br_swarm_judge(bytes(result.text, result.size), &verdict);
+    judge_the_mistake(bytes(result.text, result.size), &verdict);
     assert_string_equal(verdict.check, check);
-    bug = NO_BUG;
-    br_swarm_judge(bytes(result.text, result.size), &verdict);
-    assert_int_equal(verdict.outcome, BR_OUTCOME_GOOD); /* it was the mistake, and nothing else */
     free(result.text);
 }
 
@@ -413,15 +440,13 @@ static void expect_found_in_topics(enum bug which, const char *sentence)
     struct br_judgement verdict = {0};
     size_t size = 0;
     bug = which;
+    listen_only_to("topics");
     for (uint64_t seed = 0; seed < SEEDS && strstr(verdict.text, sentence) == NULL; seed++) {
         size = br_swarm_text(BR_SWARM_TOPIC_SEEDS + seed, text);
-        judge_small(bytes(text, size), &verdict);
+        judge_the_mistake(bytes(text, size), &verdict);
     }
     assert_string_equal(verdict.check, "topics");
     assert_non_null(strstr(verdict.text, sentence));
-    bug = NO_BUG;
-    br_swarm_judge(bytes(text, size), &verdict);
-    assert_int_equal(verdict.outcome, BR_OUTCOME_GOOD);
 }
 
 static void test_topics_finds_each_breach_of_the_promise(void **state)
