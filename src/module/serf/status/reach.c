@@ -187,6 +187,9 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return s->reach.is_minority;
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    return s->reach.is_minority || (has_acks(s) && !(member.evidence & BRUIT_EVIDENCE_WITNESSED) &&
-                                    bruit_status_is_out_of_reach(engine, name));
+    /* A member that refuses connections does not count towards a cut. But a firewall around us refuses them too. */
+    bool is_settled = s->roll.entries[br_roll_find(&s->roll, name)].is_settled;
+    bool is_lost = bruit_status_is_out_of_reach(engine, name) ||
+                   (member.evidence & BRUIT_EVIDENCE_REFUSED && !is_settled);
+    return s->reach.is_minority || (has_acks(s) && is_lost && !(member.evidence & BRUIT_EVIDENCE_WITNESSED));
 }
