@@ -200,10 +200,14 @@ static bool is_owner_gone(const struct br_run *run, const struct ledger *ledger,
     if (run->nodes[owner].is_odd ||
         (!br_run_is_member(run, owner) && br_truth_has_lasted(run, run->nodes[owner].stopped, OWNER_GRACE_MIN)))
         return true;
-    for (uint32_t i = 0; i < run->count; i++)
-        if (br_truth_has_lasted(run, ledger->gone_since[(size_t)i * run->capacity + owner],
-                                ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN))
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, owner);
+        bool has_come_true = !br_run_is_member(run, owner) && i != owner && has_store(run, i) && !pair->lists;
+        bruit_time since =
+            has_come_true ? pair->lists_since : ledger->gone_since[(size_t)i * run->capacity + owner];
+        if (br_truth_has_lasted(run, since, ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN))
             return true;
+    }
     return false;
 }
 
