@@ -1,11 +1,12 @@
 /*
  * Lifetimes: expired values, values of members that are gone, and old tombstones.
  *
- * Each member hides an expired value at once, by its own clock. To remove it for good, it is deleted like by a
- * program. The delete names only this value, so a newer one remains. First the writer deletes it. If it does not do
- * so within a grace period, the first live peer in the rendezvous order of the key does, and after another period any
- * member. So a slow peer only causes a delay. Two deletes of the same value do no harm, but a thousand would. So each
- * member waits for a random time within a third period, and the first deletes make the others unnecessary.
+ * Each member hides an expired value at once, by its own clock, and tells its watchers. To remove it for good, it is
+ * deleted like by a program. The delete names only this value, so a newer one remains. First the writer deletes it.
+ * If it does not do so within a grace period, the first live peer in the rendezvous order of the key does, and after
+ * another period any member. So a slow peer only causes a delay. Two deletes of the same value do no harm, but a
+ * thousand would. So each member waits for a random time within a third period, and the first deletes make the others
+ * unnecessary.
  *
  * Values that belong to a member are removed in the same way, when that member has been dead, gone or forgotten for a
  * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, or when
@@ -160,18 +161,31 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
         remove_sibling(kv, sibling);
 }
 
+/* The first alarm of a value with a ttl is its expiry. Watchers hear of it then, whenever the value is removed. */
+static void on_ttl_alarm(struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
+    bruit_time now = br_kv_now(kv);
+    BR_ASSERT(br_kv_sibling_expires(s) <= now);
+    if (br_kv_store_expire(&kv->store, sibling) != 0) {
+        set_alarm(kv, sibling, br_time_add(now, BRUIT_SECOND));
+        return;
+    }
+    br_kv_notify_watchers(kv);
+    bool is_ours = br_kv_store_dot(&kv->store, sibling).actor == kv->store.actor;
+    if (br_kv_sibling_removable(s) > now)
+        set_alarm(kv, sibling, br_kv_sibling_removable(s));
+    else
+        remove_in_turn(kv, sibling, br_kv_sibling_expires(s), is_ours, kv->options.ttl_grace);
+}
+
 static void on_alarm(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(sibling != BR_KV_NONE);
-    const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
-    if (s->life == BR_KV_OWNED) {
+    if (br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED)
         on_owner_alarm(kv, sibling);
-    } else if (s->life == BR_KV_EXPIRES && br_kv_sibling_expires(s) > br_kv_now(kv)) {
-        set_alarm(kv, sibling, br_kv_sibling_expires(s));
-    } else if (s->life == BR_KV_EXPIRES) {
-        bool is_ours = br_kv_store_dot(&kv->store, sibling).actor == kv->store.actor;
-        remove_in_turn(kv, sibling, br_kv_sibling_expires(s), is_ours, kv->options.ttl_grace);
-    }
+    else
+        on_ttl_alarm(kv, sibling);
 }
 
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key)

@@ -17,16 +17,16 @@ static void shorten_ttl(const struct br_kv *kv, struct br_kv_write *write, uint6
  * The wall clock may be wrong, so the downtime only hides a value. We delete it for all members after its whole saved
  * ttl. A random delay keeps members that restart together from all deleting it at once.
  */
-static int defer_removal(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *write,
-                         uint64_t ttl_ms)
+static void defer_removal(struct br_kv *kv, struct bruit_bytes key, const struct br_kv_write *write,
+                          uint64_t ttl_ms)
 {
     uint32_t slot = write->life == BR_KV_EXPIRES ? br_kv_store_find(&kv->store, key) : BR_KV_NONE;
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(&kv->store, slot, write->dot);
-    if (at == BR_KV_NONE)
-        return 0;
+    if (at == BR_KV_NONE || br_kv_store_sibling(&kv->store, at)->life != BR_KV_EXPIRES)
+        return;
     bruit_time delay = br_time_add(br_time_mul(BRUIT_MILLISECOND, ttl_ms),
                                    bruit_host_random_below(kv->host, kv->options.ttl_grace + 1));
-    return br_kv_store_set_alarm(&kv->store, at, br_time_add(br_kv_now(kv), delay));
+    br_kv_store_defer_removal(&kv->store, at, br_time_add(br_kv_now(kv), delay));
 }
 
 /* The store does not load tombstones that wait for nothing. Their records are rewritten later. */
@@ -65,12 +65,10 @@ static int load_siblings(struct br_kv *kv, struct bruit_bytes key, struct br_rea
     if (status != 0)
         return status == BRUIT_EINVAL ? BRUIT_EFORMAT : status;
     note_record(kv, key);
-    for (uint32_t i = 0; i < record->sibling_count && status == 0; i++) {
+    for (uint32_t i = 0; i < record->sibling_count; i++) {
         (void)br_kv_clock_see(&kv->clock, writes[i].hlc, br_kv_now(kv));
-        status = defer_removal(kv, key, &writes[i], ttls[i]);
+        defer_removal(kv, key, &writes[i], ttls[i]);
     }
-    if (status != 0)
-        return status;
     br_kv_expiry_on_key(kv, key);
     return mark_unloaded_dirty(kv, key, writes, record->sibling_count);
 }

@@ -159,7 +159,7 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     BR_ASSERT(s->context.actors[actor].id == write->dot.actor);
     uint32_t at = br_kv_slots_take(&s->siblings);
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
-    sibling->actor = actor;
+    sibling->actor = actor & 0x3fffffff; /* so many actors would take 100 GB */
     sibling->key = key;
     sibling->value_size = (uint32_t)write->value.size & 0xfffff;
     sibling->owner_size = (uint32_t)write->owner.size & 0xff;
@@ -180,6 +180,7 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     if (write->life == BR_KV_EXPIRES) {
         bruit_time expires = br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));
         br_store_u64(data + write->value.size, expires);
+        br_kv_store_defer_removal(s, at, expires);
         br_heap_push(&s->alarms, at, expires);
     }
     return at;

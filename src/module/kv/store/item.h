@@ -34,9 +34,10 @@ struct br_kv_pending {
 
 /* One sibling as the store holds it. Read only. */
 struct br_kv_sibling {
-    uint32_t actor; /* number in the context */
-    uint32_t key;   /* BR_KV_NONE: a free slot */
-    uint32_t next;  /* the next sibling: a weaker one */
+    uint32_t actor : 30;     /* number in the context */
+    uint32_t is_expired : 1; /* its expiry is among the changes: br_kv_store_expire() */
+    uint32_t key;            /* BR_KV_NONE: a free slot */
+    uint32_t next;           /* the next sibling: a weaker one */
     uint32_t value_size : 20;
     uint32_t is_delete : 1;
     uint32_t life : 2; /* enum br_kv_life */
@@ -47,10 +48,10 @@ struct br_kv_sibling {
     void *block; /* a struct br_kv_pending if it has one, otherwise its data; use the functions below */
 };
 
-/* The data of a sibling is its value, followed by its owner or its time of expiry. */
+/* The data of a sibling is its value, followed by its owner, or by its time of expiry and the time of its removal. */
 static inline size_t br_kv_data_size(size_t value_size, size_t owner_size, unsigned life)
 {
-    return value_size + owner_size + (life == BR_KV_EXPIRES ? sizeof(bruit_time) : 0);
+    return value_size + owner_size + (life == BR_KV_EXPIRES ? 2 * sizeof(bruit_time) : 0);
 }
 
 /* NULL: nothing is pending. */
@@ -70,6 +71,12 @@ static inline bruit_time br_kv_sibling_expires(const struct br_kv_sibling *sibli
 {
     return sibling->life == BR_KV_EXPIRES ? br_load_u64(br_kv_sibling_data(sibling) + sibling->value_size)
                                           : BRUIT_NEVER;
+}
+
+/* The earliest time at which a sibling with a ttl may be deleted for all members. */
+static inline bruit_time br_kv_sibling_removable(const struct br_kv_sibling *sibling)
+{
+    return br_load_u64(br_kv_sibling_data(sibling) + sibling->value_size + sizeof(bruit_time));
 }
 
 /* A name of up to so many bytes lies in its key, which saves an allocation and a cache miss in each comparison. */

@@ -408,6 +408,26 @@ bruit_time br_kv_store_next_alarm(const struct br_kv_store *s)
     return br_heap_min_time(&s->alarms);
 }
 
+int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
+{
+    struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
+    BR_ASSERT(at->life == BR_KV_EXPIRES);
+    if (at->is_expired)
+        return 0;
+    if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
+        return BRUIT_ENOMEM;
+    at->is_expired = true;
+    br_kv_change_record(s, at->key, BR_KV_CHANGE_REMOVE, (struct br_kv_dot){0});
+    return 0;
+}
+
+void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_time time)
+{
+    const struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
+    BR_ASSERT(at->life == BR_KV_EXPIRES);
+    br_store_u64(br_kv_sibling_data(at) + at->value_size + sizeof(bruit_time), time);
+}
+
 static bool is_waiting(const struct br_kv_store *s, const struct br_kv_pending *pending)
 {
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++)

@@ -62,8 +62,8 @@ struct br_kv_stats {
 
 /* A change, for cursors. Ours and others' alike. */
 enum br_kv_change_kind {
-    BR_KV_CHANGE_WRITE,  /* a live sibling was added */
-    BR_KV_CHANGE_REMOVE, /* siblings went, and nothing live was added: deleted, or removed by a comparison */
+    BR_KV_CHANGE_WRITE, /* a live sibling was added */
+    BR_KV_CHANGE_REMOVE, /* siblings went, and nothing live was added: deleted, expired, or removed by a comparison */
 };
 struct br_kv_change {
     uint32_t key; /* the slot: it stays that key's as long as the change is in the ring */
@@ -302,6 +302,14 @@ int br_kv_store_set_alarm(struct br_kv_store *s, uint32_t sibling, bruit_time ti
 /* The sibling whose alarm is due, which has none afterwards; or BR_KV_NONE. */
 uint32_t br_kv_store_pop_alarm(struct br_kv_store *s, bruit_time now);
 bruit_time br_kv_store_next_alarm(const struct br_kv_store *s);
+
+/*
+ * The time of a sibling is over. Records that as a change, once; its later removal is then no change, because readers
+ * have lost the value already. 0, BRUIT_ENOMEM.
+ */
+int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling);
+/* Sets br_kv_sibling_removable(), which begins as the time of expiry. */
+void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_time time);
 
 /* Collects at most `budget` tombstones that are due: how many were. Those with something pending come up later. */
 uint32_t br_kv_store_collect(struct br_kv_store *s, bruit_time now, uint32_t budget);

@@ -269,7 +269,7 @@ static void note_change(struct br_kv_merge *m, const struct br_kv_merged *merged
     for (uint32_t i = m->count; i-- > 0;)
         if (m->fates[i] != BR_KV_SKIP)
             dot = m->writes[i].dot;
-    if (m->origin != BR_KV_FROM_DISK && (merged->added > 0 || merged->removed > 0))
+    if (m->origin != BR_KV_FROM_DISK && (merged->added > 0 || m->removed > m->expired))
         br_kv_change_record(m->s, m->key, merged->added > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);
 }
 

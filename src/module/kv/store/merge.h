@@ -36,6 +36,7 @@ struct br_kv_merge {
     uint64_t leaving;                 /* bit i: the sibling at place i of the key's list goes */
     uint32_t places;                  /* siblings of the key */
     uint32_t removed;                 /* of those leaving: live ones */
+    uint32_t expired;                 /* of those: the ones whose expiry was a change already */
     uint32_t add_count;
     bool has_more;                          /* something is inherited from a write that was here */
     struct br_kv_past past[BR_KV_PAST_MAX]; /* what is inherited */

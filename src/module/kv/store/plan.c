@@ -161,8 +161,11 @@ static void plan_leaving(struct br_kv_merge *m)
         uint64_t bit = UINT64_C(1) << m->places;
         if (is_leaving(m, br_kv_store_dot(m->s, at)))
             m->leaving |= bit;
-        if ((m->leaving & bit) != 0 && !br_kv_store_sibling(m->s, at)->is_delete)
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(m->s, at);
+        if ((m->leaving & bit) != 0 && !sibling->is_delete) {
             m->removed++;
+            m->expired += sibling->is_expired;
+        }
     }
 }
 
@@ -418,7 +421,7 @@ static enum br_kv_refusal plan_value_sizes(const struct br_kv_merge *m)
 enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
 {
     m->leaving = m->inheriting = 0;
-    m->places = m->removed = m->add_count = m->past_count = 0;
+    m->places = m->removed = m->expired = m->add_count = m->past_count = 0;
     if (m->name.size == 0 || m->name.size > BR_KV_KEY_MAX || m->count > BR_KV_SIBLINGS_MAX)
         return BR_KV_MALFORMED;
     for (uint32_t i = 0; i < m->count; i++) {

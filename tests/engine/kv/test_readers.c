@@ -1,0 +1,134 @@
+/*
+ * All readers see one truth: a watch says what reads say, all members pick one winner, and indexes do not fall.
+ *
+ * Each test draws its cases from seeds. BRUIT_TEST_SEED chooses the first one.
+ */
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+#define NODES 4
+#define KEYS 6
+
+static uint64_t first_seed(void)
+{
+    const char *given = getenv("BRUIT_TEST_SEED");
+    return given == NULL ? 1 : strtoull(given, NULL, 10);
+}
+
+static uint32_t draw(struct world *w, uint32_t bound)
+{
+    return br_rng_below(&w->rng, bound);
+}
+
+static const char *key_name(uint32_t key)
+{
+    static const char *const names[KEYS] = {"a", "b", "c", "d", "e", "f"};
+    return names[key];
+}
+
+/* ---- watches ---- */
+
+/* A program that reads a key only when its watch names it. */
+struct watcher {
+    uint64_t cursor;
+    uint64_t versions[KEYS];
+    uint32_t changes;
+};
+
+static uint64_t read_version(const struct world *w, uint32_t node, uint32_t key)
+{
+    struct bruit_kv_entry entry;
+    return bruit_kv_get(w->nodes[node].engine, world_bytes(key_name(key)), 0, &entry) == 0 ? entry.version
+                                                                                           : 0;
+}
+
+static void follow_changes(struct world *w, uint32_t node, struct watcher *watcher)
+{
+    struct bruit_kv_change change;
+    while (bruit_kv_next_change(w->nodes[node].engine, watcher->cursor, world_bytes(""), &change)) {
+        watcher->cursor = change.cursor;
+        watcher->changes++;
+        for (uint32_t key = 0; key < KEYS; key++)
+            if (change.is_gap || change.key.data[0] == (uint8_t)key_name(key)[0])
+                watcher->versions[key] = read_version(w, node, key);
+    }
+}
+
+static void check_watcher(struct world *w, uint32_t node, struct watcher *watcher)
+{
+    follow_changes(w, node, watcher);
+    for (uint32_t key = 0; key < KEYS; key++)
+        if (watcher->versions[key] != read_version(w, node, key))
+            fail_msg("seed %llu: the watch of n%u has missed a change of %s", (unsigned long long)w->seed,
+                     node, key_name(key));
+}
+
+/* Values expire while their writers crash, stay away, and return with their disks. n0 stays, to be joined. */
+static void test_a_watch_says_what_reads_say(void **state)
+{
+    (void)state;
+    for (uint64_t seed = first_seed(); seed < first_seed() + 6; seed++) {
+        struct world *w = kv_cluster_with(seed, NODES, NULL, true);
+        struct watcher watchers[NODES] = {0};
+        for (uint32_t step = 0; step < 600; step++) {
+            uint32_t node = draw(w, NODES), luck = draw(w, 100);
+            struct bruit_kv_write how = {
+                .struct_size = sizeof how, .lifetime = BRUIT_KV_EXPIRES, .ttl = (1 + draw(w, 8000)) * MS};
+            if (w->nodes[node].engine == NULL && luck < 20) {
+                kv_restart(w, node, 0);
+                watchers[node].cursor = 0;
+            } else if (w->nodes[node].engine != NULL && luck < 15) {
+                assert_int_equal(kv_put_how(w, node, key_name(draw(w, KEYS)), "x", &how, NULL), 0);
+            } else if (w->nodes[node].engine != NULL && luck < 20 && node != 0) {
+                world_kill(w, node);
+            }
+            world_run(w, 100 * MS);
+            for (uint32_t i = 0; i < NODES; i++)
+                if (w->nodes[i].engine != NULL)
+                    check_watcher(w, i, &watchers[i]);
+        }
+        world_free(w);
+    }
+}
+
+/* The writer is dead, so the value is removed long after its expiry. Only the expiry wakes the program. */
+static void test_an_expiry_is_one_change(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 3);
+    struct watcher watcher = {0};
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_EXPIRES, .ttl = 5 * S};
+    assert_int_equal(kv_put_how(w, 1, "a", "x", &how, NULL), 0);
+    world_run(w, S);
+    world_kill(w, 1);
+    follow_changes(w, 0, &watcher);
+    size_t events = world_events(w, 0, BRUIT_EVENT_KV_CHANGED, NULL, 0);
+    world_run(w, 5 * S);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_KV_CHANGED, NULL, 0), events + 1);
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    watcher.changes = 0;
+    world_run(w, 40 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 0);
+    follow_changes(w, 0, &watcher);
+    assert_int_equal(watcher.changes, 1);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_watch_says_what_reads_say),
+        cmocka_unit_test(test_an_expiry_is_one_change),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
