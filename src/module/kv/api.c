@@ -20,6 +20,15 @@ static bool is_shown(const struct br_kv *kv, const struct br_kv_sibling *sibling
 }
 
 /*
+ * The store holds as many siblings as any member may, because what one member drops is gone for all. A lower
+ * options.siblings_max only limits what the program sees and adds.
+ */
+static uint32_t siblings_shown_max(const struct br_kv *kv)
+{
+    return kv->options.siblings_max;
+}
+
+/*
  * The version of the visible values. The store's own version includes expired values that are not removed yet, so a
  * comparison with "no value" would fail on a key that shows none.
  */
@@ -33,7 +42,7 @@ static uint64_t shown_version(const struct br_kv *kv, uint32_t key, uint32_t *co
         if (!is_shown(kv, sibling))
             continue;
         version ^= br_kv_sibling_hash(br_kv_store_key(s, key)->hash, br_kv_store_dot(s, i), sibling->hlc);
-        ++*count;
+        *count += *count < siblings_shown_max(kv);
     }
     return *count > 0 && version == 0 ? 1 : version;
 }
@@ -42,21 +51,23 @@ static uint64_t shown_version(const struct br_kv *kv, uint32_t key, uint32_t *co
 static uint32_t shown_sibling(const struct br_kv *kv, uint32_t key, uint32_t rank)
 {
     const struct br_kv_store *s = &kv->store;
-    uint32_t i = br_kv_store_first(s, key);
+    uint32_t i = rank < siblings_shown_max(kv) ? br_kv_store_first(s, key) : BR_KV_NONE;
     for (; i != BR_KV_NONE; i = br_kv_store_next(s, i))
         if (is_shown(kv, br_kv_store_sibling(s, i)) && rank-- == 0)
             break;
     return i;
 }
 
-/* The dots of all siblings, including hidden ones, so that a write with them replaces all. */
+/* The dots of all siblings, including hidden ones, so that a write with them replaces all that was read. */
 static struct bruit_bytes seen_of(const struct br_kv *kv, uint32_t key)
 {
     const struct br_kv_store *s = &kv->store;
     struct br_writer w;
     br_writer_init(&w, kv->seen, DOT_SIZE * BR_KV_SIBLINGS_MAX);
-    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+    uint32_t left = siblings_shown_max(kv);
+    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE && left > 0; i = br_kv_store_next(s, i)) {
         struct br_kv_dot dot = br_kv_store_dot(s, i);
+        left -= is_shown(kv, br_kv_store_sibling(s, i));
         br_write_u64(&w, dot.actor);
         br_write_u64(&w, dot.counter);
     }
@@ -272,6 +283,18 @@ static bool are_dots(const struct br_kv_dot *dots, size_t count)
     return true;
 }
 
+/* Would a write that replaces these dots leave the key with more values than before, and than the program allows? */
+static bool adds_too_many(const struct br_kv *kv, const struct br_kv_put *put)
+{
+    uint32_t key = br_kv_store_find(&kv->store, put->key);
+    if (key == BR_KV_NONE || br_kv_store_live_count(&kv->store, key) < siblings_shown_max(kv))
+        return false;
+    for (uint32_t i = 0; i < put->replaces_count; i++)
+        if (br_kv_store_find_dot(&kv->store, key, put->replaces[i]) != BR_KV_NONE)
+            return false;
+    return true;
+}
+
 static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
                      const struct bruit_kv_write *how, uint32_t request)
 {
@@ -287,6 +310,8 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
                             .replaces = dots};
     if (how->mode == BRUIT_KV_SEEN)
         put.replaces_count = (uint32_t)(how->seen.size / DOT_SIZE);
+    if (!is_delete && !put.replaces_all && adds_too_many(kv, &put))
+        return BRUIT_EFULL;
     if (!is_delete) {
         put.life = (enum br_kv_life)how->lifetime;
         put.ttl_ms = how->lifetime == BRUIT_KV_EXPIRES ? how->ttl / BRUIT_MILLISECOND : 0;

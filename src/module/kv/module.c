@@ -213,7 +213,6 @@ static void open_store(struct br_kv *kv)
     limits.keys_max = kv->options.keys_max;
     limits.bytes_max = kv->options.bytes_max;
     limits.value_max = (uint32_t)kv->options.value_max;
-    limits.siblings_max = kv->options.siblings_max;
     limits.actors_max = kv->options.actors_max;
     limits.runs_max = runs_for_keys(limits.keys_max);
     limits.changes_max = kv->options.changes_max;

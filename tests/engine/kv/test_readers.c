@@ -124,11 +124,103 @@ static void test_an_expiry_is_one_change(void **state)
     world_free(w);
 }
 
+/* ---- winners ---- */
+
+static void check_same_winner(const struct world *w, const char *key, uint32_t winner)
+{
+    for (uint32_t i = 0; i < w->count; i++) {
+        struct bruit_kv_entry entry;
+        assert_int_equal(bruit_kv_get(w->nodes[i].engine, world_bytes(key), 0, &entry), 0);
+        assert_int_equal(entry.value.data[0], winner);
+    }
+}
+
+/* Up to 200 writes that have not seen each other, twice over the same key, on a network that loses some. */
+static void test_any_number_of_writers_end_with_one_winner(void **state)
+{
+    (void)state;
+    for (uint64_t seed = first_seed(); seed < first_seed() + 4; seed++) {
+        struct world *w = kv_cluster_with(seed, 8, NULL, seed % 2 == 0);
+        struct bruit_kv_write how = {.struct_size = sizeof how, .mode = BRUIT_KV_SEEN};
+        w->loss = draw(w, 100);
+        for (uint32_t round = 0; round < 2; round++) {
+            uint32_t count = 65 + draw(w, 135);
+            for (uint32_t i = 0; i < count; i++) {
+                how.mode = i < w->count ? BRUIT_KV_REPLACE : BRUIT_KV_SEEN;
+                kv_tell_time(w, i % w->count, i * MS);
+                assert_int_equal(kv_put_how(w, i % w->count, "k", (char[]){(char)(i + 1), 0}, &how, NULL), 0);
+            }
+            world_run(w, S);
+            assert_true(world_wait(w, kv_all_equal, 60 * S));
+            check_same_winner(w, "k", count);
+            assert_int_equal(kv_siblings(w, 0, "k"), 64);
+        }
+        world_free(w);
+    }
+}
+
+static void test_large_values_of_many_writers_end_with_one_winner(void **state)
+{
+    (void)state;
+    static uint8_t value[BRUIT_KV_LARGE_VALUE_MAX];
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.value_max = sizeof value;
+    struct world *w = kv_cluster_with(1, 10, &options, false);
+    for (uint32_t i = 0; i < w->count; i++) {
+        value[0] = (uint8_t)i;
+        kv_tell_time(w, i, i * MS);
+        assert_int_equal(bruit_kv_put(w->nodes[i].engine, world_bytes("k"),
+                                      (struct bruit_bytes){value, sizeof value}, NULL, NULL, w->now),
+                         0);
+        world_settle(w, i);
+    }
+    assert_true(world_wait(w, kv_all_equal, 60 * S));
+    check_same_winner(w, "k", 9);
+    assert_int_equal(kv_siblings(w, 0, "k"), 8);
+    world_free(w);
+}
+
+/* One member shows two siblings at most. It has the winner of all, and takes no sibling away from the others. */
+static void test_a_low_limit_of_siblings_harms_nobody(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    struct bruit_kv_entry entry;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .mode = BRUIT_KV_SEEN};
+    struct world *w = kv_cluster_with(1, 5, NULL, false);
+    bruit_kv_options_default(&options);
+    options.siblings_max = 2;
+    kv_options = &options;
+    kv_start(w, world_add(w));
+    assert_true(world_wait_all_alive(w, 5 * S));
+    for (uint32_t i = 0; i < 5; i++) {
+        kv_tell_time(w, i, i * MS);
+        kv_put(w, i, "k", (char[]){(char)(i + 1), 0});
+    }
+    world_run(w, 30 * S);
+    check_same_winner(w, "k", 5);
+    assert_int_equal(kv_siblings(w, 0, "k"), 5);
+    assert_int_equal(bruit_kv_get(w->nodes[5].engine, world_bytes("k"), 2, &entry), BRUIT_ENOENT);
+    assert_int_equal(kv_put_how(w, 5, "k", "more", &how, NULL), BRUIT_EFULL);
+    assert_int_equal(bruit_kv_get(w->nodes[5].engine, world_bytes("k"), 1, &entry), 0);
+    assert_int_equal(entry.sibling_count, 2);
+    how.seen = entry.seen;
+    assert_int_equal(kv_put_how(w, 5, "k", "merged", &how, NULL), 0);
+    world_run(w, S);
+    assert_int_equal(kv_siblings(w, 0, "k"), 4);
+    kv_options = NULL;
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_watch_says_what_reads_say),
         cmocka_unit_test(test_an_expiry_is_one_change),
+        cmocka_unit_test(test_any_number_of_writers_end_with_one_winner),
+        cmocka_unit_test(test_large_values_of_many_writers_end_with_one_winner),
+        cmocka_unit_test(test_a_low_limit_of_siblings_harms_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,11 +52,12 @@ int br_kv_merge_apply(struct br_kv_store *s, enum br_kv_origin origin, uint32_t 
     m.writes = state->writes;
     m.count = state->write_count;
     m.state = is_whole_key ? state : NULL;
-    m.is_tight = false;
+    m.is_tight = m.drops_weakest = false;
     *merged = (struct br_kv_merged){.key = BR_KV_NONE};
     enum br_kv_refusal refusal = prepare_merge(&m);
-    if ((refusal == BR_KV_PAST_FULL || refusal == BR_KV_SIBLINGS_FULL) && state->joining != NULL) {
-        m.is_tight = true;
+    if ((refusal == BR_KV_SIBLINGS_FULL || refusal == BR_KV_PAST_FULL) && origin == BR_KV_FROM_THEM) {
+        m.drops_weakest = true;
+        m.is_tight = state->joining != NULL;
         refusal = prepare_merge(&m);
     }
     if (refusal == BR_KV_ACCEPTED)

@@ -8,8 +8,8 @@
 #include "module/kv/store/map.h"
 
 /*
- * SKIP: it is known. DEAD: its dot is new, but a write here has replaced it already. LEARN: a tombstone that replaces
- * nothing and waits for nothing; only its dot is stored. ADD: it is added.
+ * SKIP: it is known. DEAD: its dot is new, but a write here has replaced it already, or it is the weakest of too many.
+ * LEARN: a tombstone that replaces nothing and waits for nothing; only its dot is stored. ADD: it is added.
  */
 enum br_kv_fate { BR_KV_SKIP, BR_KV_DEAD, BR_KV_LEARN, BR_KV_ADD };
 
@@ -29,6 +29,7 @@ struct br_kv_merge {
     uint32_t count;
     const struct br_kv_state *state; /* of a whole key; or NULL */
     bool is_tight;                   /* pending is only what `state->joining` does not cover either */
+    bool drops_weakest;              /* instead of refusing more siblings than a key holds */
 
     /* The plan. */
     enum br_kv_fate fates[BR_KV_SIBLINGS_MAX];

@@ -5,6 +5,10 @@
  * The pending dots of a removed sibling, and the dots that a dead write replaces, pass to the write that replaced it.
  * If that one is not here, they pass to a write that is added, else to a sibling that stays; otherwise a removed one
  * remains as a tombstone.
+ *
+ * A key holds a limited number of siblings. If a peer's writes exceed it, the weakest siblings are dropped as if they
+ * had been deleted. All members rank siblings alike, so they end with the same strongest ones. If the excess were
+ * refused instead, each member would keep those that happened to reach it first.
  */
 #include "base/check.h"
 #include "module/kv/store/edit.h"
@@ -157,12 +161,76 @@ static bool is_leaving(const struct br_kv_merge *m, struct br_kv_dot dot)
 
 static void plan_leaving(struct br_kv_merge *m)
 {
-    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), m->places++) {
-        uint64_t bit = UINT64_C(1) << m->places;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), m->places++)
         if (is_leaving(m, br_kv_store_dot(m->s, at)))
-            m->leaving |= bit;
+            m->leaving |= UINT64_C(1) << m->places;
+}
+
+/* What a key would hold after the merge, and the weakest of it. */
+struct holding {
+    uint32_t count;
+    size_t bytes;
+    uint32_t weakest; /* numbered like an heir */
+    bool is_delete;
+    uint64_t hlc;
+    struct br_kv_dot dot;
+};
+
+/* A tombstone is weaker than any value: nobody reads it, and an heir takes what it has pending. */
+static void add_to_holding(struct holding *holding, uint32_t number, bool is_delete, uint64_t hlc,
+                           struct br_kv_dot dot)
+{
+    bool is_weaker = is_delete != holding->is_delete
+                         ? is_delete
+                         : br_kv_write_compare(hlc, dot, holding->hlc, holding->dot) < 0;
+    if (holding->count++ > 0 && !is_weaker)
+        return;
+    holding->weakest = number;
+    holding->is_delete = is_delete;
+    holding->hlc = hlc;
+    holding->dot = dot;
+}
+
+static struct holding planned_holding(const struct br_kv_merge *m)
+{
+    struct holding holding = {0};
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->fates[i] != BR_KV_ADD)
+            continue;
+        add_to_holding(&holding, i, m->writes[i].is_delete, m->writes[i].hlc, m->writes[i].dot);
+        holding.bytes += m->writes[i].value.size;
+    }
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(m->s, at);
-        if ((m->leaving & bit) != 0 && !sibling->is_delete) {
+        if ((m->leaving >> place & 1) != 0)
+            continue;
+        add_to_holding(&holding, BR_KV_HEIR_SIBLING + place, sibling->is_delete, sibling->hlc,
+                       br_kv_store_dot(m->s, at));
+        holding.bytes += sibling->value_size;
+    }
+    return holding;
+}
+
+static void plan_dropping(struct br_kv_merge *m)
+{
+    BR_ASSERT(m->origin == BR_KV_FROM_THEM);
+    for (struct holding holding = planned_holding(m);
+         holding.count > m->s->limits.siblings_max || holding.bytes > BR_KV_KEY_BYTES_MAX;
+         holding = planned_holding(m)) {
+        if (holding.weakest < BR_KV_HEIR_SIBLING)
+            m->fates[holding.weakest] = BR_KV_DEAD;
+        else
+            m->leaving |= UINT64_C(1) << (holding.weakest - BR_KV_HEIR_SIBLING);
+    }
+}
+
+static void count_removed(struct br_kv_merge *m)
+{
+    uint32_t place = 0;
+    for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(m->s, at), place++) {
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(m->s, at);
+        if ((m->leaving >> place & 1) != 0 && !sibling->is_delete) {
             m->removed++;
             m->expired += sibling->is_expired;
         }
@@ -354,16 +422,6 @@ static void plan_learning(struct br_kv_merge *m)
     }
 }
 
-static bool waits_in_merge(const struct br_kv_merge *m, const struct br_kv_pending *pending)
-{
-    if (pending == NULL || !m->is_tight)
-        return pending != NULL;
-    for (uint32_t i = 0; i < pending->count; i++)
-        if (!is_settled(m, &pending->past[i]))
-            return true;
-    return false;
-}
-
 /* When a key has too many siblings, tombstones that wait for nothing go first. */
 static enum br_kv_refusal plan_room(struct br_kv_merge *m)
 {
@@ -375,7 +433,7 @@ static enum br_kv_refusal plan_room(struct br_kv_merge *m)
         const struct br_kv_sibling *sibling = br_kv_store_sibling(m->s, at);
         uint64_t bit = UINT64_C(1) << place;
         if (count > m->s->limits.siblings_max && sibling->is_delete && (m->leaving & bit) == 0 &&
-            (m->inheriting & bit) == 0 && !waits_in_merge(m, br_kv_sibling_pending(sibling))) {
+            (m->inheriting & bit) == 0 && !sibling->has_pending) {
             m->leaving |= bit;
             count--;
         }
@@ -430,6 +488,9 @@ enum br_kv_refusal br_kv_plan(struct br_kv_merge *m)
             return refusal;
     }
     plan_leaving(m);
+    if (m->drops_weakest)
+        plan_dropping(m);
+    count_removed(m);
     if (!plan_inheritance(m))
         return BR_KV_PAST_FULL;
     plan_learning(m);

@@ -1114,10 +1114,10 @@ static void test_a_comparison_gets_through_a_full_past(void **state)
 }
 
 /*
- * Many have removed one value at once, and their tombstones wait for it at a store that never had it. There is no room
- * for what else the key has, until a comparison says that all of that is over.
+ * Many have removed one value at once, and their tombstones wait for it at a store that never had it. One of them
+ * makes room for a new value, and the removed one stays dead.
  */
-static void test_a_comparison_gets_through_tombstones(void **state)
+static void test_a_value_gets_through_tombstones(void **state)
 {
     (void)state;
     struct world *w = &world;
@@ -1133,9 +1133,8 @@ static void test_a_comparison_gets_through_tombstones(void **state)
     }
     struct br_kv_state told = {.key = br_bytes_text("a"), .writes = &value, .write_count = 1};
     struct br_kv_merged merged;
-    assert_int_equal(br_kv_store_merge_key(&w->stores[1], &told, w->now, &merged), BRUIT_EFULL);
-    told.joining = &w->stores[0].context;
     assert_int_equal(br_kv_store_merge_key(&w->stores[1], &told, w->now, &merged), 0);
+    assert_int_equal(merge(w, 1, &expired, 0).added, 0);
     assert_int_equal(live_count(w, 1, "a"), 1);
     finish(w);
 }
@@ -1256,7 +1255,11 @@ static void test_bounds_refuse_and_do_not_cover(void **state)
     write.value = br_bytes_text("");
     (void)merge(w, 1, &write, 0);
     write.dot.counter = 3;
-    assert_int_equal(merge(w, 1, &write, BRUIT_EFULL).refusal, BR_KV_SIBLINGS_FULL);
+    struct br_kv_put third = {.key = write.key};
+    struct br_kv_write made;
+    struct br_kv_merged merged;
+    assert_int_equal(br_kv_store_put(s, &third, 0, &made, past, &merged), BRUIT_EFULL);
+    assert_int_equal(merged.refusal, BR_KV_SIBLINGS_FULL);
     s->limits.bytes_max = 100;
     write.key = br_bytes_text("l");
     (void)merge(w, 1, &write, 0);
@@ -1278,7 +1281,6 @@ static void test_bounds_refuse_and_do_not_cover(void **state)
     assert_int_equal(live_count(w, 1, "k"), 0);
     static const uint8_t zeros[BR_KV_VALUE_MAX + 1];
     struct br_kv_put large = {.key = br_bytes_text("k"), .value = br_bytes(zeros, sizeof zeros)};
-    struct br_kv_merged merged;
     assert_int_equal(br_kv_store_put(s, &large, 0, &write, past, &merged), BRUIT_ETOOBIG);
     finish(w);
 }
@@ -1629,7 +1631,7 @@ int main(void)
         cmocka_unit_test(test_two_dead_writes_have_two_heirs),
         cmocka_unit_test(test_what_is_pending_outlives_its_sibling),
         cmocka_unit_test(test_a_comparison_gets_through_a_full_past),
-        cmocka_unit_test(test_a_comparison_gets_through_tombstones),
+        cmocka_unit_test(test_a_value_gets_through_tombstones),
         cmocka_unit_test(test_a_write_that_is_here_may_tell_more),
         cmocka_unit_test(test_a_buried_sibling_is_gone_for_others_too),
         cmocka_unit_test(test_our_own_actor_has_its_place),
