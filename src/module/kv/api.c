@@ -164,15 +164,17 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
                       size_t size)
 {
     const struct br_kv_store *s = &kv->store;
-    if (s->live_keys < s->limits.keys_max && s->bytes + key.size + value.size <= s->limits.bytes_max)
+    uint64_t held = br_kv_store_live_bytes(s);
+    if (s->live_keys < s->limits.keys_max && held + key.size + value.size <= s->limits.bytes_max)
         return 0;
     uint32_t slot = br_kv_store_find(s, key);
-    if (slot == BR_KV_NONE && s->live_keys >= s->limits.keys_max)
+    bool is_new = slot == BR_KV_NONE || br_kv_store_live_count(s, slot) == 0;
+    if (is_new && s->live_keys >= s->limits.keys_max)
         return refuse(BRUIT_EFULL, text, size, "the store is full: keys_max is ", s->limits.keys_max,
                       " keys: delete some");
-    uint64_t less = slot == BR_KV_NONE ? 0 : size_of_values(s, slot);
-    uint64_t more = value.size + (slot == BR_KV_NONE ? key.size : 0);
-    if (more > less && s->bytes + (more - less) > s->limits.bytes_max)
+    uint64_t less = is_new ? 0 : size_of_values(s, slot);
+    uint64_t more = value.size + (is_new ? key.size : 0);
+    if (more > less && held + (more - less) > s->limits.bytes_max)
         return refuse(BRUIT_EFULL, text, size, "the store is full: bytes_max is ", s->limits.bytes_max,
                       " bytes: delete something");
     return 0;
@@ -441,7 +443,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
     *out = (struct bruit_kv_stat){.keys = s->live_keys - s->reserved.live_keys,
                                   .values = s->live_siblings - s->reserved.live_siblings,
                                   .tombstones = s->tombstone_count,
-                                  .bytes = s->bytes,
+                                  .bytes = br_kv_store_live_bytes(s),
                                   .actors = s->context.actor_count,
                                   .root = br_kv_store_root(s),
                                   .actor = s->actor,

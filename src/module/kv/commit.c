@@ -52,6 +52,7 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
     *merged = (struct br_kv_merged){.key = BR_KV_NONE};
     if (!br_kv_has_room(kv, change->key, change->size))
         return BRUIT_EFULL;
+    br_kv_expiry_make_room(kv, change->key);
     br_kv_disk_before_change(&kv->disk, change->key, &change->before);
     int status = change_store(kv, change, merged);
     if (status != 0 || (!merged->is_news && !merged->is_more))

@@ -313,8 +313,8 @@ bruit_time br_kv_expiry_deadline(const struct br_kv *kv)
     return br_time_min(br_kv_store_next_alarm(&kv->store), br_kv_store_next_collect(&kv->store));
 }
 
-/* Collects the oldest tombstone, and rewrites the record of its key. */
-static void collect_tombstone(struct br_kv *kv)
+/* Collects the oldest tombstone, and rewrites the record of its key. False: it still waits for a write. */
+static bool collect_tombstone(struct br_kv *kv)
 {
     BR_ASSERT(kv->store.tombstone_count > 0);
     uint8_t name[BR_KV_KEY_MAX]; /* the store may free its copy */
@@ -325,8 +325,26 @@ static void collect_tombstone(struct br_kv *kv)
     memcpy(name, key.data, key.size);
     key.data = name;
     br_kv_disk_before_change(&kv->disk, key, &before);
-    if (br_kv_store_collect(&kv->store, br_kv_now(kv), 1) > 0)
-        br_kv_disk_after_change(&kv->disk, key, &before);
+    if (!br_kv_store_collect_oldest(&kv->store, br_kv_now(kv)))
+        return false;
+    br_kv_disk_after_change(&kv->disk, key, &before);
+    return true;
+}
+
+static bool is_at_limit(const struct br_kv_store *s)
+{
+    return br_kv_store_key_count(s) >= s->limits.keys_max || s->bytes > s->limits.bytes_max;
+}
+
+/* A delete must make room at once. The context keeps a value deleted, so only a tombstone that waits has to stay. */
+void br_kv_expiry_make_room(struct br_kv *kv, struct bruit_bytes key)
+{
+    const struct br_kv_store *s = &kv->store;
+    if (s->tombstone_count == 0 || !is_at_limit(s) || br_kv_store_has(s, br_kv_store_find(s, key)))
+        return;
+    for (uint32_t left = s->tombstone_count < BUDGET ? s->tombstone_count : BUDGET;
+         left > 0 && is_at_limit(s); left--)
+        (void)collect_tombstone(kv);
 }
 
 static void collect_tombstones(struct br_kv *kv)
@@ -336,7 +354,7 @@ static void collect_tombstones(struct br_kv *kv)
         (void)br_kv_store_collect(&kv->store, now, BUDGET);
     else
         for (uint32_t i = 0; i < BUDGET && br_kv_store_next_collect(&kv->store) <= now; i++)
-            collect_tombstone(kv);
+            (void)collect_tombstone(kv);
 }
 
 void br_kv_expiry_tick(struct br_kv *kv)

@@ -27,6 +27,8 @@ void br_kv_expiry_save(struct br_kv *kv);
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* The key has a new sibling. Sets an alarm if its owner is gone already. */
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key);
+/* Before a change of `key`. If that is new and the store is at a limit, collects tombstones before their time. */
+void br_kv_expiry_make_room(struct br_kv *kv, struct bruit_bytes key);
 bruit_time br_kv_expiry_deadline(const struct br_kv *kv);
 void br_kv_expiry_tick(struct br_kv *kv);
 

@@ -55,7 +55,7 @@ uint64_t br_kv_reserved_stamp(const struct br_kv *kv, struct bruit_bytes key)
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size)
 {
     const struct br_kv_store *s = &kv->store;
-    return s->live_keys < s->limits.keys_max && s->bytes + size <= s->limits.bytes_max;
+    return s->live_keys < s->limits.keys_max && br_kv_store_live_bytes(s) + size <= s->limits.bytes_max;
 }
 
 bool br_kv_reserved_next_seal(struct br_kv *kv, struct bruit_bytes key, uint64_t *seal)

@@ -237,9 +237,45 @@ static void test_a_full_event_queue_hides_no_change(void **state)
     world_free(w);
 }
 
+/* The names are padded to `size` bytes. */
+static const char *numbered_key(uint32_t number, uint32_t size)
+{
+    static char key[BRUIT_KV_KEY_MAX + 1];
+    (void)snprintf(key, sizeof key, "%0*u", (int)size, (unsigned)number);
+    return key;
+}
+
+/* A store is full of keys, or of their bytes. Whoever deletes some can at once write as many, here and at the peer. */
+static void test_a_delete_makes_room_at_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct bruit_kv_options options;
+        uint32_t fitting = 20, size = 5 + (uint32_t)seed * 40, oldest = 0, next = 0;
+        bruit_kv_options_default(&options);
+        if (seed % 2 == 0)
+            options.keys_max = fitting;
+        else
+            options.bytes_max = (size_t)fitting * (size + 1);
+        struct world *w = kv_cluster_with(seed, 2, &options, seed % 4 < 2);
+        for (uint32_t round = 0; round < 10; round++) {
+            uint32_t writer = br_rng_below(&w->rng, 2);
+            for (uint32_t count = round == 0 ? 0 : 1 + br_rng_below(&w->rng, fitting); count > 0; count--)
+                kv_delete(w, writer, numbered_key(oldest++, size));
+            while (next - oldest < fitting)
+                kv_put(w, writer, numbered_key(next++, size), "v");
+            assert_int_equal(kv_put_how(w, writer, numbered_key(next, size), "v", NULL, NULL), BRUIT_EFULL);
+            assert_true(world_wait(w, kv_all_equal, 25 * S));
+        }
+        kv_options = NULL;
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_delete_makes_room_at_once),
         cmocka_unit_test(test_a_backup_reuses_no_dot_when_actors_are_scarce),
         cmocka_unit_test(test_a_newcomer_writes_after_ten_thousand_others),
         cmocka_unit_test(test_a_writer_learns_that_there_is_no_place_for_it),

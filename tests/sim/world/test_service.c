@@ -315,7 +315,9 @@ static void test_users_of_kv_neither_see_nor_change_records(void **state)
 static void test_full_store_never_keeps_a_failed_service_passing(void **state)
 {
     (void)state;
-    assert_int_equal(bruit_kv_set_limits(engine_of(1), 100, (size_t)br_kv_of(engine_of(1))->store.bytes), 0);
+    assert_int_equal(bruit_kv_set_limits(engine_of(1), 100,
+                                         (size_t)br_kv_store_live_bytes(&br_kv_of(engine_of(1))->store)),
+                     0);
     assert_int_equal(offer(1, 2, 81, BRUIT_HEALTH_PASSING), BRUIT_EFULL);
     assert_int_equal(offer(1, 1, 80, BRUIT_HEALTH_CRITICAL), 0);
     pass_seconds(5);
@@ -333,7 +335,7 @@ static void test_full_store_never_keeps_the_services_of_a_critical_member_passin
         (void)start_three(state);
         if (variant == 0)
             assert_int_equal(offer(1, 0, 1, BRUIT_HEALTH_PASSING), 0);
-        size_t bytes = variant == 2 ? 10000 : (size_t)br_kv_of(engine_of(1))->store.bytes;
+        size_t bytes = variant == 2 ? 10000 : (size_t)br_kv_store_live_bytes(&br_kv_of(engine_of(1))->store);
         assert_int_equal(bruit_kv_set_limits(engine_of(1), variant == 2 ? 1 : 100, bytes), 0);
         assert_int_equal(offer(1, 0, 1, BRUIT_HEALTH_CRITICAL), 0);
         for (int second = 0; second < 30; second++) {

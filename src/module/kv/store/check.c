@@ -2,7 +2,7 @@
 #include "module/kv/store/map.h"
 
 struct totals {
-    uint64_t bytes, root;
+    uint64_t bytes, deleted_bytes, root;
     uint32_t keys, live_keys, empty_keys, live_siblings, tombstones, owned, changes;
 };
 
@@ -54,6 +54,7 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
         live += !sibling->is_delete;
     }
     totals->bytes += name.size;
+    totals->deleted_bytes += live == 0 ? name.size : 0;
     totals->root ^= br_kv_store_version(s, slot);
     totals->keys++;
     totals->live_keys += live > 0;
@@ -73,9 +74,10 @@ bool br_kv_store_is_consistent(const struct br_kv_store *s)
     struct br_kv_sum tree = br_kv_store_sum(s, (struct br_kv_path){0});
     uint32_t siblings = totals.live_siblings + totals.tombstones;
     return totals.root == tree.sum && totals.live_keys == tree.count && totals.live_keys == s->live_keys &&
-           totals.bytes == s->bytes && totals.keys == br_kv_slots_count(&s->keys) &&
-           totals.empty_keys == s->empty_keys && totals.live_siblings == s->live_siblings &&
-           totals.tombstones == s->tombstone_count && totals.tombstones == s->tombstones.count &&
-           totals.owned == s->owned_count && totals.changes == br_ring_count(&s->changes) &&
-           siblings == br_kv_slots_count(&s->siblings) && is_context_consistent(&s->context, siblings);
+           totals.bytes == s->bytes && totals.deleted_bytes == s->deleted_bytes &&
+           totals.keys == br_kv_slots_count(&s->keys) && totals.empty_keys == s->empty_keys &&
+           totals.live_siblings == s->live_siblings && totals.tombstones == s->tombstone_count &&
+           totals.tombstones == s->tombstones.count && totals.owned == s->owned_count &&
+           totals.changes == br_ring_count(&s->changes) && siblings == br_kv_slots_count(&s->siblings) &&
+           is_context_consistent(&s->context, siblings);
 }

@@ -68,6 +68,7 @@ uint32_t br_kv_key_add(struct br_kv_store *s, struct bruit_bytes name, uint8_t *
     br_kv_tree_link(&s->tree, &s->keys, at);
     br_kv_order_insert(&s->order, &s->keys, at);
     s->bytes += name.size;
+    s->deleted_bytes += name.size;
     s->empty_keys++;
     return at;
 }
@@ -82,6 +83,7 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
     br_kv_tree_unlink(&s->tree, &s->keys, at);
     (void)br_table_remove(&s->by_name, br_kv_table_hash(s, name), at); /* it is in */
     s->bytes -= key->name_size;
+    s->deleted_bytes -= key->name_size;
     s->empty_keys--;
     br_alloc_free(s->alloc, br_kv_key_long_name(key), key->name_size);
     key->name_size = 0;
@@ -100,6 +102,7 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     int keys_by = br_kv_store_live_count(s, sibling->key) == 1 ? by : 0;
     br_kv_tree_change(&s->tree, key->hash, hash, keys_by);
     s->live_keys += (uint32_t)keys_by;
+    s->deleted_bytes -= (uint64_t)keys_by * key->name_size;
     s->live_siblings += (uint32_t)by;
     s->owned_count += sibling->life == BR_KV_OWNED ? (uint32_t)by : 0;
     if (s->has_index)

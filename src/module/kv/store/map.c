@@ -442,22 +442,27 @@ static bruit_time next_collection(const struct br_kv_store *s, bruit_time now)
     return br_time_add(now, br_time_max(s->limits.tombstone_ns, BRUIT_MILLISECOND));
 }
 
+bool br_kv_store_collect_oldest(struct br_kv_store *s, bruit_time now)
+{
+    BR_ASSERT(s->tombstone_count > 0);
+    uint32_t at = br_heap_min(&s->tombstones);
+    const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
+    if (is_waiting(s, br_kv_sibling_pending(sibling))) {
+        br_heap_set(&s->tombstones, at, next_collection(s, now));
+        return false;
+    }
+    uint32_t key = sibling->key;
+    br_kv_sibling_remove(s, at);
+    (void)br_kv_key_release(s, key); /* unless there is more of it */
+    s->stats.collected++;
+    return true;
+}
+
 uint32_t br_kv_store_collect(struct br_kv_store *s, bruit_time now, uint32_t budget)
 {
     uint32_t collected = 0;
-    uint32_t at;
-    for (; budget > 0 && br_heap_pop_due(&s->tombstones, now, &at); budget--) {
-        const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
-        if (is_waiting(s, br_kv_sibling_pending(sibling))) {
-            br_heap_push(&s->tombstones, at, next_collection(s, now));
-            continue;
-        }
-        uint32_t key = sibling->key;
-        br_kv_sibling_remove(s, at);
-        (void)br_kv_key_release(s, key); /* unless there is more of it */
-        collected++;
-    }
-    s->stats.collected += collected;
+    for (; budget > 0 && s->tombstone_count > 0 && br_kv_store_next_collect(s) <= now; budget--)
+        collected += br_kv_store_collect_oldest(s, now);
     return collected;
 }
 

@@ -39,7 +39,7 @@
 
 struct br_kv_limits {
     uint32_t keys_max;     /* keys with siblings */
-    size_t bytes_max;      /* of keys, values and owners; what they cost besides is some 95 bytes a key */
+    size_t bytes_max;      /* of br_kv_store_live_bytes(); a key costs some 95 bytes besides */
     uint32_t value_max;    /* at most BR_KV_VALUE_MAX */
     uint32_t siblings_max; /* of a key, tombstones included; at most BR_KV_SIBLINGS_MAX */
     uint32_t actors_max;
@@ -97,6 +97,7 @@ struct br_kv_store {
     uint64_t actor;              /* ours */
     uint64_t counter;            /* of our last write */
     uint64_t bytes;              /* keys, values and owners held */
+    uint64_t deleted_bytes;      /* of those: the names of keys that have no value */
     uint32_t live_keys;          /* keys with something to show */
     uint32_t live_siblings;
     uint32_t empty_keys;  /* without siblings, of which changes are remembered */
@@ -174,6 +175,18 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
 
 /* The version of a key for compare-and-set: on all nodes equal for the same live siblings; 0: nothing live. */
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key);
+
+/* Bytes of the values, of their owners, and of the keys that have one. */
+static inline uint64_t br_kv_store_live_bytes(const struct br_kv_store *s)
+{
+    return s->bytes - s->deleted_bytes;
+}
+
+/* Keys that have siblings, be they tombstones. These count against keys_max. */
+static inline uint32_t br_kv_store_key_count(const struct br_kv_store *s)
+{
+    return br_kv_slots_count(&s->keys) - s->empty_keys;
+}
 
 /* Bytes of one key in all: names, values, slots. */
 size_t br_kv_store_key_size(const struct br_kv_store *s, uint32_t key);
@@ -314,6 +327,8 @@ void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_ti
 /* Collects at most `budget` tombstones that are due: how many were. Those with something pending come up later. */
 uint32_t br_kv_store_collect(struct br_kv_store *s, bruit_time now, uint32_t budget);
 bruit_time br_kv_store_next_collect(const struct br_kv_store *s);
+/* Collects the oldest tombstone, due or not. False: it has something pending, and comes up later. */
+bool br_kv_store_collect_oldest(struct br_kv_store *s, bruit_time now);
 
 /* ---- changes ------------------------------------------------------------------------------------------- */
 

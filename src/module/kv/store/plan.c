@@ -445,21 +445,25 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
 {
     const struct br_kv_store *s = m->s;
     uint64_t more = 0, less = 0;
-    if (m->key == BR_KV_NONE && m->add_count > 0)
-        more = m->name.size;
-    if (m->places == 0 && m->add_count > 0 &&
-        br_kv_slots_count(&s->keys) - s->empty_keys >= s->limits.keys_max)
+    bool adds_value = false;
+    if (m->places == 0 && m->add_count > 0 && br_kv_store_key_count(s) >= s->limits.keys_max)
         return BR_KV_KEYS_FULL;
-    for (uint32_t i = 0; i < m->count; i++)
-        if (m->fates[i] == BR_KV_ADD)
-            more += m->writes[i].value.size + m->writes[i].owner.size;
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->fates[i] != BR_KV_ADD)
+            continue;
+        more += m->writes[i].value.size + m->writes[i].owner.size;
+        adds_value |= !m->writes[i].is_delete;
+    }
+    if (m->places == 0 ? m->add_count > 0 : adds_value && br_kv_store_live_count(s, m->key) == 0)
+        more += m->name.size;
     uint32_t place = 0;
     for (uint32_t at = br_kv_merge_first(m); at != BR_KV_NONE; at = br_kv_store_next(s, at), place++) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
         if ((m->leaving >> place & 1) != 0)
             less += sibling->value_size + sibling->owner_size;
     }
-    return more > less && s->bytes + (more - less) > s->limits.bytes_max ? BR_KV_BYTES_FULL : BR_KV_ACCEPTED;
+    bool fits = more <= less || br_kv_store_live_bytes(s) + (more - less) <= s->limits.bytes_max;
+    return fits ? BR_KV_ACCEPTED : BR_KV_BYTES_FULL;
 }
 
 static enum br_kv_refusal plan_value_sizes(const struct br_kv_merge *m)
