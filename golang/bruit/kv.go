@@ -18,6 +18,7 @@ type Entry struct {
 	Written  time.Time     // roughly, on the writer's clock
 	TTL      time.Duration // the remaining time; 0 if the value does not expire
 	Owner    string        // the member with which the value ends, if any
+	Index    uint64        // higher than that of each value that this one has replaced, on every member
 	seen     []byte
 }
 
@@ -106,7 +107,8 @@ func (m *Member) entriesOf(prefix string) (entries []Entry) {
 
 func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
 	entry := Entry{Key: copyText(raw.key), Value: copyBytes(raw.value), Version: uint64(raw.version),
-		Written: time.Unix(0, int64(raw.stamp)), Owner: copyText(raw.owner), seen: copyBytes(raw.seen)}
+		Written: time.Unix(0, int64(raw.stamp)), Owner: copyText(raw.owner), Index: uint64(raw.index),
+		seen: copyBytes(raw.seen)}
 	if raw.lifetime == C.BRUIT_KV_EXPIRES {
 		entry.TTL = time.Duration(raw.ttl)
 	}

@@ -77,7 +77,7 @@ static int check_synced(struct br_py_context *c)
 
 static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
 {
-    br_pack_array(out, NULL, 6);
+    br_pack_array(out, NULL, 7);
     br_pack_text(out, NULL, entry->key);
     br_py_pack_bytes(out, entry->value);
     br_pack_uint(out, NULL, entry->version);
@@ -90,6 +90,7 @@ static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
     else
         br_pack_nil(out, NULL);
     br_py_pack_bytes(out, entry->seen);
+    br_pack_uint(out, NULL, entry->index);
 }
 
 static int read_key(struct br_py_context *c)

@@ -39,6 +39,27 @@ int br_kv_write_compare(uint64_t hlc_a, struct br_kv_dot a, uint64_t hlc_b, stru
     return br_kv_dot_compare(a, b);
 }
 
+/* ---- attributes ---------------------------------------------------------------------------------------- */
+
+#define INDEX_CHECK_BITS 9
+
+/* As a prefix, it takes the place of inherited ones at an older member, so a busy key gathers no long past there. */
+struct br_kv_past br_kv_index_attribute(uint64_t index, struct br_kv_dot dot)
+{
+    uint64_t check = (dot.actor + dot.counter) % (1u << INDEX_CHECK_BITS);
+    return (struct br_kv_past){{BR_KV_ATTRIBUTE_ACTOR, index << INDEX_CHECK_BITS | check}, .is_prefix = true};
+}
+
+uint64_t br_kv_read_index(const struct br_kv_past *past, uint32_t count, struct br_kv_dot dot)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t index = past[i].dot.counter >> INDEX_CHECK_BITS;
+        if (index < BR_INDEX_MAX && br_kv_dot_equal(past[i].dot, br_kv_index_attribute(index, dot).dot))
+            return index;
+    }
+    return 0;
+}
+
 /* ---- paths --------------------------------------------------------------------------------------------- */
 
 #define PATH_DEPTH_MAX 16

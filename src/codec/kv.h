@@ -91,6 +91,37 @@ int br_kv_dot_compare(struct br_kv_dot a, struct br_kv_dot b);
 /* Who wins among siblings: the greatest (hlc, actor, counter). > 0: a beats b. */
 int br_kv_write_compare(uint64_t hlc_a, struct br_kv_dot a, uint64_t hlc_b, struct br_kv_dot b);
 
+/* Clients in LuaJIT, such as APISIX, print numbers with 14 digits. */
+#define BR_INDEX_MAX UINT64_C(100000000000000)
+#define BR_INDEX_STEP (20 * BRUIT_MICROSECOND)
+
+/* The index of a time since 1970: its steps since 2025, which stay below the limit until 2088. */
+static inline uint64_t br_index_of_time(bruit_time wall)
+{
+    const bruit_time epoch = UINT64_C(1735689600) * BRUIT_SECOND;
+    return (wall >= epoch ? wall - epoch : wall) / BR_INDEX_STEP % BR_INDEX_MAX + 1;
+}
+
+/* ---- attributes (docs/internals/decisions/0035-attributes.md) ------------------------------------------ */
+
+/*
+ * Releases 0.1 to 0.3 refuse a write with a field that they do not know, in a message and on their disk. So what a
+ * write has gained since is an *attribute*: an entry of its past under an actor that never writes. Its counter has the
+ * content and a check, because an older member lets a write inherit the past of those that it replaces.
+ */
+#define BR_KV_ATTRIBUTE_ACTOR UINT64_C(0x6272756974617474) /* "bruitatt" */
+#define BR_KV_ATTRIBUTE_COUNTER_MAX (UINT64_C(1) << 58)
+#define BR_KV_ATTRIBUTES_MAX 2 /* of one write */
+
+static inline bool br_kv_is_attribute(const struct br_kv_past *past)
+{
+    return past->dot.actor == BR_KV_ATTRIBUTE_ACTOR;
+}
+
+/* The index that the writer of `dot` has chosen, 1 to BR_INDEX_MAX - 1. Reading gives 0 if it has chosen none. */
+struct br_kv_past br_kv_index_attribute(uint64_t index, struct br_kv_dot dot);
+uint64_t br_kv_read_index(const struct br_kv_past *past, uint32_t count, struct br_kv_dot dot);
+
 /* ---- primitives ---------------------------------------------------------------------------------------- */
 
 uint64_t br_kv_read_number(struct br_reader *r, uint64_t max);

@@ -38,6 +38,7 @@ package engine
 // #include "module/kv/store/context.c"
 // #include "module/kv/store/dots.c"
 // #include "module/kv/store/edit.c"
+// #include "module/kv/store/index.c"
 // #include "module/kv/store/join.c"
 // #include "module/kv/store/map.c"
 // #include "module/kv/store/merge.c"

@@ -14,7 +14,10 @@ Change = tuple[str, bytes | None]
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One value of a key. `version` is that of the key with all its values, and `ttl` the remaining seconds."""
+    """One value of a key. `version` is that of the key with all its values, and `ttl` the remaining seconds.
+
+    `index` is higher than that of each value that this one has replaced, on every member.
+    """
 
     key: str
     value: bytes
@@ -22,6 +25,7 @@ class Entry:
     ttl: float | None
     owner: str | None
     seen: bytes = field(repr=False)
+    index: int = 0
 
 
 class LocalStore:

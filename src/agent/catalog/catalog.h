@@ -11,6 +11,8 @@
 #ifndef BR_AGENT_CATALOG_CATALOG_H
 #define BR_AGENT_CATALOG_CATALOG_H
 
+#include "codec/kv.h"
+
 #include <bruit/service.h>
 
 #define BR_CHECK_SERF "serfHealth"
@@ -86,16 +88,6 @@ struct br_catalog {
     uint64_t checks_index;   /* health/state/STATE */
     uint64_t absent_index;   /* any result about a service or node that does not exist */
 };
-
-/* Clients in LuaJIT, such as APISIX, print numbers with 14 digits. */
-#define BR_INDEX_MAX UINT64_C(100000000000000)
-
-/* The index of a time since 1970: steps of 20 microseconds since 2025, which stay below the limit until 2088. */
-static inline uint64_t br_index_of_time(bruit_time wall)
-{
-    const bruit_time epoch = UINT64_C(1735689600) * BRUIT_SECOND;
-    return (wall >= epoch ? wall - epoch : wall) / (20 * BRUIT_MICROSECOND) % BR_INDEX_MAX + 1;
-}
 
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);

@@ -67,12 +67,7 @@ static size_t format_flags_head(const struct bruit_kv_entry *entry, char text[FL
                             entry->counter);
 }
 
-/* All agents compute the same index. The counter separates the writes of one step of time. */
-static uint64_t index_of_write(const struct bruit_kv_entry *entry)
-{
-    return (br_index_of_time(entry->stamp) + entry->counter) % (BR_INDEX_MAX - 1) + 1;
-}
-
+/* The flags may arrive after their value, so they raise its index. The store leaves that number free. */
 static struct flags read_flags(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)
 {
     struct bruit_bytes key = FLAGS_KEY(entry->key);
@@ -85,9 +80,9 @@ static struct flags read_flags(const struct bruit_engine *engine, const struct b
             continue;
         (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(record.value));
         if (br_consul_parse_number(text + size, &value))
-            return (struct flags){value, index_of_write(&record)};
+            return (struct flags){value, entry->index + 1};
     }
-    return (struct flags){0, index_of_write(entry)};
+    return (struct flags){0, entry->index};
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -104,17 +99,17 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_change change;
     struct bruit_kv_entry entry;
-    bruit_time now = br_agent_now(request->agent);
-    bool has_expired = mark->expires_at != 0 && mark->expires_at <= now;
     (void)bruit_kv_next_change(engine, 0, key, &change); /* a gap, with the newest cursor */
-    if (change.cursor != consul->kv_cursor || consul->kv_index == 0 || has_expired)
+    if (change.cursor != consul->kv_cursor || consul->kv_index == 0)
         consul->kv_index = br_consul_next_index(consul->kv_index);
     consul->kv_cursor = change.cursor;
     if (!is_listing(request)) { /* some clients block on the ModifyIndex of a key */
         bool exists = bruit_kv_get(engine, key, 0, &entry) == 0;
         mark->index = exists ? read_flags(engine, &entry).modify_index : consul->kv_index;
-        mark->expires_at = exists && entry.lifetime == BRUIT_KV_EXPIRES ? now + entry.ttl : 0;
-    } else if (has_expired || bruit_kv_next_change(engine, mark->cursor, key, &change) ||
+        if (mark->index >
+            consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
+            consul->kv_index = mark->index;
+    } else if (bruit_kv_next_change(engine, mark->cursor, key, &change) ||
                bruit_kv_next_change(engine, mark->cursor, FLAGS_KEY(key), &change)) {
         mark->index = consul->kv_index;
     }
@@ -148,18 +143,15 @@ static struct bruit_bytes cut_at_separator(const struct br_http_request *request
     return found == NULL ? key : br_bytes(key.data, (size_t)(found - key.data) + size);
 }
 
-static void render_listing(struct br_http_request *request, struct br_source_mark *mark)
+static void render_listing(struct br_http_request *request)
 {
     struct bruit_bytes prefix = br_bytes_string(request->rest), previous = br_bytes_string("");
     struct bruit_kv_entry entry = {.key = previous};
     bool only_keys = br_http_param(request, "keys") != NULL;
-    bruit_time ttl = BRUIT_NEVER;
     br_json_array(&request->json, NULL);
     while (bruit_kv_list(request->agent->engine, prefix, entry.key, &entry)) {
         if (is_flags_key(entry.key))
             continue;
-        if (entry.lifetime == BRUIT_KV_EXPIRES && entry.ttl < ttl)
-            ttl = entry.ttl;
         struct bruit_bytes name = cut_at_separator(request, entry.key);
         if (!only_keys)
             write_kv_entry(request, &entry);
@@ -172,8 +164,6 @@ static void render_listing(struct br_http_request *request, struct br_source_mar
             return;
         }
     }
-    /* An expired value is hidden before its removal counts as a change. */
-    mark->expires_at = ttl == BRUIT_NEVER ? 0 : br_agent_now(request->agent) + ttl;
     if (previous.size == 0 && !(only_keys && prefix.size == 0)) {
         request->status = 404;
         br_http_static(request, BR_HTTP_JSON, previous);
@@ -183,8 +173,9 @@ static void render_listing(struct br_http_request *request, struct br_source_mar
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)
 {
     struct bruit_kv_entry entry;
+    (void)mark;
     if (is_listing(request)) {
-        render_listing(request, mark);
+        render_listing(request);
     } else if (bruit_kv_get(request->agent->engine, br_bytes_string(request->rest), 0, &entry) != 0) {
         request->status = 404;
     } else if (br_http_param(request, "raw") != NULL) {

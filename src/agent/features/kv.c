@@ -85,11 +85,12 @@ static void set_wall_time(struct br_agent *agent, bruit_time now)
 static void write_entry(struct br_blob *out, const struct bruit_kv_entry *entry, bool with_value)
 {
     BR_ASSERT(entry->lifetime <= BRUIT_KV_OWNED);
-    br_pack_map(out, NULL, 13);
+    br_pack_map(out, NULL, 14);
     br_pack_uint(out, "Actor", entry->actor);
     br_pack_uint(out, "Count", entry->sibling_count);
     br_pack_uint(out, "Counter", entry->counter);
     br_pack_bool(out, "Durable", entry->is_durable);
+    br_pack_uint(out, "Index", entry->index);
     br_rpc_write_bytes(out, "Key", entry->key);
     br_pack_string(out, "Lifetime", lifetimes[entry->lifetime]);
     br_rpc_write_bytes(out, "Owner", entry->owner);

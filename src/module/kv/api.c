@@ -89,6 +89,7 @@ static void fill_entry(const struct br_kv *kv, uint32_t key, uint32_t slot, uint
                                 .stamp = sibling->hlc,
                                 .actor = dot.actor,
                                 .counter = dot.counter,
+                                .index = br_kv_store_index(s, slot),
                                 .sibling = rank,
                                 .is_durable = !br_kv_disk_is_failed(&kv->disk) && br_kv_is_exposed(kv, dot)};
     out->version = shown_version(kv, key, &out->sibling_count);
@@ -280,7 +281,8 @@ static void read_seen(struct bruit_bytes seen, struct br_kv_dot *dots)
 static bool are_dots(const struct br_kv_dot *dots, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (dots[i].counter == 0 || dots[i].counter > BR_KV_COUNTER_MAX)
+        if (dots[i].counter == 0 || dots[i].counter > BR_KV_COUNTER_MAX ||
+            dots[i].actor == BR_KV_ATTRIBUTE_ACTOR)
             return false;
     return true;
 }

@@ -58,6 +58,8 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
     if (status != 0 || (!merged->is_news && !merged->is_more))
         return status;
     br_kv_disk_after_change(&kv->disk, change->key, &change->before);
+    if (br_kv_store_cover_attributes(&kv->store))
+        br_kv_disk_save_context(&kv->disk);
     if (merged->added > 0)
         br_kv_expiry_on_key(kv, change->key);
     br_kv_notify_watchers(kv);

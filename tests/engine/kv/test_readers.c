@@ -213,6 +213,86 @@ static void test_a_low_limit_of_siblings_harms_nobody(void **state)
     world_free(w);
 }
 
+/* ---- indexes ---- */
+
+static struct bruit_kv_entry read_entry(const struct world *w, uint32_t node, uint32_t key)
+{
+    struct bruit_kv_entry entry = {0};
+    (void)bruit_kv_get(w->nodes[node].engine, world_bytes(key_name(key)), 0, &entry);
+    return entry;
+}
+
+/* Whenever a member shows another winner than before, it has a higher index. */
+static void check_indexes_rise(const struct world *w, struct bruit_kv_entry last[NODES][KEYS])
+{
+    for (uint32_t node = 0; node < NODES; node++) {
+        for (uint32_t key = 0; key < KEYS; key++) {
+            struct bruit_kv_entry entry = read_entry(w, node, key), *before = &last[node][key];
+            bool is_same = entry.actor == before->actor && entry.counter == before->counter;
+            if (!is_same && entry.index <= before->index)
+                fail_msg("seed %llu: n%u shows %s with index %llu after %llu", (unsigned long long)w->seed,
+                         node, key_name(key), (unsigned long long)entry.index,
+                         (unsigned long long)before->index);
+            *before = entry;
+        }
+    }
+}
+
+/* Clocks are microseconds to days apart, some writers are far busier than others, and all restart now and then. */
+static void test_a_write_has_a_higher_index_than_what_it_replaces(void **state)
+{
+    (void)state;
+    static const uint64_t leads[] = {0, 30000, 20 * S, 7200 * S, 400000 * S};
+    for (uint64_t seed = first_seed(); seed < first_seed() + 6; seed++) {
+        struct world *w = kv_cluster_with(seed, NODES, NULL, true);
+        struct bruit_kv_entry last[NODES][KEYS] = {0};
+        for (uint32_t step = 0; step < 150; step++) {
+            uint32_t node = draw(w, NODES), luck = draw(w, 100), key = draw(w, KEYS);
+            if (luck < 10) {
+                kv_tell_time(w, node, leads[draw(w, 5)]);
+            } else if (luck < 15) {
+                kv_put_many(w, node, 0, draw(w, 200), 1);
+            } else if (luck < 18 && node != 0) {
+                world_run(w, 2 * w->disk_delay); /* a value that is not on the disk yet would be lost */
+                world_kill(w, node);
+                kv_restart(w, node, 0);
+            }
+            for (uint32_t count = 1 + draw(w, 3); count > 0; count--) {
+                kv_put(w, luck % 3 == 0 ? (node + count) % NODES : node, key_name(key), "x");
+                check_indexes_rise(w, last);
+            }
+            for (uint32_t waited = 0; waited == 0 || !kv_all_equal(w); waited++) {
+                assert_true(waited < 3000);
+                world_run(w, 20 * MS);
+                check_indexes_rise(w, last);
+            }
+            for (uint32_t i = 1; i < NODES; i++)
+                assert_int_equal(last[i][key].index, last[0][key].index);
+        }
+        world_free(w);
+    }
+}
+
+/* A newcomer gets the value by a comparison, long after all have forgotten what it replaced. */
+static void test_a_newcomer_shows_the_same_index(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, false);
+    kv_tell_time(w, 1, 7200 * S);
+    kv_put(w, 1, "a", "from the future");
+    world_run(w, S);
+    uint64_t replaced = read_entry(w, 0, 0).index;
+    kv_put(w, 0, "a", "of today");
+    kv_put(w, 0, "b", "of today");
+    assert_true(read_entry(w, 0, 1).stamp < read_entry(w, 1, 0).stamp - 7000 * S);
+    world_run(w, 60 * S);
+    kv_start(w, world_add(w));
+    world_run(w, S);
+    assert_true(read_entry(w, 2, 0).index > replaced);
+    assert_int_equal(read_entry(w, 2, 0).index, read_entry(w, 0, 0).index);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +301,8 @@ int main(void)
         cmocka_unit_test(test_any_number_of_writers_end_with_one_winner),
         cmocka_unit_test(test_large_values_of_many_writers_end_with_one_winner),
         cmocka_unit_test(test_a_low_limit_of_siblings_harms_nobody),
+        cmocka_unit_test(test_a_write_has_a_higher_index_than_what_it_replaces),
+        cmocka_unit_test(test_a_newcomer_shows_the_same_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

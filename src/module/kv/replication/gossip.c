@@ -33,7 +33,7 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put)
                                .life = put->life,
                                .ttl_ms = put->ttl_ms,
                                .owner = put->owner,
-                               .past_count = put->replaces_count};
+                               .past_count = put->replaces_count + BR_KV_ATTRIBUTES_MAX};
     /* Its past is what the key holds now, what is given, and what those have pending. */
     uint32_t slot = br_kv_store_find(&kv->store, put->key);
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, slot);

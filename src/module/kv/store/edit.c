@@ -21,6 +21,8 @@ size_t br_kv_pending_size(uint32_t count)
 
 bool br_kv_past_is_settled(const struct br_kv_store *s, const struct br_kv_past *past)
 {
+    if (br_kv_is_attribute(past))
+        return true;
     return past->is_prefix ? br_kv_context_covers_all(&s->context, past->dot)
                            : br_kv_context_covers(&s->context, past->dot);
 }
@@ -171,6 +173,8 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     sibling->counter = write->dot.counter;
     sibling->hlc = write->hlc;
     set_block(sibling, data, pending);
+    for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
+        s->has_new_attributes |= br_kv_is_attribute(&pending->past[i]);
     s->context.actors[actor].sibling_count++;
     s->bytes += write->value.size + write->owner.size;
     link_sibling(s, at);

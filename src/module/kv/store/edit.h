@@ -39,7 +39,7 @@ void br_kv_sibling_set_pending(struct br_kv_store *s, uint32_t sibling, struct b
 void br_kv_change_record(struct br_kv_store *s, uint32_t key, enum br_kv_change_kind kind,
                          struct br_kv_dot dot);
 
-/* Does the context cover this entry of a past? Then the entry need not stay pending. */
+/* Does the context cover this entry of a past? Then the entry need not stay pending. An attribute never is. */
 bool br_kv_past_is_settled(const struct br_kv_store *s, const struct br_kv_past *past);
 
 /*

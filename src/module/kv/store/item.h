@@ -24,7 +24,7 @@ enum br_kv_refusal {
 
 /*
  * The writes that a sibling replaces: all that the context does not cover yet, and some covered ones that others may
- * not know to be replaced (br_kv_sibling_is_shared()).
+ * not know to be replaced (br_kv_sibling_is_shared()). Its attributes (codec/kv.h) are here too.
  */
 struct br_kv_pending {
     uint8_t *data; /* the sibling's, which has room for one pointer only */

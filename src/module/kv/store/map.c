@@ -230,7 +230,7 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
     bool is_shared = pending == NULL || br_kv_sibling_is_shared(s, sibling);
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++) {
         struct br_kv_past one = pending->past[i];
-        if (!br_kv_past_is_settled(s, &one) || !is_shared)
+        if (!br_kv_past_is_settled(s, &one) || !is_shared || br_kv_is_attribute(&one))
             past[write->past_count++] = one;
     }
 }
@@ -309,6 +309,24 @@ int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context)
         return 0;
     s->stats.refused[refusal]++;
     return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
+}
+
+bool br_kv_store_cover_attributes(struct br_kv_store *s)
+{
+    const struct br_kv_dot first = {BR_KV_ATTRIBUTE_ACTOR, 1};
+    const struct br_kv_dot last = {BR_KV_ATTRIBUTE_ACTOR, BR_KV_ATTRIBUTE_COUNTER_MAX};
+    s->has_new_attributes = s->has_new_attributes && !br_kv_context_covers_all(&s->context, last);
+    if (!s->has_new_attributes)
+        return false;
+    struct br_kv_context all;
+    br_kv_context_init(&all, s->alloc, 2, 0, s->context.secret);
+    if (br_kv_context_reserve(&all, &first, 1) == BR_KV_ACCEPTED) {
+        uint32_t actor = br_kv_context_add(&all, first);
+        all.actors[actor].base = last.counter;
+        s->has_new_attributes = br_kv_context_join(&s->context, &all, 0) != BR_KV_ACCEPTED;
+    }
+    br_kv_context_fini(&all);
+    return !s->has_new_attributes; /* after a refusal, the next call tries again */
 }
 
 /* ---- the hash tree ------------------------------------------------------------------------------------- */

@@ -105,6 +105,7 @@ struct br_kv_store {
     uint32_t tombstone_count;
     uint32_t owned_count; /* siblings that die with a member */
     bool is_impersonated; /* somebody has seen writes of our actor that we have not made: take a new actor */
+    bool has_new_attributes; /* since the last br_kv_store_cover_attributes() */
     uint8_t secret[16];
     struct br_kv_stats stats;
     struct br_kv_reserved reserved;
@@ -175,6 +176,11 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
 
 /* The version of a key for compare-and-set: on all nodes equal for the same live siblings; 0: nothing live. */
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key);
+
+/* The index of a value: above that of each value that it has replaced, and of each weaker sibling (index.c). */
+uint64_t br_kv_store_index(const struct br_kv_store *s, uint32_t sibling);
+/* The index that our next write of the key (or BR_KV_NONE) must name, or 0 if its plain one is high enough. */
+uint64_t br_kv_store_choose_index(const struct br_kv_store *s, uint32_t key, const struct br_kv_write *write);
 
 /* Bytes of the values, of their owners, and of the keys that have one. */
 static inline uint64_t br_kv_store_live_bytes(const struct br_kv_store *s)
@@ -297,6 +303,12 @@ uint32_t br_kv_store_gone(const struct br_kv_store *s, uint32_t key, const struc
  * `context` is emptied.
  */
 int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context);
+
+/*
+ * Adds all dots of the actor of attributes to the context, if a sibling has come with one. Comparisons carry them to
+ * members of older releases, which would otherwise wait for those writes for ever. True: the context has changed.
+ */
+bool br_kv_store_cover_attributes(struct br_kv_store *s);
 
 /*
  * From the disk, before anything else: one key with all its siblings, whether the context covers them or not; all or

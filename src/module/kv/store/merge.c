@@ -82,6 +82,10 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
             fits = fits && br_kv_plan_pending(m, list, &listed, &m->past[i], 1);
     if (!fits)
         return BR_KV_PAST_FULL;
+    for (uint32_t i = 0; i < count; i++) {
+        if (br_kv_is_attribute(&past[i])) /* without room, the write is like one of an older release */
+            (void)br_kv_past_add(list, &listed, &past[i]);
+    }
     if (!m->is_tight)
         br_kv_plan_settled(list, &listed, past, count);
     if (listed == 0)

@@ -63,8 +63,23 @@ static void collect_settled_past(const struct br_kv_store *s, uint32_t key, cons
         if (pending == NULL || !is_replaced(put, br_kv_store_dot(s, at)) || br_kv_sibling_is_shared(s, at))
             continue;
         for (uint32_t i = 0; i < pending->count && write->past_count < BR_KV_SETTLED_MAX; i++)
-            (void)br_kv_past_add(list, &write->past_count, &pending->past[i]);
+            if (!br_kv_is_attribute(&pending->past[i]))
+                (void)br_kv_past_add(list, &write->past_count, &pending->past[i]);
     }
+}
+
+static void add_attribute(struct br_kv_write *write, struct br_kv_past *list, struct br_kv_past attribute)
+{
+    /* Without room, the write is like one of an older release. */
+    (void)br_kv_past_add(list, &write->past_count, &attribute);
+}
+
+static void collect_attributes(const struct br_kv_store *s, uint32_t key, struct br_kv_write *write,
+                               struct br_kv_past *list)
+{
+    uint64_t index = br_kv_store_choose_index(s, key, write);
+    if (index != 0)
+        add_attribute(write, list, br_kv_index_attribute(index, write->dot));
 }
 
 static int check_put(const struct br_kv_store *s, const struct br_kv_put *put)
@@ -116,6 +131,7 @@ int br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_ti
         merged->refusal = BR_KV_PAST_FULL;
         return BRUIT_EFULL;
     }
+    collect_attributes(s, key, write, past);
     collect_settled_past(s, key, put, write, past);
     struct br_kv_state one = {.key = put->key, .writes = write, .write_count = 1};
     status = br_kv_merge_apply(s, BR_KV_FROM_US, key, &one, false, now, merged);

@@ -835,7 +835,7 @@ static struct br_kv_write put(struct world *w, uint32_t store, const char *key, 
     struct br_kv_put put = {.key = br_bytes_string(key),
                             .value = br_bytes_string(value),
                             .is_delete = is_delete,
-                            .hlc = ++w->hlc,
+                            .hlc = w->hlc += 10 * BR_INDEX_STEP, /* no write needs to choose its index */
                             .replaces_all = true};
     struct br_kv_write write;
     struct br_kv_merged merged;
