@@ -60,6 +60,34 @@ uint64_t br_kv_read_index(const struct br_kv_past *past, uint32_t count, struct 
     return 0;
 }
 
+#define OWNER_LIFE (UINT64_C(1) << 57) /* above all indexes, whose prefix must not include it */
+#define OWNER_IS_WRITER (UINT64_C(1) << 56)
+
+/* The check leaves the counter out, so that the writes of a busy key all have the same entry. */
+struct br_kv_past br_kv_owner_life_attribute(struct br_kv_owner_life named, struct br_kv_dot dot)
+{
+    uint64_t check = dot.actor & 0xffffff;
+    uint64_t counter = OWNER_LIFE | (named.is_writer ? OWNER_IS_WRITER : 0) | check << 32 | named.number;
+    return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, counter}};
+}
+
+/* Of two that match, one was inherited from an earlier write of the same actor, and nobody can tell which. */
+struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uint32_t count,
+                                              struct br_kv_dot dot)
+{
+    struct br_kv_owner_life found = {0};
+    uint32_t matches = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct br_kv_owner_life named = {(uint32_t)past[i].dot.counter,
+                                         (past[i].dot.counter & OWNER_IS_WRITER) != 0};
+        if (!br_kv_dot_equal(past[i].dot, br_kv_owner_life_attribute(named, dot).dot))
+            continue;
+        found = named;
+        matches++;
+    }
+    return matches == 1 ? found : (struct br_kv_owner_life){0};
+}
+
 /* ---- paths --------------------------------------------------------------------------------------------- */
 
 #define PATH_DEPTH_MAX 16

@@ -122,6 +122,15 @@ static inline bool br_kv_is_attribute(const struct br_kv_past *past)
 struct br_kv_past br_kv_index_attribute(uint64_t index, struct br_kv_dot dot);
 uint64_t br_kv_read_index(const struct br_kv_past *past, uint32_t count, struct br_kv_dot dot);
 
+/* The life of its owner that an owned value belongs to. All zero: the write does not say. */
+struct br_kv_owner_life {
+    uint32_t number; /* as the writer knew it; 0: the owner has none */
+    bool is_writer;  /* the owner has written the value itself */
+};
+struct br_kv_past br_kv_owner_life_attribute(struct br_kv_owner_life named, struct br_kv_dot dot);
+struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uint32_t count,
+                                              struct br_kv_dot dot);
+
 /* ---- primitives ---------------------------------------------------------------------------------------- */
 
 uint64_t br_kv_read_number(struct br_reader *r, uint64_t max);

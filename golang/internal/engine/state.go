@@ -16,6 +16,7 @@ package engine
 // #include "module/kv/expiry.c"
 // #include "module/kv/fork.c"
 // #include "module/kv/health.c"
+// #include "module/kv/lives.c"
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
 // #include "module/kv/replication/catchup.c"

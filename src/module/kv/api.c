@@ -319,8 +319,10 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
     if (!is_delete) {
         put.life = (enum br_kv_life)how->lifetime;
         put.ttl_ms = how->lifetime == BRUIT_KV_EXPIRES ? how->ttl / BRUIT_MILLISECOND : 0;
-        if (how->lifetime == BRUIT_KV_OWNED)
+        if (how->lifetime == BRUIT_KV_OWNED) {
             put.owner = how->owner.size > 0 ? how->owner : br_kv_own_name(kv);
+            put.owner_life = br_kv_life_of_owner(kv, put.owner);
+        }
     }
     return br_kv_put_local(kv, &put, request);
 }

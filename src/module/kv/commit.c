@@ -190,8 +190,10 @@ int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct 
     int status = br_kv_fork_on_write(kv, write);
     if (status == 0)
         status = br_kv_commit_write(kv, write, merged);
-    if (status == 0 && merged->is_news)
+    if (status == 0 && merged->is_news) {
         br_kv_fork_on_news(kv, write);
+        br_kv_lives_on_write(kv, write, true);
+    }
     return status;
 }
 
@@ -215,6 +217,7 @@ int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forw
         next++;
         see_stamp(kv, write->hlc);
         br_kv_fork_on_news(kv, write);
+        br_kv_lives_on_write(kv, write, forward);
         if (forward) /* a fetched value came to us alone */
             br_kv_announce_write(kv, write->dot, state->key, write->value.size);
     }

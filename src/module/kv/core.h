@@ -12,6 +12,7 @@
  *     load.c          reads the records after a restart
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        expired values, values of members that are gone, tombstones
+ *     lives.c         which of the values that we own belong to an earlier life
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
  *     reserved.c      the keys of module/service, which includes only reserved.h
@@ -32,6 +33,7 @@
 #include "module/kv/disk.h"
 #include "module/kv/expiry.h"
 #include "module/kv/fork.h"
+#include "module/kv/lives.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
@@ -53,6 +55,7 @@ struct br_kv {
     struct br_kv_actors actors;
     struct br_kv_upgrade upgrade;
     struct br_kv_expiry expiry;
+    struct br_kv_lives lives;
     struct br_kv_requests requests;
     struct br_kv_gossip gossip;
     struct br_kv_log log;

@@ -13,9 +13,7 @@
  * the owner disappears. An unknown owner counts as forgotten only after we have known other members for a grace
  * period. A member removes nothing while only a minority believes that the owner is gone.
  *
- * A new life removes the values that an earlier life of its name has owned. Others cannot: after a quick restart the
- * name was never gone. Only a process that finds the record "r" continues the old life. bruit_announce_restart() writes
- * that record, and the next start deletes it.
+ * lives.c decides which of our own values belong to an earlier life. We remove those at once.
  */
 #include "base/check.h"
 #include "base/bytes.h"
@@ -123,22 +121,6 @@ static bool knows_cluster(const struct br_kv *kv)
     return false;
 }
 
-static bool is_owned_by_us(const struct br_kv *kv, uint32_t sibling)
-{
-    return br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv));
-}
-
-/* Others may write values for us at any time. Without a clock, only those that we find at our start count as old. */
-static bool is_of_earlier_life(const struct br_kv *kv, uint32_t sibling)
-{
-    const struct br_kv_store *s = &kv->store;
-    if (!kv->is_started || !is_owned_by_us(kv, sibling) || br_kv_store_dot(s, sibling).actor == s->actor)
-        return false;
-    if (kv->expiry.born == 0)
-        return kv->catchup.is_active && !kv->expiry.is_continued;
-    return br_kv_store_sibling(s, sibling)->hlc < kv->expiry.born;
-}
-
 /* The grace period starts again if the owner was back meanwhile. */
 static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
@@ -197,51 +179,15 @@ void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key)
     for (uint32_t i = br_kv_store_first(s, slot); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         if (br_kv_store_sibling(s, i)->life != BR_KV_OWNED)
             continue;
-        uint64_t stamp = br_kv_store_sibling(s, i)->hlc;
-        if (br_kv_store_dot(s, i).actor == s->actor && stamp < kv->expiry.born) /* our clock was set back */
-            kv->expiry.born = stamp;
-        if (is_of_earlier_life(kv, i))
-            set_alarm(kv, i, br_kv_now(kv));
-        else if (gone_since(kv, br_kv_store_owner(s, i)) != BRUIT_NEVER)
+        if (gone_since(kv, br_kv_store_owner(s, i)) != BRUIT_NEVER)
             set_owner_alarm(kv, i, br_kv_now(kv));
     }
 }
 
-/* ------------------------------------------------------------------ our own lives */
-
-int br_kv_expiry_load(struct br_kv *kv, struct bruit_bytes value)
+void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling)
 {
-    if (value.size != 9 || value.data[0] != BR_KV_VERSION)
-        return BRUIT_EFORMAT;
-    kv->expiry.born = br_load_u64(value.data + 1);
-    kv->expiry.is_continued = true;
-    return 0;
-}
-
-void br_kv_expiry_save(struct br_kv *kv)
-{
-    uint8_t bytes[9] = {BR_KV_VERSION};
-    br_store_u64(bytes + 1, kv->expiry.born);
-    br_kv_disk_save_note(&kv->disk, 'r',
-                         kv->expiry.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
-}
-
-/* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take it away. */
-void br_kv_expiry_start(struct br_kv *kv)
-{
-    const struct br_kv_store *s = &kv->store;
-    if (kv->expiry.is_continued)
-        br_kv_expiry_save(kv);
-    if (kv->upgrade.old_record != NULL) {
-        kv->expiry.is_continued = true;
-        kv->expiry.born = 0;
-    }
-    for (uint32_t i = 0; i < s->siblings.used && s->owned_count > 0; i++) {
-        const struct br_kv_sibling *sibling = br_kv_store_sibling(s, i);
-        if (sibling->key != BR_KV_NONE && sibling->life == BR_KV_OWNED && is_owned_by_us(kv, i) &&
-            (!kv->expiry.is_continued || sibling->hlc < kv->expiry.born))
-            set_alarm(kv, i, br_kv_now(kv));
-    }
+    BR_ASSERT(br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv)));
+    set_alarm(kv, sibling, br_kv_now(kv));
 }
 
 /* ------------------------------------------------------------------ owners that go */

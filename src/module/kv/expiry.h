@@ -11,19 +11,11 @@ struct br_kv_expiry {
     uint32_t orphan_count;
     uint32_t orphan_capacity;
     uint32_t orphan_cursor; /* the next sibling slot to check for the first of these names */
-
-    uint64_t born;      /* values that we own with an earlier timestamp belong to an ended life; 0: unknown */
-    bool is_continued;  /* this process continues the life of the one that wrote the disk */
-    bool is_restarting; /* the next one is to continue ours */
 };
 
 void br_kv_expiry_fini(struct br_kv *kv);
-/* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
-int br_kv_expiry_load(struct br_kv *kv, struct bruit_bytes value);
-/* All records are loaded. */
-void br_kv_expiry_start(struct br_kv *kv);
-/* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
-void br_kv_expiry_save(struct br_kv *kv);
+/* A value that we own belongs to an earlier life. The next tick removes it. */
+void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling);
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* The key has a new sibling. Sets an alarm if its owner is gone already. */
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key);

@@ -147,7 +147,7 @@ static int load_record(struct br_kv *kv, struct bruit_bytes key, struct bruit_by
     else if (key.size == 3 && key.data[0] == 'w')
         status = load_bucket(kv, br_load_u16(key.data + 1), &r);
     else if (br_bytes_equal(key, br_bytes_text("r")))
-        status = br_kv_expiry_load(kv, value);
+        status = br_kv_lives_load(kv, value);
     else if (key.size == 1 && (key.data[0] == 'a' || key.data[0] == 'f' || key.data[0] == 'o'))
         status = br_kv_upgrade_load(kv, key.data[0], value);
     return status;

@@ -59,7 +59,7 @@ void br_kv_start(struct br_kv *kv)
     if (BR_LIKELY(kv->is_started))
         return;
     kv->is_started = true;
-    br_kv_expiry_start(kv);
+    br_kv_lives_start(kv);
     br_kv_upgrade_start(kv);
     br_kv_actors_archive(kv);
 }
@@ -93,8 +93,8 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
-    kv->expiry.is_restarting = true;
-    br_kv_expiry_save(kv);
+    kv->lives.is_restarting = true;
+    br_kv_lives_save(kv);
 }
 
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
@@ -102,7 +102,7 @@ static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
     if (news.is_back) {
         kv->waits.durable = kv->store.counter;
         br_kv_upgrade_save(kv);
-        br_kv_expiry_save(kv);
+        br_kv_lives_save(kv);
     }
     br_kv_waits_settle(kv, news.error);
 }
@@ -269,8 +269,6 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     uint64_t expected = br_kv_clock_wall(&kv->clock, now);
     if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
         kv->actors.is_outdated = true;
-    if (expected == 0 && kv->store.counter == 0 && !kv->expiry.is_continued)
-        kv->expiry.born = unix_ns;
     br_kv_clock_set(&kv->clock, unix_ns, now);
 }
 
@@ -294,6 +292,7 @@ static int kv_init(void *self, struct bruit_host *host)
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
+    br_kv_lives_init(kv);
     br_kv_sync_init(kv);
     br_kv_log_init(kv);
     open_store(kv);

@@ -181,6 +181,7 @@ static void test_a_new_life_ends_what_the_old_one_owned(void **state)
     kv_start(w, 1);
     assert_int_equal(kv_put_how(w, 1, "new", "x", &how, NULL), 0);
     how.owner = world_bytes("n1");
+    world_run(w, 100 * MS); /* n0 hears of the new life */
     assert_int_equal(kv_put_how(w, 0, "given", "x", &how, NULL), 0);
     world_run(w, 2 * S);
     assert_null(kv_get(w, 2, "old"));

@@ -243,6 +243,7 @@ struct br_kv_put {
     enum br_kv_life life;
     uint64_t ttl_ms; /* > 0 with BR_KV_EXPIRES */
     struct bruit_bytes owner;
+    struct br_kv_owner_life owner_life;
     uint64_t hlc;
     /* What it replaces: all that we hold of the key; or these dots (of a read, perhaps elsewhere) and nothing else. */
     bool replaces_all;

@@ -74,9 +74,11 @@ static void add_attribute(struct br_kv_write *write, struct br_kv_past *list, st
     (void)br_kv_past_add(list, &write->past_count, &attribute);
 }
 
-static void collect_attributes(const struct br_kv_store *s, uint32_t key, struct br_kv_write *write,
-                               struct br_kv_past *list)
+static void collect_attributes(const struct br_kv_store *s, uint32_t key, const struct br_kv_put *put,
+                               struct br_kv_write *write, struct br_kv_past *list)
 {
+    if (put->owner_life.number != 0 || put->owner_life.is_writer)
+        add_attribute(write, list, br_kv_owner_life_attribute(put->owner_life, write->dot));
     uint64_t index = br_kv_store_choose_index(s, key, write);
     if (index != 0)
         add_attribute(write, list, br_kv_index_attribute(index, write->dot));
@@ -131,7 +133,7 @@ int br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_ti
         merged->refusal = BR_KV_PAST_FULL;
         return BRUIT_EFULL;
     }
-    collect_attributes(s, key, write, past);
+    collect_attributes(s, key, put, write, past);
     collect_settled_past(s, key, put, write, past);
     struct br_kv_state one = {.key = put->key, .writes = write, .write_count = 1};
     status = br_kv_merge_apply(s, BR_KV_FROM_US, key, &one, false, now, merged);

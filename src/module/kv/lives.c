@@ -1,0 +1,106 @@
+/*
+ * A new life removes the values that an earlier life of its name has owned. Others cannot: after a quick restart the
+ * name was never gone, and only the owner knows whether it has found its disk. No clock takes part.
+ *
+ *     a value that we own and that                  has ended
+ *     is on our disk                                unless the record "r" is there too
+ *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
+ *     arrives, and names a life                     unless that life is ours
+ *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
+ *
+ * bruit_announce_restart() writes the record "r", and the next start deletes it. A write names no life if its writer is
+ * of an older release or knew none, or if it has come through the store of an older member.
+ */
+#include "base/check.h"
+#include "module/kv/core.h"
+
+static bruit_node own_node(const struct br_kv *kv)
+{
+    return bruit_member_self(bruit_host_engine(kv->host));
+}
+
+void br_kv_lives_init(struct br_kv *kv)
+{
+    kv->lives.first = br_host_life(kv->host, own_node(kv));
+}
+
+/* ------------------------------------------------------------------ the record "r" */
+
+/* Release 0.3 has a time here, before which values have ended. It reads a life as a time in 1970, and keeps all. */
+int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
+{
+    if (value.size != 9 || value.data[0] != BR_KV_VERSION)
+        return BRUIT_EFORMAT;
+    uint64_t number = br_load_u64(value.data + 1);
+    kv->lives.predecessor = number <= UINT32_MAX ? (uint32_t)number : 0;
+    kv->lives.is_continued = true;
+    return 0;
+}
+
+void br_kv_lives_save(struct br_kv *kv)
+{
+    uint8_t bytes[9] = {BR_KV_VERSION};
+    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)));
+    br_kv_disk_save_note(&kv->disk, 'r',
+                         kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
+}
+
+/* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take it away. */
+void br_kv_lives_start(struct br_kv *kv)
+{
+    const struct br_kv_store *s = &kv->store;
+    if (kv->lives.is_continued)
+        br_kv_lives_save(kv);
+    kv->lives.is_continued |= kv->upgrade.old_record != NULL;
+    if (kv->lives.is_continued)
+        return;
+    uint32_t cursor = 0;
+    for (uint32_t at;
+         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
+        br_kv_expiry_end_own(kv, at);
+}
+
+/* ------------------------------------------------------------------ writes */
+
+/* A write for a member that has failed is meant for whichever process comes back, so it names no life. */
+struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_member member;
+    if (bruit_member_get(engine, bruit_member_find(engine, owner), &member) != 0 ||
+        (!member.is_self && member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT))
+        return (struct br_kv_owner_life){0};
+    return (struct br_kv_owner_life){.number = br_host_life(kv->host, member.node),
+                                     .is_writer = member.is_self};
+}
+
+static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
+{
+    const struct br_kv_lives *lives = &kv->lives;
+    struct br_kv_owner_life named = br_kv_read_owner_life(write->past, write->past_count, write->dot);
+    if (named.is_writer)
+        return true;
+    if (named.number != 0 && (named.number == lives->first || named.number == lives->predecessor))
+        return false;
+    if (lives->is_continued && lives->predecessor == 0) /* an older release did not note its life */
+        return false;
+    if (bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) ==
+        BRUIT_PROCESS_REPLACED)
+        return true;
+    /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */
+    bool is_first_sync = kv->catchup.is_active || (kv->sync.equal_at == 0 && !kv->catchup.is_done);
+    return !lives->is_continued && !is_fresh && is_first_sync;
+}
+
+void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
+{
+    BR_ASSERT(kv->is_started);
+    if (write->life != BR_KV_OWNED)
+        return;
+    const struct br_kv_store *s = &kv->store;
+    uint32_t key = br_kv_store_find(s, write->key);
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
+    if (at != BR_KV_NONE && br_bytes_equal(br_kv_store_owner(s, at), br_kv_own_name(kv)) &&
+        is_of_earlier_life(kv, write, is_fresh))
+        br_kv_expiry_end_own(kv, at);
+}

@@ -1,0 +1,29 @@
+/* Which of the values that are owned under our name belong to this life. */
+#ifndef BR_MODULE_KV_LIVES_H
+#define BR_MODULE_KV_LIVES_H
+
+#include "codec/kv.h"
+
+struct br_kv;
+
+struct br_kv_lives {
+    uint32_t first;       /* the life with which this process has started; 0: it does not watch */
+    uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
+    bool is_continued;    /* this process keeps the values of the one that wrote the disk */
+    bool is_restarting;   /* the next one is to keep ours */
+};
+
+void br_kv_lives_init(struct br_kv *kv);
+/* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
+int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
+/* All records are loaded. */
+void br_kv_lives_start(struct br_kv *kv);
+/* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
+void br_kv_lives_save(struct br_kv *kv);
+
+/* The life that our write for the member `owner` names. */
+struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
+/* A peer's write has been merged. `is_fresh`: it came as a new write, and not by a comparison. */
+void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh);
+
+#endif

@@ -1,0 +1,119 @@
+/* An owned value lasts exactly as long as the life that it was written for, whatever the clocks say. */
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+#define NODES 3
+#define STEPS 30
+
+static uint32_t draw(struct world *w, uint32_t bound)
+{
+    return br_rng_below(&w->rng, bound);
+}
+
+static struct world *start_cluster(uint64_t seed, bool watches, bool has_disks)
+{
+    struct world *w = kv_world(seed);
+    w->config.watch = watches ? BRUIT_WATCH_ON : BRUIT_WATCH_OFF;
+    w->has_disks = w->config.has_store = has_disks;
+    for (uint32_t i = 0; i < NODES; i++)
+        kv_start(w, world_add(w));
+    assert_true(world_wait_all_alive(w, 5 * S));
+    world_run(w, 5 * S);
+    return w;
+}
+
+static void put_for(struct world *w, uint32_t writer, uint32_t owner, const char *key)
+{
+    struct bruit_kv_write how = {
+        .struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED, .owner = world_bytes(w->nodes[owner].name)};
+    assert_int_equal(kv_put_how(w, writer, key, "x", &how, NULL), 0);
+}
+
+/* The new process has the time of today; the others may be ahead of it. */
+static void restart(struct world *w, uint32_t node, bool is_announced)
+{
+    if (is_announced) {
+        assert_int_equal(bruit_announce_restart(w->nodes[node].engine, w->now), 0);
+        world_settle(w, node);
+        world_run(w, BRUIT_RESTART_LEAD);
+    }
+    world_kill(w, node);
+    kv_restart(w, node, (node + 1) % NODES);
+}
+
+static void run_lives(uint64_t seed, bool watches, bool has_disks)
+{
+    static const uint64_t leads[] = {0, 20 * S, 7200 * S};
+    struct world *w = start_cluster(seed, watches, has_disks);
+    struct {
+        char key[12];
+        uint32_t owner;
+        bool has_ended;
+    } values[STEPS];
+    for (uint32_t step = 0; step < STEPS; step++) {
+        uint32_t node = draw(w, NODES), writer = draw(w, NODES);
+        bool restarts = draw(w, 3) == 0, is_announced = draw(w, 2) == 0;
+        if (restarts)
+            restart(w, node, is_announced);
+        for (uint32_t i = 0; i < step; i++)
+            values[i].has_ended |= restarts && values[i].owner == node && !(is_announced && has_disks);
+        world_run(w, 2 * S);
+        (void)snprintf(values[step].key, sizeof values[step].key, "k%u", (unsigned)step);
+        values[step].owner = node;
+        values[step].has_ended = false;
+        kv_tell_time(w, writer, leads[draw(w, 3)]);
+        put_for(w, writer, node, values[step].key);
+        world_run(w, 12 * S);
+        for (uint32_t i = 0; i <= step; i++)
+            if (kv_has(w, draw(w, NODES), values[i].key, "x") == values[i].has_ended)
+                fail_msg("seed %llu, step %u: %s %s", (unsigned long long)seed, step, values[i].key,
+                         values[i].has_ended ? "has outlived its owner" : "is gone while its owner lives");
+    }
+    world_free(w);
+}
+
+static void test_values_end_with_their_life_under_any_clocks(void **state)
+{
+    (void)state;
+    const char *given = getenv("BRUIT_TEST_SEED");
+    uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
+    for (uint64_t seed = first; seed < first + 8; seed++)
+        run_lives(seed, seed % 4 != 0, seed / 4 % 2 == 0);
+}
+
+/* A writer is cut off. Its value for n1 arrives long after n1 has restarted and synced, and still ends. */
+static void test_a_late_value_of_an_earlier_life_ends(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, false);
+    world_partition(w, 1, true);
+    kv_tell_time(w, 0, 600 * S);
+    put_for(w, 0, 1, "late");
+    restart(w, 1, false);
+    world_run(w, 2 * S);
+    world_partition(w, 1, false);
+    assert_true(kv_has(w, 0, "late", "x"));
+    world_run(w, 5 * S);
+    assert_true(world_wait_all_alive(w, 120 * S));
+    world_run(w, 25 * S);
+    assert_null(kv_get(w, 0, "late"));
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_values_end_with_their_life_under_any_clocks),
+        cmocka_unit_test(test_a_late_value_of_an_earlier_life_ends),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
