@@ -118,24 +118,38 @@ static void read_service_lists(struct br_reader *r, struct bruit_service *out, v
     }
 }
 
+static bool read_encoded_service(struct br_reader *r, struct bruit_service *out, void *lists)
+{
+    BR_ASSERT((uintptr_t)lists % _Alignof(const char *) == 0);
+    out->struct_size = sizeof *out;
+    out->check_count = br_read_u8(r);
+    out->tag_count = br_read_u8(r);
+    out->meta_count = br_read_u8(r);
+    out->address_count = br_read_u8(r);
+    read_zero_ended(r, (const char **[]){&out->id, &out->name, &out->address}, 3);
+    out->port = br_read_u16(r);
+    out->weight_passing = br_read_u16(r);
+    out->weight_warning = br_read_u16(r);
+    out->enable_tag_override = (br_read_u8(r) & 1) != 0;
+    read_service_lists(r, out, lists);
+    return !r->failed && (out->id[0] == 0) == (out->name[0] == 0) &&
+           strlen(out->id) <= BRUIT_SERVICE_ID_MAX && strlen(out->name) <= BRUIT_SERVICE_ID_MAX;
+}
+
 bool br_service_decode(struct bruit_bytes bytes, struct bruit_service *out, void *lists)
 {
     struct br_reader r;
-    BR_ASSERT((uintptr_t)lists % _Alignof(const char *) == 0);
     br_reader_init(&r, bytes);
-    out->struct_size = sizeof *out;
-    out->check_count = br_read_u8(&r);
-    out->tag_count = br_read_u8(&r);
-    out->meta_count = br_read_u8(&r);
-    out->address_count = br_read_u8(&r);
-    read_zero_ended(&r, (const char **[]){&out->id, &out->name, &out->address}, 3);
-    out->port = br_read_u16(&r);
-    out->weight_passing = br_read_u16(&r);
-    out->weight_warning = br_read_u16(&r);
-    out->enable_tag_override = (br_read_u8(&r) & 1) != 0;
-    read_service_lists(&r, out, lists);
-    return !r.failed && (out->id[0] == 0) == (out->name[0] == 0) && strlen(out->id) <= BRUIT_SERVICE_ID_MAX &&
-           strlen(out->name) <= BRUIT_SERVICE_ID_MAX;
+    return read_encoded_service(&r, out, lists);
+}
+
+uint32_t br_service_decode_life(struct bruit_bytes bytes)
+{
+    struct bruit_service service;
+    struct br_reader r;
+    br_reader_init(&r, bytes);
+    bool has_life = read_encoded_service(&r, &service, NULL) && br_reader_left(&r) >= BR_SERVICE_LIFE_SIZE;
+    return has_life ? br_read_u32(&r) : 0;
 }
 
 enum bruit_health br_checks_health(const struct bruit_check *checks, size_t count, enum bruit_health health)

@@ -35,6 +35,10 @@ size_t br_service_lists_size(const struct bruit_service *service);
  */
 bool br_service_decode(struct bruit_bytes bytes, struct bruit_service *out, void *lists);
 
+/* A service may be followed by the life of its member, which older releases ignore. Returns 0 if it is not. */
+#define BR_SERVICE_LIFE_SIZE 4
+uint32_t br_service_decode_life(struct bruit_bytes bytes);
+
 /* The worst of `health` and the checks. */
 enum bruit_health br_checks_health(const struct bruit_check *checks, size_t count, enum bruit_health health);
 

@@ -3,7 +3,7 @@
  * state:
  *
  *     key     BR_KV_RESERVED, u8 size of the member's name, that name, the service's ID
- *     value   u8 version (1), u64 seal, the service (codec/service.h)
+ *     value   u8 version (1), u64 seal, the service (codec/service.h), u32 life of the member
  *
  * The seal is the hash of the key XOR the writer's actor. So a record that another member copies or restores is void.
  *
@@ -59,7 +59,7 @@ enum br_absence_phase { BR_ABSENCE_GRACE, BR_ABSENCE_RENEWING, BR_ABSENCE_DOWN, 
 struct br_absence {
     struct br_buf *name; /* owned */
     bruit_time until;    /* the end of the phase, or BRUIT_NEVER */
-    uint64_t horizon;    /* the stamp of its newest record when it failed */
+    uint64_t horizon;    /* records that name no life are old up to this stamp, until `until` */
     uint32_t life;       /* then; 0: unknown */
     uint8_t phase;       /* enum br_absence_phase */
 };
@@ -114,6 +114,9 @@ struct bruit_bytes br_service_record(const struct br_services *services, struct 
 
 /* Deletes a record, if it exists. Returns whether it is gone. */
 bool br_service_delete(struct br_services *services, struct bruit_bytes key);
+
+/* We have taken over the life of our predecessor, which our records must name. */
+void br_service_follow_own_life(struct br_services *services);
 
 /* Makes the records under our name equal to `own`: now, or soon. */
 void br_service_repair(struct br_services *services);

@@ -94,7 +94,11 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
 
 static void on_service_process(void *self, bruit_node node)
 {
-    br_service_follow_process(self, node);
+    struct br_services *services = self;
+    if (node == bruit_member_self(bruit_host_engine(services->host)))
+        br_service_follow_own_life(services);
+    else
+        br_service_follow_process(services, node);
 }
 
 /* Serf agents drop the capabilities from gossip, so only a member's own ack proves that it lacks the module. */

@@ -7,10 +7,17 @@
 /* The least time between two repairs. Two members with one name would otherwise overwrite each other without pause. */
 #define REPAIR_PAUSE BRUIT_SECOND
 
+/* A value ends with room for our life. The very largest services lack it on the wire, like those of older releases. */
+static struct bruit_bytes own_record(const struct br_buf *value)
+{
+    return br_bytes(value->data,
+                    value->size - (value->size > BRUIT_SERVICE_SIZE_MAX ? BR_SERVICE_LIFE_SIZE : 0));
+}
+
 static struct bruit_bytes own_body(const struct br_buf *value)
 {
-    BR_ASSERT(value->size > BR_SERVICE_HEAD_SIZE);
-    return br_bytes(value->data + BR_SERVICE_HEAD_SIZE, value->size - BR_SERVICE_HEAD_SIZE);
+    BR_ASSERT(value->size > BR_SERVICE_HEAD_SIZE + BR_SERVICE_LIFE_SIZE);
+    return br_bytes(value->data + BR_SERVICE_HEAD_SIZE, own_record(value).size - BR_SERVICE_HEAD_SIZE);
 }
 
 static const char *own_id(const struct br_buf *value)
@@ -76,6 +83,8 @@ static bool publish_own_service(struct br_services *services, struct br_buf *val
         services->is_withdrawn = false;
     if (services->is_withdrawn)
         return false;
+    br_store_u32(value->data + value->size - BR_SERVICE_LIFE_SIZE,
+                 br_host_life(services->host, bruit_member_self(bruit_host_engine(services->host))));
     if (!repeats && br_kv_reserved_count_values(services->kv, key) == 1 &&
         br_bytes_equal(br_service_record(services, key), own_body(value)))
         return true;
@@ -83,7 +92,7 @@ static bool publish_own_service(struct br_services *services, struct br_buf *val
     if (!br_kv_reserved_next_seal(services->kv, key, &seal))
         return false;
     br_store_u64(value->data + 1, seal);
-    int error = write_service_record(services, key, br_buf_bytes(value));
+    int error = write_service_record(services, key, own_record(value));
     services->is_unannounced |= !br_kv_has_peer(services->kv);
     if (error == BRUIT_EFULL && is_member && services->is_unhealthy)
         withdraw_own_services(services);
@@ -95,6 +104,12 @@ static bool publish_own_service(struct br_services *services, struct br_buf *val
 void br_service_repair_soon(struct br_services *services)
 {
     services->repair_at = services->repair_allowed_at;
+}
+
+void br_service_follow_own_life(struct br_services *services)
+{
+    if (services->own_count > 0)
+        services->repair_at = 0;
 }
 
 void br_service_repair(struct br_services *services)
@@ -172,8 +187,8 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     int error = services->is_leaving ? BRUIT_ECLOSED : validate_own_service(service);
     if (error != 0)
         return error;
-    struct br_buf *value =
-        br_buf_space(services->alloc, BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL));
+    struct br_buf *value = br_buf_space(
+        services->alloc, BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL) + BR_SERVICE_LIFE_SIZE);
     if (value == NULL)
         return BRUIT_ENOMEM;
     value->data[0] = BR_SERVICE_VERSION;

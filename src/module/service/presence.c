@@ -8,14 +8,17 @@
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
- *     RENEWING    (none)      it has rewritten or deleted all its records, or its life proves to be no new one
+ *     RENEWING    (none)      all its records name its life, or that proves to be no new one
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
 #include "module/service/core.h"
 
-/* A new life rewrites its records at once. If we took the new ones for old, they count after this time. */
-#define RENEWAL_TIME_MAX (30 * BRUIT_SECOND)
+/*
+ * The records of release 0.3 name no life, so their stamps must tell old from new. That can err either way, so they
+ * count after this time in any case.
+ */
+#define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
 
 /* Members return one by one. So a cut still counts for this time after half of them are back. */
 #define HEALING_TIME (5 * BRUIT_SECOND)
@@ -86,21 +89,32 @@ static bool has_records(const struct br_services *services, struct bruit_bytes n
     return name.size > 0 && br_service_key_next(services, name, &key);
 }
 
-/* The stamps of a member's oldest and newest record. Without records, `oldest` is the greater. */
-struct stamps {
-    uint64_t oldest, newest;
-};
-
-static struct stamps read_stamps(const struct br_services *services, struct bruit_bytes name)
+static uint64_t newest_stamp(const struct br_services *services, struct bruit_bytes name)
 {
     struct br_service_key key = {.size = 0};
-    struct stamps stamps = {UINT64_MAX, 0};
+    uint64_t newest = 0;
     while (br_service_key_next(services, name, &key)) {
         uint64_t stamp = br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key));
-        stamps.oldest = stamp < stamps.oldest ? stamp : stamps.oldest;
-        stamps.newest = stamp > stamps.newest ? stamp : stamps.newest;
+        newest = stamp > newest ? stamp : newest;
     }
-    return stamps;
+    return newest;
+}
+
+/* May an earlier life of the member have written one of its records? */
+static bool has_old_records(const struct br_services *services, const struct br_absence *absence)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    struct bruit_bytes name = br_buf_bytes(absence->name);
+    struct br_service_key key = {.size = 0};
+    while (br_service_key_next(services, name, &key)) {
+        uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
+        enum bruit_succession succession =
+            bruit_member_succession(engine, bruit_member_find(engine, name), named);
+        if (named == 0 ? br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->horizon
+                       : succession == BRUIT_PROCESS_REPLACED || succession == BRUIT_PROCESS_UNKNOWN)
+            return true;
+    }
+    return false;
 }
 
 /* ------------------------------------------------------------------ members go and return */
@@ -138,7 +152,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     if (!was_critical ||
         absence->phase != BR_ABSENCE_RENEWING) /* else an earlier life wrote the old records */
         absence->life = member->life;
-    absence->horizon = read_stamps(services, member->name).newest;
+    absence->horizon = newest_stamp(services, member->name);
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
@@ -160,8 +174,8 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     if (absence == NULL)
         return;
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
-        read_stamps(services, member->name).oldest <= absence->horizon)
-        enter_phase(services, absence, BR_ABSENCE_RENEWING, RENEWAL_TIME_MAX);
+        has_old_records(services, absence))
+        enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
     else
         remove_absence(services, absence);
 }
@@ -176,7 +190,7 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
-    if (!may_be_new_life(services, absence, &member))
+    if (!may_be_new_life(services, absence, &member) || !has_old_records(services, absence))
         remove_absence(services, absence);
 }
 
@@ -227,11 +241,14 @@ void br_service_review_presence(struct br_services *services)
         struct br_absence *absence = &services->absences[i];
         struct bruit_bytes name = br_buf_bytes(absence->name);
         bool is_due = absence->until <= now;
+        if (absence->phase == BR_ABSENCE_RENEWING && is_due) {
+            absence->horizon = 0;
+            absence->until = BRUIT_NEVER;
+        }
         if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
             enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
-        } else if (absence->phase == BR_ABSENCE_RENEWING &&
-                   (is_due || read_stamps(services, name).oldest > absence->horizon)) {
+        } else if (absence->phase == BR_ABSENCE_RENEWING && !has_old_records(services, absence)) {
             br_service_note_change(services, name);
             remove_absence(services, absence);
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {

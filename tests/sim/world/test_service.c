@@ -191,6 +191,32 @@ static void test_records_stay_critical_until_the_life_of_a_returning_member_is_k
     }
 }
 
+/* n1 crashes and stays away until its service is critical. It returns with a clock that is right, behind or ahead. */
+static void test_a_new_life_counts_when_it_has_published_whatever_its_clock(void **state)
+{
+    for (int hours = -2; hours <= 2; hours += 2) {
+        (void)end_world(state);
+        w.watches[0] = w.watches[1] = w.watches[2] = true;
+        (void)start_three(state);
+        for (int round = 0; round < 2; round++) {
+            bruit_sim_kill(w.sim, 1);
+            pass_seconds(20);
+            assert_string_equal(view_of(0), "n1/1:80=c ");
+            assert_int_equal(bruit_sim_restart(w.sim, 1, false), 0);
+            bruit_time now = bruit_sim_clock(w.sim, 1);
+            uint64_t wall = (uint64_t)(1767225600 + (round == 0 ? hours : 0) * 3600) * BRUIT_SECOND;
+            bruit_kv_wall_time(engine_of(1), wall + bruit_sim_now(w.sim), now);
+            assert_int_equal(bruit_service_hold(engine_of(1), 10 * BRUIT_SECOND, now), 0);
+            assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){0}, 1, NULL), 0);
+            pass_seconds(2);
+            assert_string_equal(view_of(0), "n1/1:80=c ");
+            assert_int_equal(offer(1, 1, 80, BRUIT_HEALTH_PASSING), 0);
+            pass_seconds(2);
+            assert_string_equal(view_of(0), "n1/1:80=p ");
+        }
+    }
+}
+
 static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state)
 {
     return_without_life(state, (struct return_story){1, .relay_is_0_2 = true});
@@ -455,6 +481,8 @@ int main(void)
         TEST(test_records_of_unknown_members_stay_for_reconnect_timeout),
         TEST(test_restart_leaves_only_what_is_put_again),
         TEST(test_records_stay_critical_until_the_life_of_a_returning_member_is_known),
+        TEST(test_a_new_life_counts_when_it_has_published_whatever_its_clock),
+        TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_a_later_alive_tells_the_life_of_a_returning_member),
         TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_member_that_returns_without_the_module_loses_its_records),
