@@ -31,7 +31,8 @@ enum br_trait {
 
 /* The bits of "More". A member neither keeps nor passes on bits that its release does not know. */
 #define BR_MORE_RELEASE_0_4 1u /* it has all traits that every member of release 0.4 has */
-#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4)
+#define BR_MORE_DISK 128u      /* its kv module has a disk */
+#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
 _Static_assert(BR_MORE_KNOWN <= UINT16_MAX, "widen br_view.more and BR_MORE_WIDTH");

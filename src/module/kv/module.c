@@ -299,7 +299,9 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_restart = kv_on_restart};
     br_kv_link_hooks(&hooks);
-    return kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
+    int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
+    return status != 0 ? status
+                       : br_host_set_trait(host, BRUIT_TRAIT_DISK, bruit_host_config(host)->has_store);
 }
 
 static void kv_fini(void *self)

@@ -6,6 +6,9 @@
  * each further round asks four times as many. So a member in a small partition soon finds the few that it can reach,
  * and then keeps to them. At the timeout the program is told how many hold the write.
  *
+ * A copy in memory does not survive a power cut. So members without a disk, the writer among them, count only as far
+ * as the cluster has fewer than k members with one.
+ *
  *     state       event                                       next state
  *     STORING     the write is durable, and needs holders     ASKING
  *     STORING     any other result, or the timeout            REPORTING
@@ -41,6 +44,7 @@ struct br_kv_request {
     enum request_state state;
     uint32_t wanted;
     uint32_t held;
+    uint32_t memory_places; /* how many more members without a disk may count in `held` */
     uint32_t round;
     int error; /* REPORTING */
     struct br_kv_dot dot;
@@ -145,7 +149,7 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
     memset(&done, 0, sizeof done); /* the event copies the padding too */
     done.request = r->number;
     done.wanted = r->wanted;
-    done.held = r->held;
+    done.held = r->held == 0 && r->item != NULL ? 1 : r->held; /* we hold it, even if we do not count */
     done.error = r->error;
     done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {.type = BRUIT_EVENT_KV_DONE,
@@ -162,6 +166,39 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
 
 /* ------------------------------------------------------------------ asking */
 
+/* Members of older releases do not say whether they have a disk, and count as if they had one. */
+static bool lacks_disk(const struct br_kv *kv, bruit_node node)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return bruit_member_has_trait(engine, node, BRUIT_TRAIT_MORE_TRAITS) &&
+           !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
+}
+
+/* A failed member is among them: a write must not pass for safe because the disks are out of reach. */
+static uint32_t count_disks(const struct br_kv *kv, uint32_t most)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_member member;
+    uint32_t count = 0;
+    for (bruit_node node = 0; count < most && (node = bruit_member_next(engine, node)) != 0;)
+        count += bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK) &&
+                 bruit_member_get(engine, node, &member) == 0 && member.state != BRUIT_LEFT;
+    return count;
+}
+
+static bool would_count(const struct br_kv *kv, const struct br_kv_request *r, bruit_node node)
+{
+    return r->memory_places > 0 || !lacks_disk(kv, node);
+}
+
+static void count_holder(const struct br_kv *kv, struct br_kv_request *r, bruit_node node)
+{
+    if (!would_count(kv, r, node))
+        return;
+    r->held++;
+    r->memory_places -= lacks_disk(kv, node);
+}
+
 static bool was_asked(const struct br_kv_request *r, bruit_node node)
 {
     for (uint32_t i = 0; i < r->asked_count; i++)
@@ -177,7 +214,7 @@ static void choose_random(struct br_kv *kv, struct br_kv_request *r, uint32_t co
     uint64_t seen = 0;
     count = count < room ? count : room;
     for (bruit_node node = 0; count > 0 && (node = br_kv_next_peer(kv, node)) != 0;) {
-        if (first > 0 && was_asked(r, node))
+        if ((first > 0 && was_asked(r, node)) || !would_count(kv, r, node))
             continue;
         uint64_t place = seen < count ? seen : bruit_host_random_below(kv->host, seen + 1);
         seen++;
@@ -215,7 +252,8 @@ static void choose_holders(struct br_kv *kv, struct br_kv_request *r, uint32_t c
 {
     for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX && count > 0 && r->asked_count < r->asked_capacity; i++) {
         bruit_node node = kv->requests.responders[i];
-        if (node == 0 || !bruit_host_is_peer(kv->host, node) || was_asked(r, node))
+        if (node == 0 || !bruit_host_is_peer(kv->host, node) || was_asked(r, node) ||
+            !would_count(kv, r, node))
             continue;
         r->asked[r->asked_count++] = (struct br_kv_holder){.node = node, .asked_at = BRUIT_NEVER};
         count--;
@@ -270,6 +308,9 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
         report_result(kv, r, error);
         return;
     }
+    r->held = 0;
+    r->memory_places = r->wanted - count_disks(kv, r->wanted);
+    count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
     r->asked = br_alloc_array(kv->alloc, ASKED_MAX, sizeof *r->asked);
     r->asked_capacity = r->asked == NULL ? 0 : ASKED_MAX;
     r->item = br_buf_hold(item);
@@ -288,7 +329,8 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
         if (asked->node != node || asked->answer == HOLDS)
             continue;
         asked->answer = status == 0 ? HOLDS : REFUSES;
-        r->held += status == 0;
+        if (status == 0)
+            count_holder(kv, r, node);
         set_responder(kv, node, status == 0);
         bruit_time took = br_time_min(br_time_since(asked->asked_at, br_kv_now(kv)), ASK_AGAIN);
         kv->requests.answer_time = (3 * kv->requests.answer_time + took) / 4;

@@ -1080,9 +1080,44 @@ static void test_nothing_follows_a_failed_write_to_the_disk(void **state)
     world_free(w);
 }
 
+/* Some of six members have disks. An acknowledged write is on as many of them as it asked for, or on all. */
+static void test_members_without_a_disk_do_not_stand_in_for_disks(void **state)
+{
+    (void)state;
+    for (uint32_t disks = 0; disks <= 4; disks++) {
+        struct world *w = kv_world(disks + 1);
+        kv_options = NULL;
+        w->has_disks = true;
+        w->disk_delay = 300 * MS;
+        for (uint32_t i = 0; i < 6; i++) {
+            w->config.has_store = i < disks;
+            kv_start(w, world_add(w));
+        }
+        assert_true(world_wait_all_alive(w, 10 * S));
+        world_run(w, 10 * S);
+        for (uint32_t round = 0; round < 12; round++) {
+            struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2 + round / 6};
+            uint32_t request, writer = round % 6, stored = 0;
+            size_t before[6];
+            for (uint32_t i = 0; i < disks; i++)
+                before[i] = w->nodes[i].record_count;
+            assert_int_equal(kv_put_how(w, writer, (char[]){(char)('a' + round), 0}, "v", &how, &request), 0);
+            while (kv_done(writer, request) == NULL)
+                world_run(w, MS);
+            assert_int_equal(kv_done(writer, request)->error, 0);
+            for (uint32_t i = 0; i < disks; i++)
+                stored += w->nodes[i].record_count > before[i];
+            assert_true(stored >= (how.ack < disks ? how.ack : disks));
+            world_run(w, 3 * S);
+        }
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_members_without_a_disk_do_not_stand_in_for_disks),
         cmocka_unit_test(test_nothing_is_told_before_it_is_durable),
         cmocka_unit_test(test_a_write_that_was_not_durable_never_happened),
         cmocka_unit_test(test_a_restart_keeps_and_forgets),
