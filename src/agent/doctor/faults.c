@@ -26,7 +26,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"store-full", "its key-value store is at a limit and refuses writes of other members",
          "Members give different answers for the refused keys.",
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
-         "For disk, find out why the disk of that agent is slow."},
+         "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow."},
     [BR_FAULT_FEEDS_FULL] =
         {"feeds-full", "it has no room for some publishers of topics",
          "It refuses new topics, or its subscribers get gaps. Each publisher of each topic needs one feed.",

@@ -36,7 +36,7 @@ static const char *explain_limit(enum bruit_kv_limit limit)
     case BRUIT_KV_LIMIT_WRITERS:
         return "it knows too many writers; rewrite or delete the keys of those that are gone";
     case BRUIT_KV_LIMIT_SIBLINGS: return "a key has too many concurrent values; write it again";
-    case BRUIT_KV_LIMIT_DISK: return "its disk does not keep up";
+    case BRUIT_KV_LIMIT_DISK: return "its disk is full, has failed or does not keep up";
     default: return "its memory limit is reached; raise it, or delete keys";
     }
 }
@@ -68,14 +68,21 @@ void br_kv_health_synced(struct br_kv *kv, bruit_node node)
         kv->health.keys_until = 0;
 }
 
+/* A member whose disk has failed keeps the writes of others in memory, but confirms none of them. */
+static enum bruit_kv_limit limit_to_report(const struct br_kv *kv)
+{
+    bool is_only_disk = kv->health.limit == BRUIT_KV_LIMIT_NONE && br_kv_disk_is_failed(&kv->disk);
+    return is_only_disk ? BRUIT_KV_LIMIT_DISK : kv->health.limit;
+}
+
 static void report_own_limit(struct br_kv *kv)
 {
     struct br_kv_health *health = &kv->health;
     bruit_time now = br_kv_now(kv);
     health->notice_at = br_time_add(now, NOTICE_INTERVAL);
-    broadcast_notice(kv, br_kv_own_name(kv), health->limit, NOTICE_HOPS);
-    if (health->log_at > now)
-        return;
+    broadcast_notice(kv, br_kv_own_name(kv), limit_to_report(kv), NOTICE_HOPS);
+    if (health->log_at > now || health->limit == BRUIT_KV_LIMIT_NONE)
+        return; /* a disk has its own line */
     health->log_at = br_time_add(now, LOG_INTERVAL);
     BR_TRACE(kv->tracer, kv_full, .name = br_kv_own_name(kv), .why = explain_limit(health->limit));
 }
@@ -219,13 +226,13 @@ void br_kv_health_on_clock(struct br_kv *kv, bruit_node from, uint64_t wall_ms)
 
 bruit_time br_kv_health_deadline(const struct br_kv *kv)
 {
-    return br_time_min(kv->health.limit == BRUIT_KV_LIMIT_NONE ? BRUIT_NEVER : kv->health.notice_at,
+    return br_time_min(limit_to_report(kv) == BRUIT_KV_LIMIT_NONE ? BRUIT_NEVER : kv->health.notice_at,
                        kv->health.clock_node == 0 ? BRUIT_NEVER : kv->health.clock_check_at);
 }
 
 void br_kv_health_tick(struct br_kv *kv)
 {
-    if (kv->health.limit != BRUIT_KV_LIMIT_NONE && kv->health.notice_at <= br_kv_now(kv))
+    if (limit_to_report(kv) != BRUIT_KV_LIMIT_NONE && kv->health.notice_at <= br_kv_now(kv))
         report_own_limit(kv);
     if (kv->health.clock_node != 0 && kv->health.clock_check_at <= br_kv_now(kv))
         check_clock_again(kv);

@@ -262,6 +262,8 @@ static void test_a_failed_disk_is_told(void **state)
     assert_int_equal(kv_done(0, request)->error, BRUIT_EIO);
     assert_int_equal(kv_done(0, second)->error, BRUIT_EIO);
     assert_true(kv_stat(w, 0).is_failed);
+    assert_false(kv_stat(w, 0).is_incomplete);
+    assert_int_equal(kv_stat(w, 1).full_limit, BRUIT_KV_LIMIT_DISK); /* the others hear of it */
     for (uint32_t i = 0; i < 3; i++) {
         assert_true(kv_has(w, i, "k", "newer"));
         assert_int_equal(kv_siblings(w, i, "k"), 1);
