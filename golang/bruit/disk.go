@@ -18,11 +18,13 @@ const (
 )
 
 // disk collects the engine's writes in a batch, which one goroutine writes. A failed batch is repeated with newer
-// writes behind it, so the file always holds a prefix of all writes.
+// writes behind it, so the file always holds a prefix of all writes. A batch without room is dropped instead, because
+// the deletes that would make room must not wait behind it. The store then writes its whole state again.
 type disk struct {
 	file      *core.Disk // nil without Config.DataDir
 	wake      chan struct{}
 	isWriting bool // the batch belongs to the goroutine
+	hasGap    bool // a batch was dropped, and the engine may still hold writes that depend on it
 	ops       []C.struct_bruit_store_op
 	memory    arena // of ops, because the engine frees a failed write
 	bytes     int
@@ -55,7 +57,9 @@ func (d *disk) pull(engine *C.struct_bruit_engine, bytesMax int) {
 
 func (d *disk) write() error {
 	err := d.file.Write(unsafe.Pointer(&d.ops[0]), len(d.ops))
-	if err == nil {
+	var failure *core.Failure
+	d.hasGap = errors.As(err, &failure) && failure.Code == C.BRUIT_EFULL
+	if err == nil || d.hasGap {
 		d.ops, d.bytes = nil, 0
 		d.memory.free()
 	}
@@ -87,7 +91,7 @@ func (m *Member) writeDisk() {
 		if wasFailing && !m.sleep(m.life, diskPause) {
 			return
 		}
-		m.input(func(C.bruit_time) { d.isWriting = false })
+		m.input(func(C.bruit_time) { d.isWriting, d.hasGap = false, false })
 	}
 }
 
@@ -97,7 +101,7 @@ func (m *Member) closeDisk(engine *C.struct_bruit_engine) {
 	if d.file == nil {
 		return
 	}
-	if engine != nil {
+	if engine != nil && !d.hasGap {
 		d.pull(engine, 2*C.BRUIT_STORE_QUEUE_MAX)
 	}
 	if len(d.ops) > 0 {

@@ -42,14 +42,15 @@ static int write_batch(void *context, const struct bruit_store_op *ops, size_t c
     int error = br_sqlite_write(store->sqlite, ops, count, why);
     struct posted_line *line = (error != 0) == store->is_failing ? NULL : malloc(sizeof *line);
     store->is_failing = error != 0;
+    int result = error == BRUIT_EFULL ? BRUIT_UV_STORE_DROP : error;
     if (line == NULL)
-        return error;
+        return result;
     line->log = &store->agent->log;
     line->level = error != 0 ? BRUIT_TRACE_ERROR : BRUIT_TRACE_WARN;
     (void)snprintf(line->text, sizeof line->text, "%s", error != 0 ? why : "the state can be written again");
     if (bruit_uv_post(store->agent->uv, log_posted_line, line) != 0)
         free(line);
-    return error;
+    return result;
 }
 
 /* Opens the database, and has the driver write to it. */

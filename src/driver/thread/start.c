@@ -106,7 +106,8 @@ static void configure_modules(struct bruit_engine *engine, const struct bruit_th
 static int write_to_disk(void *disk, const struct bruit_store_op *ops, size_t count)
 {
     char why[BR_WHY_MAX];
-    return br_sqlite_write(disk, ops, count, why);
+    int error = br_sqlite_write(disk, ops, count, why);
+    return error == BRUIT_EFULL ? BRUIT_UV_STORE_DROP : error;
 }
 
 static int open_disk(struct bruit_thread *thread, const struct setup *setup)

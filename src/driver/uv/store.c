@@ -120,14 +120,14 @@ static void done(void *context)
     struct br_uv_store *store = &uv->store;
     uint64_t last = store->ops[store->count - 1].token;
     store->is_busy = false;
-    int status = store->status;
+    int status = store->status == BRUIT_UV_STORE_DROP ? BRUIT_EFULL : store->status;
     uv->stats.wakeups++;
     uv->stats.store_batches++;
-    if (status == 0) {
+    if (status == 0)
         uv->stats.store_ops += store->count;
+    if (status == 0 || store->status == BRUIT_UV_STORE_DROP)
         drop_batch(store);
-    }
-    store->retry_at = status == 0 ? 0 : bruit_uv_now(uv) + RETRY_AFTER;
+    store->retry_at = store->count == 0 ? 0 : bruit_uv_now(uv) + RETRY_AFTER;
     if (copy_batch(store))
         tell(uv, last, status);
     else

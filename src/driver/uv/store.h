@@ -6,7 +6,7 @@
  *
  * The disk must always hold a prefix of the writes, because modules first write their data and then a record which
  * says that it is there. So a failed batch is reported to the engine at once, but kept and repeated together with
- * later writes. Nothing newer is written without it.
+ * later writes. Nothing newer is written without it, unless the program answers BRUIT_UV_STORE_DROP.
  */
 #ifndef BR_UV_STORE_H
 #define BR_UV_STORE_H

@@ -119,6 +119,12 @@ struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token
 bruit_time br_kv_disk_deadline(const struct br_kv_disk *disk);
 struct br_kv_disk_news br_kv_disk_tick(struct br_kv_disk *disk);
 
+/* Whether the key in `slot`, which may be BR_KV_NONE, has more than tombstones. */
+static inline bool br_kv_disk_has_value(const struct br_kv_disk *disk, uint32_t slot)
+{
+    return slot != BR_KV_NONE && br_kv_store_live_count(disk->store, slot) > 0;
+}
+
 static inline bool br_kv_disk_is_failed(const struct br_kv_disk *disk)
 {
     return disk->state == BR_KV_DISK_FAILED || disk->state == BR_KV_DISK_RECOVERING;

@@ -244,6 +244,24 @@ static void test_what_failed_is_tried_again(void **state)
     rig_with_disk_end(&rig);
 }
 
+/* A batch that may never fit must not hold up the deletes that would make room. */
+static void test_a_batch_without_room_may_be_dropped(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_with_disk(&rig);
+    disk_set(false, BRUIT_UV_STORE_DROP);
+    fake_store(fake, "a", "1");
+    bruit_uv_kick(rig.uv);
+    rig_run(&rig, failed_once);
+    disk_set(false, 0);
+    fake_store(fake, "b", "2");
+    bruit_uv_kick(rig.uv);
+    rig_run(&rig, all_is_stored);
+    assert_string_equal(disk.journal, "kv.b=2 ");
+    rig_with_disk_end(&rig);
+}
+
 /* A flood: none of 4,000 writes is lost. */
 static void test_a_flood_is_stored_whole(void **state)
 {
@@ -317,6 +335,7 @@ int main(void)
         cmocka_unit_test(test_an_answer_may_ask_for_more),
         cmocka_unit_test(test_a_slow_disk_stops_nobody_and_gathers_writes),
         cmocka_unit_test(test_nothing_is_written_without_what_failed_before),
+        cmocka_unit_test(test_a_batch_without_room_may_be_dropped),
         cmocka_unit_test(test_what_failed_is_tried_again),
         cmocka_unit_test(test_a_flood_is_stored_whole),
         cmocka_unit_test(test_closing_writes_what_waits),

@@ -106,12 +106,18 @@ static void end_outage(struct br_kv_disk *disk)
     BR_TRACE(br_host_tracer(disk->host), kv_disk_back, .count = disk->store->live_keys);
 }
 
-/* Returns false after the last key and bucket. Dirty keys stay dirty, because the recovery may fail. */
+/*
+ * Returns false after the last key and bucket. The deletes come first, because a full disk needs their room; their
+ * tombstones follow with the other keys. Dirty keys stay dirty, because the recovery may fail.
+ */
 static bool recover_record(struct br_kv_disk *disk)
 {
     if (disk->dirty_next < disk->dirty_count) {
         struct bruit_bytes name = br_buf_bytes(disk->dirty[disk->dirty_next++].key);
-        br_kv_disk_save_key(disk, name, br_kv_store_find(disk->store, name));
+        uint32_t slot = br_kv_store_find(disk->store, name);
+        bool is_written_later = slot != BR_KV_NONE && slot >= disk->cursor;
+        if (!br_kv_disk_has_value(disk, slot))
+            br_kv_disk_save_key(disk, name, is_written_later ? BR_KV_NONE : slot);
         return true;
     }
     uint32_t slot = br_kv_store_next_slot(disk->store, disk->cursor);

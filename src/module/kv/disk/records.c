@@ -26,6 +26,8 @@
 /* Acknowledgements wait behind the backlog, so it is kept to a few transactions. */
 #define BACKLOG_MAX 1048576
 #define REMOVALS_MAX 65536
+/* A delete may have made room on a full disk, so the next test comes early. More deletes usually follow meanwhile. */
+#define TRY_AFTER_DELETE BRUIT_SECOND
 
 void br_kv_disk_init(struct br_kv_disk *disk, struct bruit_host *host, struct br_kv_store *store,
                      const struct br_kv_clock *clock)
@@ -334,16 +336,17 @@ static void after_change_in_outage(struct br_kv_disk *disk, struct bruit_bytes k
 {
     BR_ASSERT(disk->state != BR_KV_DISK_WORKING);
     uint32_t slot = br_kv_disk_is_failed(disk) ? br_kv_store_find(disk->store, key) : BR_KV_NONE;
-    if (br_kv_store_has(disk->store, slot)) {
-        if (disk->state == BR_KV_DISK_RECOVERING)
-            br_kv_disk_save_key(disk, key, slot);
+    if (disk->state == BR_KV_DISK_RECOVERING && br_kv_store_has(disk->store, slot)) {
+        br_kv_disk_save_key(disk, key, slot);
         return;
     }
-    if (!before->is_recorded)
+    if (!before->is_recorded || br_kv_disk_has_value(disk, slot))
         return;
     if (slot != BR_KV_NONE)
         br_kv_store_set_recorded(disk->store, slot, false);
     br_kv_disk_mark_deleted(disk, key);
+    if (disk->try_at != BRUIT_NEVER)
+        disk->try_at = br_time_min(disk->try_at, br_time_add(bruit_host_now(disk->host), TRY_AFTER_DELETE));
 }
 
 void br_kv_disk_before_change(struct br_kv_disk *disk, struct bruit_bytes key, struct br_kv_before *before)
