@@ -6,6 +6,7 @@
 #define BR_DRIVER_DISK_API_H
 
 #define SQLITE_OK 0
+#define SQLITE_ERROR 1
 #define SQLITE_PERM 3
 #define SQLITE_BUSY 5
 #define SQLITE_NOMEM 7
@@ -18,9 +19,16 @@
 #define SQLITE_ROW 100
 #define SQLITE_DONE 101
 
+#define SQLITE_OPEN_READONLY 0x00000001
 #define SQLITE_OPEN_READWRITE 0x00000002
 #define SQLITE_OPEN_CREATE 0x00000004
+#define SQLITE_OPEN_URI 0x00000040
 #define SQLITE_OPEN_NOMUTEX 0x00008000
+
+#define SQLITE_DBCONFIG_ENABLE_TRIGGER 1003
+#define SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE 1006
+#define SQLITE_FCNTL_SIZE_HINT 5
+#define SQLITE_FCNTL_CHUNK_SIZE 6
 
 typedef struct sqlite3 sqlite3;
 typedef struct sqlite3_stmt sqlite3_stmt;
@@ -38,8 +46,12 @@ int sqlite3_step(sqlite3_stmt *);
 int sqlite3_reset(sqlite3_stmt *);
 int sqlite3_finalize(sqlite3_stmt *);
 int sqlite3_column_int(sqlite3_stmt *, int);
+long long sqlite3_column_int64(sqlite3_stmt *, int);
 int sqlite3_column_bytes(sqlite3_stmt *, int);
 const void *sqlite3_column_blob(sqlite3_stmt *, int);
 const char *sqlite3_errstr(int);
+int sqlite3_db_config(sqlite3 *, int, ...);
+int sqlite3_file_control(sqlite3 *, const char *, int, void *);
+void *sqlite3_wal_hook(sqlite3 *, int (*)(void *, sqlite3 *, const char *, int), void *);
 
 #endif

@@ -54,6 +54,9 @@ int br_disk_load(struct br_sqlite *store, struct bruit_engine *engine, struct br
                  char why[BR_WHY_MAX])
 {
     *counts = (struct br_disk_counts){0};
-    return br_sqlite_read(store, load_record, &(struct disk_load){br_sqlite_path(store), engine, counts, why},
-                          why);
+    struct disk_load load = {br_sqlite_path(store), engine, counts, why};
+    int error = br_sqlite_read(store, load_record, &load, why);
+    if (error == 0 && br_sqlite_lacked_wal(store))
+        bruit_kv_load_outdated(engine, "state.db was not closed, and its log state.db-wal is gone");
+    return error;
 }

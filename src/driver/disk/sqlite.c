@@ -1,12 +1,14 @@
-/* The state on disk; see sqlite.h. The facts about SQLite are from its documentation of pragmas and WAL mode. */
+/*
+ * Opens, checks and closes state.db, and explains its errors; see sqlite.h. tables.c reads and writes the records. The
+ * facts about SQLite are from its documentation of pragmas and WAL mode.
+ */
 #include "driver/disk/sqlite.h"
 
 #include "base/bytes.h"
-#include "codec/crc32.h"
-#include "driver/disk/api.h"
-#include "driver/disk/batch.h"
+#include "driver/disk/database.h"
 #include "driver/disk/folder.h"
 #include "driver/disk/library.h"
+#include "driver/disk/tables.h"
 
 #include <bruit/error.h>
 
@@ -20,47 +22,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* In the file's header: whose it is ("brui"), and the version of its table. */
+/* In the file's header: whose it is ("brui"). */
 #define APPLICATION 0x62727569
-#define FORMAT 2
 #define ROLLBACK_SUFFIX ".format-1"
-
-/*
- * The log is folded into the table at this size. A larger one shares more pages among scattered keys, but writes wait
- * while it is folded, and it is held in memory then.
- */
-#define LOG_SIZE_MAX (2u << 20)
-#define LOG_OPS_MAX 32768
-/* A batch of so many bytes, with values this large on average, fills its pages itself. It skips the log. */
-#define DIRECT_SIZE_MIN 65536
-#define DIRECT_VALUE_MIN 1024
-
-/* The functions in use, without "sqlite3_". The library is loaded at run time, so only a store needs it. */
-#define FUNCTIONS(X)                                                                               \
-    X(open_v2)                                                                                     \
-    X(close)                                                                                       \
-    X(exec)                                                                                        \
-    X(prepare_v2) X(bind_text) X(bind_blob) X(bind_int) X(step) X(reset) X(finalize) X(column_int) \
-        X(column_bytes) X(column_blob) X(errstr)
-
-struct br_sqlite {
-    struct br_sqlite_words words;
-    void *handle;
-#define MEMBER(name) __typeof__(sqlite3_##name) *(name);
-    FUNCTIONS(MEMBER)
-#undef MEMBER
-    sqlite3 *database;
-    sqlite3_stmt *put, *del, *append;
-    size_t log_size, log_ops; /* what the log holds; the operations only since the start */
-    dev_t device;             /* of the file that is open: these two say which one it is */
-    ino_t inode;
-    char path[PATH_MAX];
-};
 
 static int load_library(struct br_sqlite *store, char *why);
 static int open_file(struct br_sqlite *store, char *why);
 static bool is_in_place(const struct br_sqlite *store);
-static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count);
 
 /* ------------------------------------------------------------------ opening */
 
@@ -99,11 +67,9 @@ void br_sqlite_close(struct br_sqlite *store)
     if (store == NULL)
         return;
     if (store->database != NULL) {
-        if (store->append != NULL && store->log_size > 0 && is_in_place(store))
-            (void)fold_log(store, NULL, 0); /* if not, the next start reads the log */
-        (void)store->finalize(store->append);
-        (void)store->finalize(store->put); /* NULL is fine, here and below */
-        (void)store->finalize(store->del);
+        if (store->is_in_use && is_in_place(store) && br_wal_secure(store) == SQLITE_OK)
+            br_tables_finish(store);
+        br_tables_release(store);
         (void)store->close(
             store->database); /* moves the log into the file; what it cannot, the next start does */
     }
@@ -117,18 +83,23 @@ const char *br_sqlite_path(const struct br_sqlite *store)
     return store->path;
 }
 
+bool br_sqlite_lacked_wal(const struct br_sqlite *store)
+{
+    return store->lacked_wal;
+}
+
 #ifdef BRUIT_STATIC
 static int load_library(struct br_sqlite *store, char *why)
 {
     (void)why;
 #define LINK(name) store->name = sqlite3_##name;
-    FUNCTIONS(LINK)
+    BR_DATABASE_FUNCTIONS(LINK)
 #undef LINK
     return 0;
 }
 #else
 #define ROW(name) {"sqlite3_" #name, offsetof(struct br_sqlite, name)},
-static const struct br_library_function functions[] = {FUNCTIONS(ROW){0}};
+static const struct br_library_function functions[] = {BR_DATABASE_FUNCTIONS(ROW){0}};
 
 static int load_library(struct br_sqlite *store, char *why)
 {
@@ -169,13 +140,14 @@ static int explain_error(const struct br_sqlite *store, int code, char *why)
             "%.300s is not a state file of bruit: move it away, or choose another directory with %s", path,
             option);
         return BRUIT_EFORMAT;
+    case SQLITE_ERROR: /* a table or a column is missing */
     case SQLITE_CORRUPT:
         (void)snprintf(why, BR_WHY_MAX,
                        "%.300s is damaged: move it away, and the other members give back what they have",
                        path);
         return BRUIT_EFORMAT;
     case SQLITE_FULL:
-        (void)snprintf(why, BR_WHY_MAX, "%.300s cannot grow: make room on its disk", path);
+        (void)snprintf(why, BR_WHY_MAX, "%.300s cannot grow: make room on its disk, or delete keys", path);
         return BRUIT_EFULL;
     case SQLITE_PERM:
     case SQLITE_READONLY:
@@ -191,37 +163,31 @@ static int explain_error(const struct br_sqlite *store, int code, char *why)
     }
 }
 
-static int execute_sql(struct br_sqlite *store, const char *sql)
+/* With a write-ahead log beside the file, we cannot tell which of the two is at fault. */
+static int explain_start(const struct br_sqlite *store, int code, bool has_wal, char *why)
 {
-    return store->exec(store->database, sql, NULL, NULL, NULL);
-}
-
-/* The one number that `sql` gives. */
-static int query_number(struct br_sqlite *store, const char *sql, int *out)
-{
-    sqlite3_stmt *statement;
-    int code = store->prepare_v2(store->database, sql, -1, &statement, NULL);
-    if (code != SQLITE_OK)
-        return code;
-    code = store->step(statement);
-    *out = code == SQLITE_ROW ? store->column_int(statement, 0) : 0;
-    int last = store->finalize(statement);
-    return code == SQLITE_ROW || code == SQLITE_DONE ? last : code;
+    int error = explain_error(store, code, why);
+    if (has_wal && error == BRUIT_EFORMAT && (code & 0xff) != SQLITE_NOTADB)
+        (void)snprintf(why, BR_WHY_MAX,
+                       "%.300s is damaged, or the state.db-wal beside it is from another time: if either is a copy, "
+                       "remove state.db-wal; otherwise move both away, and the other members give back what they have",
+                       store->path);
+    return error;
 }
 
 /* Whose file is it? An empty one is ours to be: the start that made it was cut off, or somebody did touch(1). */
-static int check_owner(struct br_sqlite *store, int *format, char *why)
+static int check_owner(struct br_sqlite *store, int64_t *format, bool has_wal, char *why)
 {
-    int application = 0, tables = 0;
-    int code = query_number(store, "PRAGMA application_id", &application);
+    int64_t application = 0, tables = 0;
+    int code = br_database_query(store, "PRAGMA application_id", &application, 1);
     if (code == SQLITE_OK)
-        code = query_number(store, "PRAGMA user_version", format);
+        code = br_database_query(store, "PRAGMA user_version", format, 1);
     if (code == SQLITE_OK)
-        code = query_number(store, "SELECT count(*) FROM sqlite_master", &tables);
+        code = br_database_query(store, "SELECT count(*) FROM sqlite_master", &tables, 1);
     if (code != SQLITE_OK)
-        return explain_error(store, code, why);
+        return explain_start(store, code, has_wal, why);
     bool is_new = application == 0 && *format == 0 && tables == 0;
-    if (is_new || (application == APPLICATION && *format >= 1 && *format <= FORMAT))
+    if (is_new || (application == APPLICATION && *format >= 1 && *format <= BR_DATABASE_FORMAT))
         return 0;
     if (application != APPLICATION)
         return explain_error(store, SQLITE_NOTADB, why);
@@ -229,7 +195,7 @@ static int check_owner(struct br_sqlite *store, int *format, char *why)
         why, BR_WHY_MAX,
         "%.300s has format %d, and this bruit knows 1 to %d: run the one that wrote it, or name another directory "
         "with %s",
-        store->path, *format, FORMAT, store->words.option);
+        store->path, (int)*format, BR_DATABASE_FORMAT, store->words.option);
     return BRUIT_EFORMAT;
 }
 
@@ -241,7 +207,6 @@ static int check_owner(struct br_sqlite *store, int *format, char *why)
     " sum INTEGER NOT NULL, PRIMARY KEY (space, key)) WITHOUT ROWID;"
 #define CREATE_LOG "CREATE TABLE log (number INTEGER PRIMARY KEY, batch BLOB NOT NULL, sum INTEGER NOT NULL);"
 #define SET_APPLICATION "PRAGMA application_id=" TEXT(APPLICATION) ";"
-#define SET_FORMAT "PRAGMA user_version=" TEXT(FORMAT) ";"
 
 /* Writes the whole database, with what its write-ahead log holds, to a new file. */
 static int copy_database(struct br_sqlite *store, const char *path)
@@ -280,7 +245,7 @@ static int migrate_file(struct br_sqlite *store)
         (void)unlink(unfinished);
         return code;
     }
-    return execute_sql(store, "BEGIN IMMEDIATE;" CREATE_LOG SET_FORMAT "COMMIT");
+    return br_database_execute(store, "BEGIN IMMEDIATE;" CREATE_LOG BR_DATABASE_SET_FORMAT "COMMIT");
 }
 
 /* SQLITE_OK if the one word that `sql` answers with is this one, else `otherwise`. */
@@ -311,187 +276,90 @@ static int note_file(struct br_sqlite *store)
     return SQLITE_OK;
 }
 
-static int prepare_writes(struct br_sqlite *store)
-{
-    int size = 0;
-    int code = query_number(store, "SELECT total(length(batch)) FROM log", &size);
-    store->log_size = (size_t)size;
-    if (code == SQLITE_OK)
-        code = store->prepare_v2(store->database, "INSERT OR REPLACE INTO state VALUES (?1, ?2, ?3, ?4)", -1,
-                                 &store->put, NULL);
-    if (code == SQLITE_OK)
-        code = store->prepare_v2(store->database, "DELETE FROM state WHERE space = ?1 AND key = ?2", -1,
-                                 &store->del, NULL);
-    if (code == SQLITE_OK)
-        code = store->prepare_v2(store->database, "INSERT INTO log (batch, sum) VALUES (?1, ?2)", -1,
-                                 &store->append, NULL);
-    return code;
-}
-
 /*
- * The order matters: exclusive locking before the first look, so that no other process comes between; and the look
- * before anything is changed, so that somebody else's file stays as it is. A cache of 1 MiB, since we read once.
+ * The order matters: exclusive locking before the first look, so that no other process comes between. A cache of 1 MiB,
+ * since we read once. If a write-ahead log is there, SQLite must not copy it to the file before we trust both.
  */
-static int open_file(struct br_sqlite *store, char *why)
+static int connect_to_file(struct br_sqlite *store, bool has_wal)
 {
-    int format = 0;
     int code = store->open_v2(store->path, &store->database,
                               SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
     if (code == SQLITE_OK && access(store->path, R_OK | W_OK) != 0)
         code = SQLITE_PERM; /* SQLite would read it, and find an "I/O error" later */
     if (code == SQLITE_OK)
-        code = execute_sql(store, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-1024");
-    if (code != SQLITE_OK)
-        return explain_error(store, code, why);
-    int error = check_owner(store, &format, why);
-    if (error != 0)
-        return error;
+        code = br_wal_keep_at_close(store, has_wal);
+    if (code == SQLITE_OK) /* see seal.h */
+        code = store->db_config(store->database, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
+    if (code == SQLITE_OK)
+        code = br_database_execute(store, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-1024");
+    return code;
+}
+
+/* Checks a file of ours, and brings it to our format. `serial_min` is that of its seal without the write-ahead log. */
+static int check_file(struct br_sqlite *store, int64_t format, uint64_t serial_min)
+{
     /* What is kept may be secret; and before the log is made, which gets the file's mode. */
     if (format == 0 && chmod(store->path, 0600) != 0)
-        return explain_error(store, SQLITE_PERM, why);
+        return SQLITE_PERM;
     /* It answers with the mode that it is in: another one when the file system cannot do it. */
-    code = expect_word(store, "PRAGMA journal_mode=WAL", "wal", SQLITE_READONLY);
+    int code = expect_word(store, "PRAGMA journal_mode=WAL", "wal", SQLITE_READONLY);
     if (code == SQLITE_OK)
-        code = execute_sql(store, "PRAGMA synchronous=FULL");
+        code = br_database_execute(store, "PRAGMA synchronous=FULL");
     if (code == SQLITE_OK) /* a lost record would count as a delete */
         code = expect_word(store, "PRAGMA quick_check(1)", "ok", SQLITE_CORRUPT);
     if (code == SQLITE_OK)
+        code = br_seal_read(store);
+    if (code == SQLITE_OK && store->seal.serial < serial_min)
+        code = SQLITE_CORRUPT; /* the log is older than the file */
+    if (code == SQLITE_OK)
         code = note_file(store);
     if (code == SQLITE_OK) /* takes the lock, and finds out whether we may write */
-        code = execute_sql(store, "BEGIN IMMEDIATE; COMMIT");
+        code = br_database_execute(store, "BEGIN IMMEDIATE; COMMIT");
     if (code == SQLITE_OK && format == 0)
-        code = execute_sql(store,
-                           "BEGIN IMMEDIATE;" SET_APPLICATION SET_FORMAT CREATE_STATE CREATE_LOG "COMMIT");
+        code = br_database_execute(
+            store, "BEGIN IMMEDIATE;" SET_APPLICATION BR_DATABASE_SET_FORMAT CREATE_STATE CREATE_LOG "COMMIT");
     if (code == SQLITE_OK && format == 1)
         code = migrate_file(store);
+    return code;
+}
+
+/*
+ * Nothing is changed before the owner is known, so that somebody else's file stays as it is. A file that was closed
+ * needs no walk here: br_sqlite_read() compares it with its seal.
+ */
+static int open_file(struct br_sqlite *store, char *why)
+{
+    int64_t format = 0;
+    bool has_wal = br_wal_exists(store);
+    uint64_t serial_min = has_wal ? br_seal_serial_without_wal(store) : 0;
+    int code = connect_to_file(store, has_wal);
+    if (code != SQLITE_OK)
+        return explain_start(store, code, has_wal, why);
+    int error = check_owner(store, &format, has_wal, why);
+    if (error != 0)
+        return error;
+    code = check_file(store, format, serial_min);
+    if (code == SQLITE_OK && (has_wal || !store->is_sealed))
+        code = br_tables_walk(store, NULL, NULL, &error);
+    store->lacked_wal = store->seal.is_open && !has_wal;
     if (code == SQLITE_OK)
-        code = prepare_writes(store);
-    return code == SQLITE_OK ? 0 : explain_error(store, code, why);
+        code = br_wal_keep_at_close(store, false);
+    if (code == SQLITE_OK)
+        code = br_wal_begin(store);
+    if (code == SQLITE_OK)
+        code = br_tables_begin(store);
+    store->is_in_use = code == SQLITE_OK;
+    return code == SQLITE_OK ? 0 : explain_start(store, code, has_wal, why);
 }
 
 /* ------------------------------------------------------------------ reading and writing */
 
-/* SQLite notices pages that make no sense, but not another letter in a value. */
-static int sum_of(struct bruit_bytes space, struct bruit_bytes key, struct bruit_bytes value)
-{
-    return (int)(br_crc32(space) ^ br_crc32(key) ^ br_crc32(value));
-}
-
-static struct bruit_bytes column(struct br_sqlite *store, sqlite3_stmt *statement, int index)
-{
-    const void *data = store->column_blob(statement, index); /* before its size: it may change the form */
-    return br_bytes(data, (size_t)store->column_bytes(statement, index));
-}
-
-/* Reads all rows of the log into `rows`, and merges them with `count` later operations. The caller releases both. */
-static int read_log(struct br_sqlite *store, struct br_blob *rows, struct br_batch *merged,
-                    const struct bruit_store_op *later, size_t count)
-{
-    sqlite3_stmt *statement;
-    int code = store->prepare_v2(store->database, "SELECT number, batch, sum FROM log ORDER BY number", -1,
-                                 &statement, NULL);
-    if (code != SQLITE_OK)
-        return code;
-    (void)br_blob_reserve(rows, store->log_size);
-    for (int number = 1; code != SQLITE_CORRUPT && (code = store->step(statement)) == SQLITE_ROW; number++) {
-        struct bruit_bytes batch = column(store, statement, 1);
-        if (store->column_int(statement, 0) != number ||
-            store->column_int(statement, 2) != (int)br_crc32(batch))
-            code = SQLITE_CORRUPT;
-        br_blob_add(rows, batch);
-    }
-    (void)store->finalize(statement); /* says the same as the last step */
-    if (code != SQLITE_DONE)
-        return code;
-    int error = rows->failed ? BRUIT_ENOMEM : br_batch_merge(merged, br_blob_bytes(rows), later, count);
-    return error == 0 ? SQLITE_OK : error == BRUIT_ENOMEM ? SQLITE_NOMEM : SQLITE_CORRUPT;
-}
-
-/* A walk over the table and the log together, in the order of keys. */
-struct walk {
-    br_sqlite_record_fn fn;
-    void *context;
-    int error; /* of `fn` */
-    struct br_batch log;
-    size_t next;
-};
-
-/* Passes on the records of the log up to `record` (NULL: all), and that one unless the log has replaced it. */
-static void walk_to(struct walk *walk, const struct bruit_store_op *record)
-{
-    int order = -1;
-    while (walk->error == 0 && order < 0 && walk->next < walk->log.count) {
-        const struct bruit_store_op *op = &walk->log.ops[walk->next];
-        order = record == NULL ? -1 : br_batch_compare(op, record);
-        if (order > 0)
-            break;
-        walk->next++;
-        if (!op->is_delete)
-            walk->error = walk->fn(walk->context, op->space, op->key, op->value);
-    }
-    if (walk->error == 0 && record != NULL && order != 0)
-        walk->error = walk->fn(walk->context, record->space, record->key, record->value);
-}
-
-static int walk_table(struct br_sqlite *store, struct walk *walk)
-{
-    sqlite3_stmt *statement;
-    int code =
-        store->prepare_v2(store->database, "SELECT space, key, value, sum FROM state ORDER BY space, key", -1,
-                          &statement, NULL);
-    if (code != SQLITE_OK)
-        return code;
-    while (code != SQLITE_CORRUPT && walk->error == 0 && (code = store->step(statement)) == SQLITE_ROW) {
-        struct bruit_store_op record = {.space = column(store, statement, 0),
-                                        .key = column(store, statement, 1),
-                                        .value = column(store, statement, 2)};
-        if (store->column_int(statement, 3) == sum_of(record.space, record.key, record.value))
-            walk_to(walk, &record);
-        else
-            code = SQLITE_CORRUPT;
-    }
-    (void)store->finalize(statement); /* says the same as the last step */
-    if (code == SQLITE_DONE)
-        walk_to(walk, NULL);
-    return code == SQLITE_DONE || walk->error != 0 ? SQLITE_OK : code;
-}
-
 int br_sqlite_read(struct br_sqlite *store, br_sqlite_record_fn fn, void *context, char why[BR_WHY_MAX])
 {
-    struct br_blob rows = BR_BLOB_EMPTY;
-    struct walk walk = {.fn = fn, .context = context};
-    int code = read_log(store, &rows, &walk.log, NULL, 0);
-    if (code == SQLITE_OK)
-        code = walk_table(store, &walk);
-    br_batch_release(&walk.log);
-    br_blob_release(&rows);
-    return code == SQLITE_OK ? walk.error : explain_error(store, code, why);
-}
-
-static int bind_bytes(struct br_sqlite *store, sqlite3_stmt *statement, int index, struct bruit_bytes bytes)
-{
-    const void *data =
-        bytes.data == NULL ? (const void *)"" : bytes.data; /* a null pointer would bind NULL */
-    if (bytes.size > INT_MAX)
-        return SQLITE_NOMEM;
-    return store->bind_blob(statement, index, data, (int)bytes.size, SQLITE_STATIC);
-}
-
-static int write_op(struct br_sqlite *store, const struct bruit_store_op *op)
-{
-    sqlite3_stmt *statement = op->is_delete ? store->del : store->put;
-    int code =
-        store->bind_text(statement, 1, (const char *)op->space.data, (int)op->space.size, SQLITE_STATIC);
-    if (code == SQLITE_OK)
-        code = bind_bytes(store, statement, 2, op->key);
-    if (code == SQLITE_OK && !op->is_delete)
-        code = bind_bytes(store, statement, 3, op->value);
-    if (code == SQLITE_OK && !op->is_delete)
-        code = store->bind_int(statement, 4, sum_of(op->space, op->key, op->value));
-    if (code == SQLITE_OK)
-        code = store->step(statement);
-    int last = store->reset(statement);
-    return code == SQLITE_DONE ? last : code;
+    int error = 0;
+    int code = br_tables_walk(store, fn, context, &error);
+    store->is_in_use &= code == SQLITE_OK; /* so closing does not fold a log that may be foreign */
+    return code == SQLITE_OK ? error : explain_error(store, code, why);
 }
 
 /* What goes into a file that was deleted is written, synced, and gone. */
@@ -501,69 +369,28 @@ static bool is_in_place(const struct br_sqlite *store)
     return stat(store->path, &about) == 0 && about.st_dev == store->device && about.st_ino == store->inode;
 }
 
-/* Writes the log and `ops` to the table in the order of keys, so that a page passes through the small cache once. */
-static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+/* Checks that both files are still those that a start would find. Returns 0, or an error with a sentence in `why`. */
+static int secure_files(struct br_sqlite *store, char *why)
 {
-    struct br_blob rows = BR_BLOB_EMPTY;
-    struct br_batch merged = {0};
-    int code = read_log(store, &rows, &merged, ops, count);
-    if (code == SQLITE_OK)
-        code = execute_sql(store, "BEGIN IMMEDIATE");
-    for (size_t i = 0; i < merged.count && code == SQLITE_OK; i++)
-        code = write_op(store, &merged.ops[i]);
-    if (code == SQLITE_OK)
-        code = execute_sql(store, rows.size > 0 ? "DELETE FROM log; COMMIT" : "COMMIT");
-    if (code == SQLITE_OK)
-        store->log_size = store->log_ops = 0;
-    else
-        (void)execute_sql(store, "ROLLBACK"); /* fails when the error has done it already */
-    br_batch_release(&merged);
-    br_blob_release(&rows);
-    return code;
+    bool is_there = is_in_place(store);
+    int code = is_there ? br_wal_secure(store) : SQLITE_IOERR;
+    if (is_there && !store->wal.is_cut)
+        return code == SQLITE_OK ? 0 : explain_error(store, code, why);
+    (void)snprintf(why, BR_WHY_MAX,
+                   "%.300s%s while this %s uses it: restart the %s, and the other members give back what they have",
+                   store->path, is_there ? "-wal was cut short" : " was moved away or deleted",
+                   store->words.user, store->words.user);
+    return BRUIT_EIO;
 }
 
-/* One statement is one transaction. */
-static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count, size_t size)
-{
-    struct br_blob row = BR_BLOB_EMPTY;
-    (void)br_blob_reserve(&row, size);
-    br_batch_encode(&row, ops, count);
-    int code = row.failed ? SQLITE_NOMEM : bind_bytes(store, store->append, 1, br_blob_bytes(&row));
-    if (code == SQLITE_OK)
-        code = store->bind_int(store->append, 2, (int)br_crc32(br_blob_bytes(&row)));
-    if (code == SQLITE_OK)
-        code = store->step(store->append);
-    int last = store->reset(store->append);
-    br_blob_release(&row);
-    store->log_size += size; /* also after an error: nobody knows then */
-    store->log_ops += count;
-    return code == SQLITE_DONE ? last : code;
-}
-
-static int write_transaction(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
-{
-    size_t size = 0;
-    for (size_t i = 0; i < count; i++)
-        size += BR_BATCH_HEAD_SIZE + ops[i].space.size + ops[i].key.size + ops[i].value.size;
-    if (store->log_size + size > LOG_SIZE_MAX || store->log_ops + count > LOG_OPS_MAX ||
-        (size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN))
-        return fold_log(store, ops, count);
-    return append_to_log(store, ops, count, size);
-}
-
+/* The files are checked afterwards too, because one may be removed while we write. */
 int br_sqlite_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count,
                     char why[BR_WHY_MAX])
 {
-    if (!is_in_place(store)) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "%.300s was moved away or deleted while this %s uses it: restart the %s, and the other "
-            "members give back what they have",
-            store->path, store->words.user, store->words.user);
-        return BRUIT_EIO;
+    int error = secure_files(store, why);
+    if (error == 0) {
+        int code = br_tables_write(store, ops, count);
+        error = code == SQLITE_OK ? secure_files(store, why) : explain_error(store, code, why);
     }
-    int code = write_transaction(store, ops, count);
-    if (code == SQLITE_OK)
-        return 0;
-    return explain_error(store, code, why) == BRUIT_EFULL ? BRUIT_EFULL : BRUIT_EIO;
+    return error == 0 || error == BRUIT_EFULL ? error : BRUIT_EIO;
 }

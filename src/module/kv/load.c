@@ -169,3 +169,11 @@ int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct br
     kv->store.context.actors_max = kv->options.actors_max;
     return status;
 }
+
+void bruit_kv_load_outdated(struct bruit_engine *engine, const char *why)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    BR_ASSERT(why != NULL);
+    if (kv != NULL)
+        BR_TRACE(kv->tracer, kv_outdated, .why = why);
+}

@@ -271,15 +271,15 @@ static void test_a_kill_loses_nothing_and_tears_nothing(void **state)
     assert_true(confirmed > 0);
 }
 
-/* No room: the batch is refused whole, with a sentence; once there is room the store goes on. */
+/* No room: nothing is written behind what does not fit, and we are told; once there is room the store goes on. */
 static void test_a_disk_without_room_is_told(void **state)
 {
     static uint8_t value[60000];
     (void)state;
     struct br_sqlite *store = open_store();
     struct bruit_store_op small = put("kv", "a", "1");
-    struct bruit_store_op large[] = {put("kv", "a", "2"), put("kv", "b", "")};
-    large[1].value = br_bytes(value, sizeof value);
+    struct bruit_store_op large[] = {put("kv", "b", ""), put("kv", "a", "2")};
+    large[0].value = br_bytes(value, sizeof value);
     assert_int_equal(br_sqlite_write(store, &small, 1, why), 0);
     struct rlimit before, tight = {.rlim_cur = 40000};
     (void)signal(SIGXFSZ, SIG_IGN);
@@ -291,7 +291,7 @@ static void test_a_disk_without_room_is_told(void **state)
     assert_true(error == BRUIT_EIO || error == BRUIT_EFULL);
     assert_non_null(strstr(why, "state.db"));
     assert_string_equal(all_of(store), "kv.a=1 ");
-    large[1].value = br_bytes_text("3");
+    large[0].value = br_bytes_text("3");
     assert_int_equal(br_sqlite_write(store, large, 2, why), 0);
     br_sqlite_close(store);
     store = open_store();
@@ -491,6 +491,82 @@ static void test_a_file_that_was_taken_away_is_missed(void **state)
     expect_refusal(folder, BRUIT_EIO, "cannot be written", "name another directory");
 }
 
+/* ------------------------------------------------------------------ the write-ahead log */
+
+static const char *wal_path(void)
+{
+    static char path[128];
+    (void)snprintf(path, sizeof path, "%s/state.db-wal", folder);
+    return path;
+}
+
+static int write_one(struct br_sqlite *store, const char *key)
+{
+    return br_sqlite_write(store, (struct bruit_store_op[]){put("kv", key, "1")}, 1, why);
+}
+
+/* A process writes "early", removes the log if told to, writes "late", and ends without closing the store. */
+static void write_and_crash(bool removes_wal)
+{
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        struct br_sqlite *store;
+        _exit(br_sqlite_open(&store, folder, words, why) != 0 || write_one(store, "early") != 0 ||
+              (removes_wal && unlink(wal_path()) != 0) || write_one(store, "late") != 0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+/* The log looks like litter to a cleaner. The next write makes a new one, and saves what the old one had. */
+static void test_a_log_that_is_removed_in_use_is_replaced(void **state)
+{
+    (void)state;
+    write_and_crash(true);
+    struct br_sqlite *store = open_store();
+    assert_false(br_sqlite_lacked_wal(store));
+    assert_string_equal(all_of(store), "kv.early=1 kv.late=1 ");
+    assert_int_equal(unlink(wal_path()), 0);
+    assert_int_equal(write_one(store, "last"), 0);
+    expect_refusal(folder, BRUIT_EBUSY, "in use by another agent", "directory of its own");
+    br_sqlite_close(store);
+}
+
+static void test_a_log_that_is_removed_after_a_crash_is_missed(void **state)
+{
+    (void)state;
+    write_and_crash(false);
+    assert_int_equal(unlink(wal_path()), 0);
+    struct br_sqlite *store = open_store();
+    assert_true(br_sqlite_lacked_wal(store));
+    br_sqlite_close(store);
+    store = open_store();
+    assert_false(br_sqlite_lacked_wal(store));
+    br_sqlite_close(store);
+}
+
+/* A tool for log files empties it in place. Nothing is confirmed after that, and state.db stays sound. */
+static void test_a_log_that_is_emptied_in_use_ends_all_writes(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = open_store();
+    assert_int_equal(write_one(store, "early"), 0);
+    br_sqlite_close(store);
+    store = open_store();
+    assert_int_equal(write_one(store, "late"), 0);
+    assert_int_equal(truncate(wal_path(), 0), 0);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(write_one(store, "last"), BRUIT_EIO);
+        assert_non_null(strstr(why, "state.db-wal was cut short"));
+    }
+    br_sqlite_close(store);
+    store = open_store();
+    assert_true(br_sqlite_lacked_wal(store));
+    assert_string_equal(all_of(store), "kv.early=1 ");
+    br_sqlite_close(store);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -511,6 +587,9 @@ int main(void)
         TEST(test_makes_the_directory),
         TEST(test_a_changed_byte_is_found),
         TEST(test_a_file_that_was_taken_away_is_missed),
+        TEST(test_a_log_that_is_removed_in_use_is_replaced),
+        TEST(test_a_log_that_is_removed_after_a_crash_is_missed),
+        TEST(test_a_log_that_is_emptied_in_use_ends_all_writes),
     };
     return cmocka_run_group_tests_name("sqlite", tests, NULL, NULL);
 }

@@ -1,0 +1,63 @@
+/* The open state.db, as the files of this folder share it. Other folders use sqlite.h. */
+#ifndef BR_DRIVER_DISK_DATABASE_H
+#define BR_DRIVER_DISK_DATABASE_H
+
+#include "driver/disk/api.h"
+#include "driver/disk/seal.h"
+#include "driver/disk/sqlite.h"
+#include "driver/disk/wal.h"
+
+#include <limits.h>
+
+/* The version of the tables, in the file's header. */
+#define BR_DATABASE_FORMAT 2
+#define BR_DATABASE_SET_FORMAT "PRAGMA user_version=2;"
+
+/* The functions in use, without "sqlite3_". The library is loaded at run time, so only a store needs it. */
+#define BR_DATABASE_FUNCTIONS(X)                                                                   \
+    X(open_v2)                                                                                     \
+    X(close)                                                                                       \
+    X(exec)                                                                                        \
+    X(prepare_v2) X(bind_text) X(bind_blob) X(bind_int) X(step) X(reset) X(finalize) X(column_int) \
+        X(column_int64) X(column_bytes) X(column_blob) X(errstr) X(db_config) X(file_control) X(wal_hook)
+
+struct br_sqlite {
+    struct br_sqlite_words words;
+    void *handle;
+#define MEMBER(name) __typeof__(sqlite3_##name) *(name);
+    BR_DATABASE_FUNCTIONS(MEMBER)
+#undef MEMBER
+    sqlite3 *database;
+    sqlite3_stmt *find, *put, *del, *append;
+    size_t log_size, log_ops; /* what the log holds; the operations only since the start */
+    size_t record_size_max;   /* of the largest record that was read or written */
+    bool is_in_use;           /* it was opened without an error */
+    bool is_sealed;           /* false for a file of 0.3 or earlier, until its seal is written */
+    bool lacked_wal;          /* at the start, although the last user had not closed the file */
+    struct br_seal seal;      /* as of the last commit */
+    struct br_wal wal;
+    dev_t device; /* of the file that is open: these two say which one it is */
+    ino_t inode;
+    char path[PATH_MAX];
+};
+
+static inline int br_database_execute(struct br_sqlite *store, const char *sql)
+{
+    return store->exec(store->database, sql, NULL, NULL, NULL);
+}
+
+/* Reads `count` numbers from the first row that `sql` gives. No row is SQLITE_CORRUPT. */
+static inline int br_database_query(struct br_sqlite *store, const char *sql, int64_t *out, int count)
+{
+    sqlite3_stmt *statement;
+    int code = store->prepare_v2(store->database, sql, -1, &statement, NULL);
+    if (code != SQLITE_OK)
+        return code;
+    code = store->step(statement);
+    for (int i = 0; i < count; i++)
+        out[i] = code == SQLITE_ROW ? store->column_int64(statement, i) : 0;
+    int last = store->finalize(statement);
+    return code == SQLITE_ROW ? last : code == SQLITE_DONE ? SQLITE_CORRUPT : code;
+}
+
+#endif

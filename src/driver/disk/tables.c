@@ -1,0 +1,430 @@
+/* The records in the tables `state` and `log`; see tables.h. */
+#include "driver/disk/tables.h"
+
+#include "base/bytes.h"
+#include "codec/crc32.h"
+#include "driver/disk/batch.h"
+#include "driver/disk/database.h"
+
+#include <bruit/error.h>
+
+#include <stdlib.h>
+
+/*
+ * The log is folded into the table at this size. A larger one shares more pages among scattered keys, but writes wait
+ * while it is folded, and it is held in memory then.
+ */
+#define LOG_SIZE_MAX (2u << 20)
+#define LOG_OPS_MAX 32768
+/* A batch of so many bytes, with values this large on average, fills its pages itself. It skips the log. */
+#define DIRECT_SIZE_MIN 65536
+#define DIRECT_VALUE_MIN 1024
+/* A record may take five times its size in the table. The log stays so small that the volume has room to fold it. */
+#define LOG_SHARE_OF_ROOM 16
+
+/* ------------------------------------------------------------------ reading */
+
+/* SQLite notices pages that make no sense, but not another letter in a value. */
+static int sum_of(struct bruit_bytes space, struct bruit_bytes key, struct bruit_bytes value)
+{
+    return (int)(br_crc32(space) ^ br_crc32(key) ^ br_crc32(value));
+}
+
+static struct bruit_bytes column(struct br_sqlite *store, sqlite3_stmt *statement, int index)
+{
+    const void *data = store->column_blob(statement, index); /* before its size: it may change the form */
+    return br_bytes(data, (size_t)store->column_bytes(statement, index));
+}
+
+/* The rows of the log, and the last operation on each key. */
+struct log_content {
+    struct br_blob rows;
+    struct br_batch merged; /* borrows from `rows` */
+    uint64_t total;         /* for the seal */
+};
+
+static void release_log(struct log_content *log)
+{
+    br_batch_release(&log->merged);
+    br_blob_release(&log->rows);
+}
+
+/* Reads all rows of the log, and merges them with `count` later operations. The caller releases `log`. */
+static int read_log(struct br_sqlite *store, struct log_content *log, const struct bruit_store_op *later,
+                    size_t count)
+{
+    struct br_blob *rows = &log->rows;
+    sqlite3_stmt *statement;
+    int code = store->prepare_v2(store->database, "SELECT number, batch, sum FROM log ORDER BY number", -1,
+                                 &statement, NULL);
+    if (code != SQLITE_OK)
+        return code;
+    (void)br_blob_reserve(rows, store->log_size);
+    for (int number = 1; code != SQLITE_CORRUPT && (code = store->step(statement)) == SQLITE_ROW; number++) {
+        struct bruit_bytes batch = column(store, statement, 1);
+        if (store->column_int(statement, 0) != number ||
+            store->column_int(statement, 2) != (int)br_crc32(batch))
+            code = SQLITE_CORRUPT;
+        log->total += br_seal_weight(store->column_int(statement, 2));
+        br_blob_add(rows, batch);
+    }
+    (void)store->finalize(statement); /* says the same as the last step */
+    if (code != SQLITE_DONE)
+        return code;
+    int error = rows->failed ? BRUIT_ENOMEM : br_batch_merge(&log->merged, br_blob_bytes(rows), later, count);
+    return error == 0 ? SQLITE_OK : error == BRUIT_ENOMEM ? SQLITE_NOMEM : SQLITE_CORRUPT;
+}
+
+/* A walk over the table and the log together, in the order of keys. */
+struct walk {
+    br_sqlite_record_fn fn;
+    void *context;
+    int error; /* of `fn` */
+    struct log_content log;
+    size_t next;
+    uint64_t state_total; /* for the seal */
+};
+
+/* Passes on the records of the log up to `record` (NULL: all), and that one unless the log has replaced it. */
+static void walk_to(struct walk *walk, const struct bruit_store_op *record)
+{
+    int order = -1;
+    if (walk->fn == NULL)
+        return;
+    while (walk->error == 0 && order < 0 && walk->next < walk->log.merged.count) {
+        const struct bruit_store_op *op = &walk->log.merged.ops[walk->next];
+        order = record == NULL ? -1 : br_batch_compare(op, record);
+        if (order > 0)
+            break;
+        walk->next++;
+        if (!op->is_delete)
+            walk->error = walk->fn(walk->context, op->space, op->key, op->value);
+    }
+    if (walk->error == 0 && record != NULL && order != 0)
+        walk->error = walk->fn(walk->context, record->space, record->key, record->value);
+}
+
+static void note_record_size(struct br_sqlite *store, const struct bruit_store_op *record)
+{
+    if (store->record_size_max < record->value.size)
+        store->record_size_max = record->value.size;
+}
+
+static int walk_table(struct br_sqlite *store, struct walk *walk)
+{
+    sqlite3_stmt *statement;
+    int code =
+        store->prepare_v2(store->database, "SELECT space, key, value, sum FROM state ORDER BY space, key", -1,
+                          &statement, NULL);
+    if (code != SQLITE_OK)
+        return code;
+    while (code != SQLITE_CORRUPT && walk->error == 0 && (code = store->step(statement)) == SQLITE_ROW) {
+        struct bruit_store_op record = {.space = column(store, statement, 0),
+                                        .key = column(store, statement, 1),
+                                        .value = column(store, statement, 2)};
+        int sum = store->column_int(statement, 3);
+        walk->state_total += br_seal_weight(sum);
+        note_record_size(store, &record);
+        if (sum == sum_of(record.space, record.key, record.value))
+            walk_to(walk, &record);
+        else
+            code = SQLITE_CORRUPT;
+    }
+    (void)store->finalize(statement); /* says the same as the last step */
+    if (code == SQLITE_DONE)
+        walk_to(walk, NULL);
+    return code == SQLITE_DONE || walk->error != 0 ? SQLITE_OK : code;
+}
+
+int br_tables_walk(struct br_sqlite *store, br_sqlite_record_fn fn, void *context, int *error)
+{
+    struct walk walk = {.fn = fn, .context = context};
+    int code = read_log(store, &walk.log, NULL, 0);
+    if (code == SQLITE_OK)
+        code = walk_table(store, &walk);
+    release_log(&walk.log);
+    *error = walk.error;
+    if (code != SQLITE_OK || walk.error != 0)
+        return code;
+    if (!store->is_sealed) {
+        store->seal.state_total = walk.state_total;
+        store->seal.log_total = walk.log.total;
+    }
+    bool is_whole = store->seal.state_total == walk.state_total && store->seal.log_total == walk.log.total;
+    return is_whole ? SQLITE_OK : SQLITE_CORRUPT;
+}
+
+/* ------------------------------------------------------------------ transactions */
+
+/* `seal` follows the changes of the transaction, and becomes the store's at the commit. */
+static int begin_transaction(struct br_sqlite *store, struct br_seal *seal)
+{
+    *seal = store->seal;
+    seal->serial++;
+    return br_database_execute(store, "BEGIN IMMEDIATE");
+}
+
+/* Commits if `code`, the result of the changes, is SQLITE_OK. */
+static int end_transaction(struct br_sqlite *store, const struct br_seal *seal, int code)
+{
+    if (code == SQLITE_OK && store->is_sealed)
+        code = br_seal_write(store, seal);
+    if (code == SQLITE_OK)
+        code = br_wal_commit(store);
+    if (code == SQLITE_OK)
+        store->seal = *seal;
+    else
+        (void)br_database_execute(store, "ROLLBACK"); /* fails when the error has done it already */
+    return code;
+}
+
+static int bind_bytes(struct br_sqlite *store, sqlite3_stmt *statement, int index, struct bruit_bytes bytes)
+{
+    const void *data =
+        bytes.data == NULL ? (const void *)"" : bytes.data; /* a null pointer would bind NULL */
+    if (bytes.size > INT_MAX)
+        return SQLITE_NOMEM;
+    return store->bind_blob(statement, index, data, (int)bytes.size, SQLITE_STATIC);
+}
+
+static int bind_name(struct br_sqlite *store, sqlite3_stmt *statement, const struct bruit_store_op *op)
+{
+    int code =
+        store->bind_text(statement, 1, (const char *)op->space.data, (int)op->space.size, SQLITE_STATIC);
+    return code == SQLITE_OK ? bind_bytes(store, statement, 2, op->key) : code;
+}
+
+/* Takes the record that `op` replaces out of the seal. */
+static int unseal_record(struct br_sqlite *store, const struct bruit_store_op *op, struct br_seal *seal)
+{
+    int code = bind_name(store, store->find, op);
+    if (code == SQLITE_OK)
+        code = store->step(store->find);
+    if (code == SQLITE_ROW)
+        seal->state_total -= br_seal_weight(store->column_int(store->find, 0));
+    int last = store->reset(store->find);
+    return code == SQLITE_ROW || code == SQLITE_DONE ? last : code;
+}
+
+static int write_op(struct br_sqlite *store, const struct bruit_store_op *op, struct br_seal *seal)
+{
+    sqlite3_stmt *statement = op->is_delete ? store->del : store->put;
+    int code = unseal_record(store, op, seal);
+    if (code == SQLITE_OK)
+        code = bind_name(store, statement, op);
+    if (code == SQLITE_OK && !op->is_delete)
+        code = bind_bytes(store, statement, 3, op->value);
+    if (code == SQLITE_OK && !op->is_delete) {
+        int sum = sum_of(op->space, op->key, op->value);
+        seal->state_total += br_seal_weight(sum);
+        note_record_size(store, op);
+        code = store->bind_int(statement, 4, sum);
+    }
+    if (code == SQLITE_OK)
+        code = store->step(statement);
+    int last = store->reset(statement);
+    return code == SQLITE_DONE ? last : code;
+}
+
+/* One transaction on the table `state`. With `empties_log`, the table has all that the log has afterwards. */
+static int write_to_table(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count,
+                          bool empties_log)
+{
+    struct br_seal seal;
+    int code = begin_transaction(store, &seal);
+    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
+        code = write_op(store, &ops[i], &seal);
+    if (code == SQLITE_OK && empties_log) {
+        seal.log_total = 0;
+        code = br_database_execute(store, "DELETE FROM log");
+    }
+    code = end_transaction(store, &seal, code);
+    if (code == SQLITE_OK && empties_log)
+        store->log_size = store->log_ops = 0;
+    return code;
+}
+
+/* Writes the log and `ops` to the table in the order of keys, so that a page passes through the small cache once. */
+static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    struct log_content log = {0};
+    int code = read_log(store, &log, ops, count);
+    if (code == SQLITE_OK && log.total != store->seal.log_total)
+        code = SQLITE_CORRUPT; /* the file was changed under us, and a new seal must not cover that */
+    if (code == SQLITE_OK)
+        code = write_to_table(store, log.merged.ops, log.merged.count, log.total != 0);
+    release_log(&log);
+    return code;
+}
+
+static int insert_log_row(struct br_sqlite *store, struct bruit_bytes row, struct br_seal *seal)
+{
+    int sum = (int)br_crc32(row);
+    seal->log_total += br_seal_weight(sum);
+    int code = bind_bytes(store, store->append, 1, row);
+    if (code == SQLITE_OK)
+        code = store->bind_int(store->append, 2, sum);
+    if (code == SQLITE_OK)
+        code = store->step(store->append);
+    int last = store->reset(store->append);
+    return code == SQLITE_DONE ? last : code;
+}
+
+static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count, size_t size)
+{
+    struct br_blob row = BR_BLOB_EMPTY;
+    struct br_seal seal;
+    (void)br_blob_reserve(&row, size);
+    br_batch_encode(&row, ops, count);
+    int code = begin_transaction(store, &seal);
+    if (code == SQLITE_OK)
+        code = row.failed ? SQLITE_NOMEM : insert_log_row(store, br_blob_bytes(&row), &seal);
+    br_blob_release(&row);
+    store->log_size += size; /* also after an error: nobody knows then */
+    store->log_ops += count;
+    return end_transaction(store, &seal, code);
+}
+
+/* ------------------------------------------------------------------ a volume that is nearly full */
+
+/* Writes to the table in transactions as small as the volume demands. An error leaves a prefix of `ops`. */
+static int write_in_steps(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    for (size_t step = count; count > 0;) {
+        step = step < count ? step : count;
+        int code = br_wal_checkpoint(store, true);
+        if (code == SQLITE_OK)
+            code = write_to_table(store, ops, step, false);
+        if (code == SQLITE_OK) {
+            ops += step;
+            count -= step;
+        } else if (code == SQLITE_FULL && step > 1) {
+            step /= 2;
+        } else {
+            return code;
+        }
+    }
+    return SQLITE_OK;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return br_batch_compare(a, b);
+}
+
+static int compare_deletes_first(const void *left, const void *right)
+{
+    const struct bruit_store_op *a = left, *b = right;
+    return a->is_delete != b->is_delete ? b->is_delete - a->is_delete : br_batch_compare(a, b);
+}
+
+/* Turns the puts of the log that `deletes` remove into deletes. Returns whether there was one. */
+static bool delete_in_log(struct br_batch *log, const struct bruit_store_op *deletes, size_t count)
+{
+    bool has_found = false;
+    for (size_t i = 0; i < count; i++) {
+        struct bruit_store_op *op = bsearch(&deletes[i], log->ops, log->count, sizeof *op, compare_names);
+        if (op != NULL && !op->is_delete)
+            op->is_delete = has_found = true;
+    }
+    return has_found;
+}
+
+/* The log overrides the table, so a fold may take many transactions, as long as the last one empties the log. */
+static int fold_in_steps(struct br_sqlite *store, struct br_batch *log)
+{
+    if (store->seal.log_total == 0)
+        return SQLITE_OK;
+    qsort(log->ops, log->count, sizeof *log->ops, compare_deletes_first);
+    int code = write_in_steps(store, log->ops, log->count);
+    if (code == SQLITE_OK)
+        code = br_wal_checkpoint(store, true);
+    return code == SQLITE_OK ? write_to_table(store, NULL, 0, true) : code;
+}
+
+/*
+ * The deletes at the start of the batch go first, even before the log is folded, because they may make the room for
+ * that. They are complete without the fold, unless the log has one of their keys.
+ */
+static int write_without_room(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    struct log_content log = {0};
+    size_t deletes = 0;
+    while (deletes < count && ops[deletes].is_delete)
+        deletes++;
+    int code = write_in_steps(store, ops, deletes);
+    if (code == SQLITE_OK)
+        code = read_log(store, &log, NULL, 0);
+    if (code == SQLITE_OK && (delete_in_log(&log.merged, ops, deletes) || deletes < count))
+        code = fold_in_steps(store, &log.merged);
+    release_log(&log);
+    return code == SQLITE_OK ? write_in_steps(store, ops + deletes, count - deletes) : code;
+}
+
+/* ------------------------------------------------------------------ the life of the tables */
+
+int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++)
+        size += BR_BATCH_HEAD_SIZE + ops[i].space.size + ops[i].key.size + ops[i].value.size;
+    bool fits_log = store->log_size + size <= LOG_SIZE_MAX && store->log_ops + count <= LOG_OPS_MAX &&
+                    store->log_size + size <= store->wal.room / LOG_SHARE_OF_ROOM;
+    bool is_direct = size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
+    int code = fits_log && !is_direct ? append_to_log(store, ops, count, size) : fold_log(store, ops, count);
+    return code == SQLITE_FULL ? write_without_room(store, ops, count) : code;
+}
+
+/* Says in the seal whether a member has the file open. A file without a seal gets one. */
+static int mark_seal(struct br_sqlite *store, bool is_open)
+{
+    struct br_seal seal;
+    bool was_sealed = store->is_sealed;
+    int code = begin_transaction(store, &seal);
+    if (code == SQLITE_OK && !was_sealed)
+        code = br_seal_create(store);
+    seal.is_open = is_open;
+    store->is_sealed = true;
+    code = end_transaction(store, &seal, code);
+    store->is_sealed = was_sealed || code == SQLITE_OK;
+    return code;
+}
+
+static int prepare_statement(struct br_sqlite *store, const char *sql, sqlite3_stmt **out)
+{
+    return store->prepare_v2(store->database, sql, -1, out, NULL);
+}
+
+/* The checkpoint brings the mark to state.db itself. A member starts without it on a disk that refuses writes. */
+int br_tables_begin(struct br_sqlite *store)
+{
+    int64_t size = 0;
+    if (mark_seal(store, true) == SQLITE_OK)
+        (void)br_wal_checkpoint(store, false);
+    int code = br_database_query(store, "SELECT total(length(batch)) FROM log", &size, 1);
+    store->log_size = (size_t)size;
+    if (code == SQLITE_OK)
+        code = prepare_statement(store, "SELECT sum FROM state WHERE space = ?1 AND key = ?2", &store->find);
+    if (code == SQLITE_OK)
+        code = prepare_statement(store, "INSERT OR REPLACE INTO state VALUES (?1, ?2, ?3, ?4)", &store->put);
+    if (code == SQLITE_OK)
+        code = prepare_statement(store, "DELETE FROM state WHERE space = ?1 AND key = ?2", &store->del);
+    if (code == SQLITE_OK)
+        code = prepare_statement(store, "INSERT INTO log (batch, sum) VALUES (?1, ?2)", &store->append);
+    return code;
+}
+
+void br_tables_finish(struct br_sqlite *store)
+{
+    if (store->log_size > 0)
+        (void)fold_log(store, NULL, 0); /* if not, the next start reads the log */
+    (void)mark_seal(store, false);      /* if not, the next start warns without need */
+}
+
+void br_tables_release(struct br_sqlite *store)
+{
+    (void)store->finalize(store->find); /* NULL is fine, here and below */
+    (void)store->finalize(store->put);
+    (void)store->finalize(store->del);
+    (void)store->finalize(store->append);
+}

@@ -1,0 +1,178 @@
+/* SQLite's write-ahead log; see wal.h. It follows the pages "Write-Ahead Logging" and "Database File Format". */
+#include "driver/disk/wal.h"
+
+#include "driver/disk/database.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+/* SQLite's own default: about 4 MB. */
+#define CHECKPOINT_FRAMES 1000
+
+/* state.db grows by so many bytes more than it needs, so that few commits have to ask the volume. */
+#define GROWTH_AHEAD 65536
+
+/* The pages that a transaction changes besides those of its record: the seal, inner nodes, lists of free pages. */
+#define RESERVE_MIN 131072
+/* Enough to replace a value of BRUIT_KV_LARGE_VALUE_MAX. A volume below 10 MiB reserves an eighth of its size. */
+#define RESERVE_USUAL 1310720
+
+/* ------------------------------------------------------------------ the file */
+
+static bool stat_wal(const struct br_sqlite *store, struct stat *out)
+{
+    char path[PATH_MAX + 8];
+    (void)snprintf(path, sizeof path, "%s-wal", store->path);
+    return stat(path, out) == 0;
+}
+
+bool br_wal_exists(const struct br_sqlite *store)
+{
+    struct stat about;
+    return stat_wal(store, &about) && about.st_size > 0;
+}
+
+int br_wal_keep_at_close(struct br_sqlite *store, bool keeps)
+{
+    return store->db_config(store->database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, (int)keeps, (int *)NULL);
+}
+
+/* SQLite opens the log at the first read. */
+static int note_wal(struct br_sqlite *store)
+{
+    struct stat about;
+    int64_t tables;
+    int code = br_database_query(store, "SELECT count(*) FROM sqlite_master", &tables, 1);
+    if (code != SQLITE_OK || !stat_wal(store, &about))
+        return code != SQLITE_OK ? code : SQLITE_CANTOPEN;
+    store->wal.inode = about.st_ino;
+    store->wal.size = about.st_size;
+    return SQLITE_OK;
+}
+
+/*
+ * SQLite still has the removed file open. Leaving WAL mode copies it to state.db, and entering that mode makes a new
+ * one. The lock is held throughout. If a step fails, the next write finds no log and comes here again.
+ */
+static int replace_wal(struct br_sqlite *store)
+{
+    int code = br_wal_checkpoint(store, false);
+    if (code != SQLITE_OK)
+        return code;
+    store->wal.inode = 0;
+    code = br_database_execute(store, "PRAGMA journal_mode=MEMORY; PRAGMA journal_mode=WAL");
+    return code != SQLITE_OK ? code : note_wal(store);
+}
+
+int br_wal_secure(struct br_sqlite *store)
+{
+    struct br_wal *wal = &store->wal;
+    struct stat about;
+    if (wal->is_cut)
+        return SQLITE_CORRUPT;
+    if (!stat_wal(store, &about) || about.st_ino != wal->inode)
+        return replace_wal(store);
+    wal->is_cut = about.st_size < wal->size;
+    wal->size = about.st_size;
+    if (!wal->is_cut)
+        return SQLITE_OK;
+    (void)br_wal_keep_at_close(store, true); /* it has worked at the start */
+    return SQLITE_CORRUPT;
+}
+
+int br_wal_checkpoint(struct br_sqlite *store, bool truncates)
+{
+    store->wal.has_header = false; /* after a checkpoint, SQLite writes the log from its start */
+    if (truncates)
+        store->wal.size = 0;
+    return br_database_execute(store, truncates ? "PRAGMA wal_checkpoint(TRUNCATE)" : "PRAGMA wal_checkpoint");
+}
+
+/* ------------------------------------------------------------------ room */
+
+/* Replacing a record may write its size twice, because some builds of SQLite fill freed pages with zeros. */
+static uint64_t size_of_reserve(const struct br_sqlite *store, uint64_t volume_size)
+{
+    uint64_t needed = RESERVE_MIN + 2 * (uint64_t)store->record_size_max;
+    uint64_t usual = volume_size / 8 < RESERVE_USUAL ? volume_size / 8 : RESERVE_USUAL;
+    return needed > usual ? needed : usual;
+}
+
+/* The bytes by which state.db may grow. Room that the log has already counts towards the reserve. */
+static uint64_t measure_room(const struct br_sqlite *store)
+{
+    struct statvfs volume;
+    if (statvfs(store->path, &volume) != 0 || volume.f_blocks == 0)
+        return UINT64_MAX; /* this file system does not say */
+    uint64_t free_size = (uint64_t)(geteuid() == 0 ? volume.f_bfree : volume.f_bavail) * volume.f_frsize;
+    uint64_t reserve = size_of_reserve(store, (uint64_t)volume.f_blocks * volume.f_frsize);
+    uint64_t lacking = reserve > (uint64_t)store->wal.size ? reserve - (uint64_t)store->wal.size : 0;
+    return free_size > lacking ? free_size - lacking : 0;
+}
+
+/* Gives state.db the room for all pages of the open transaction. */
+static int allocate_pages(struct br_sqlite *store)
+{
+    struct br_wal *wal = &store->wal;
+    struct stat about;
+    int64_t pages = 0;
+    int code = br_database_query(store, "PRAGMA page_count", &pages, 1);
+    if (code != SQLITE_OK || stat(store->path, &about) != 0)
+        return code != SQLITE_OK ? code : SQLITE_IOERR;
+    long long size = pages * wal->page_size;
+    if (size <= about.st_size)
+        return SQLITE_OK;
+    uint64_t growth = (uint64_t)(size - about.st_size);
+    wal->room = measure_room(store);
+    if (growth > wal->room)
+        return SQLITE_FULL;
+    wal->room -= growth;
+    size += wal->room >= GROWTH_AHEAD ? GROWTH_AHEAD : 0;
+    bool is_allocated = store->file_control(store->database, "main", SQLITE_FCNTL_SIZE_HINT, &size) == SQLITE_OK;
+    /* SQLite gives one error for a quota and for a file system that cannot allocate in advance. */
+    wal->can_allocate |= is_allocated;
+    return is_allocated || !wal->can_allocate ? SQLITE_OK : SQLITE_FULL;
+}
+
+/* ------------------------------------------------------------------ commits */
+
+static int on_wal_commit(void *context, sqlite3 *database, const char *name, int frames)
+{
+    (void)database;
+    (void)name;
+    ((struct br_wal *)context)->frames = frames;
+    return SQLITE_OK;
+}
+
+/* SQLite follows a hint of the size only for a file that has a size of chunks. */
+int br_wal_begin(struct br_sqlite *store)
+{
+    int code = br_database_query(store, "PRAGMA page_size", &store->wal.page_size, 1);
+    int chunk_size = (int)store->wal.page_size;
+    if (code == SQLITE_OK)
+        code = store->file_control(store->database, "main", SQLITE_FCNTL_CHUNK_SIZE, &chunk_size);
+    if (code == SQLITE_OK)
+        code = note_wal(store);
+    (void)store->wal_hook(store->database, on_wal_commit, &store->wal); /* returns the previous context */
+    store->wal.room = measure_room(store);
+    return code;
+}
+
+/*
+ * The first page of a database lists its tables. Every log gets that page with its first commit, so that it shows the
+ * seal even beside a state.db that has none.
+ */
+int br_wal_commit(struct br_sqlite *store)
+{
+    int code = allocate_pages(store);
+    if (code == SQLITE_OK)
+        code = br_database_execute(store, store->wal.has_header ? "COMMIT" : BR_DATABASE_SET_FORMAT "COMMIT");
+    if (code != SQLITE_OK)
+        return code;
+    store->wal.has_header = true;
+    if (store->wal.frames >= CHECKPOINT_FRAMES)
+        (void)br_wal_checkpoint(store, false); /* the commit is durable; the next one tries again */
+    return SQLITE_OK;
+}

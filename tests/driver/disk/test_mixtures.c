@@ -1,0 +1,312 @@
+/*
+ * Somebody puts a data directory together from copies of different times: a state.db, and beside it the write-ahead log
+ * of another time or another member, a part of one, or none. Other members take a record that is missing for a delete.
+ * So the store must open with exactly what it held at some moment, or be refused with a remedy that works.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "codec/crc32.h"
+#include "driver/disk/sqlite.h"
+#include "support/memory.h"
+#include "text/blob.h"
+
+#include <dlfcn.h>
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define KEYS 120
+#define LIVES 6
+#define WRITES_OF_A_LIFE 12
+#define MEMBERS 2
+#define COPIES_MAX (MEMBERS * LIVES * (WRITES_OF_A_LIFE + 2))
+#define MIXTURES 400
+#define PAGE_SIZE 4096
+
+/* Both files at one moment, and the fingerprint of the records that they held. */
+struct copy {
+    struct br_blob database, log;
+    uint64_t content;
+};
+
+static const struct br_sqlite_words words = {"-data-dir", "agent"};
+static char folder[64], database_path[96], log_path[96], why[BR_WHY_MAX];
+static struct copy copies[COPIES_MAX];
+static size_t copy_count;
+static uint64_t random_state;
+
+static uint32_t below(size_t limit)
+{
+    random_state = random_state * UINT64_C(6364136223846793005) + 1442695040888963407;
+    return (uint32_t)((random_state >> 33) % limit);
+}
+
+/* ------------------------------------------------------------------ files */
+
+static struct br_blob read_file(const char *path)
+{
+    struct br_blob bytes = BR_BLOB_EMPTY;
+    uint8_t block[65536];
+    FILE *file = fopen(path, "r");
+    for (size_t size; file != NULL && (size = fread(block, 1, sizeof block, file)) > 0;)
+        br_blob_add(&bytes, br_bytes(block, size));
+    if (file != NULL)
+        assert_int_equal(fclose(file), 0);
+    return bytes;
+}
+
+/* No bytes mean no file. */
+static void put_file(const char *path, struct bruit_bytes bytes)
+{
+    (void)unlink(path);
+    if (bytes.size == 0)
+        return;
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_int_equal(fwrite(bytes.data, 1, bytes.size, file), bytes.size);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void put_files(struct bruit_bytes database, struct bruit_bytes log)
+{
+    put_file(database_path, database);
+    put_file(log_path, log);
+}
+
+static void expect_file(const char *path, struct bruit_bytes expected)
+{
+    struct br_blob found = read_file(path);
+    assert_true(br_bytes_equal(br_blob_bytes(&found), expected));
+    br_blob_release(&found);
+}
+
+/* Release 0.3 wrote the same two tables, and nothing else. */
+static void make_file_of_0_3(void)
+{
+    sqlite3 *database;
+    void *library = dlopen("libsqlite3.so.0", RTLD_NOW);
+    assert_non_null(library);
+    __typeof__(sqlite3_open) *open_database;
+    __typeof__(sqlite3_exec) *execute;
+    __typeof__(sqlite3_close) *close_database;
+    *(void **)&open_database = dlsym(library, "sqlite3_open");
+    *(void **)&execute = dlsym(library, "sqlite3_exec");
+    *(void **)&close_database = dlsym(library, "sqlite3_close");
+    assert_int_equal(open_database(database_path, &database), SQLITE_OK);
+    assert_int_equal(
+        execute(database,
+                "PRAGMA application_id=1651668329; PRAGMA user_version=2; PRAGMA journal_mode=WAL;"
+                "CREATE TABLE state (space TEXT NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
+                " sum INTEGER NOT NULL, PRIMARY KEY (space, key)) WITHOUT ROWID;"
+                "CREATE TABLE log (number INTEGER PRIMARY KEY, batch BLOB NOT NULL, sum INTEGER NOT NULL)",
+                NULL, NULL, NULL),
+        SQLITE_OK);
+    assert_int_equal(close_database(database), SQLITE_OK);
+    assert_int_equal(dlclose(library), 0);
+}
+
+/* ------------------------------------------------------------------ the history */
+
+static uint64_t fingerprint(struct bruit_bytes key, struct bruit_bytes value)
+{
+    uint64_t mixed = ((uint64_t)br_crc32(key) << 32 | br_crc32(value)) * UINT64_C(0x9e3779b97f4a7c15);
+    return mixed ^ mixed >> 29;
+}
+
+static int add_fingerprint(void *content, struct bruit_bytes space, struct bruit_bytes key,
+                           struct bruit_bytes value)
+{
+    (void)space;
+    *(uint64_t *)content += fingerprint(key, value);
+    return 0;
+}
+
+static const struct copy *take_copy(const uint64_t model[KEYS])
+{
+    struct copy *copy = &copies[copy_count++];
+    *copy = (struct copy){.database = read_file(database_path), .log = read_file(log_path)};
+    for (size_t i = 0; i < KEYS; i++)
+        copy->content += model[i];
+    return copy;
+}
+
+/* Most batches are a few small records, which go to the table `log`. Some are large, and go to the table `state`. */
+static void write_batch(struct br_sqlite *store, uint64_t model[KEYS], bool is_large)
+{
+    static uint8_t keys[KEYS], noise[65536];
+    struct bruit_store_op ops[20];
+    size_t count = is_large ? 20 : 1 + below(12);
+    for (size_t i = 0; i < sizeof noise; i++)
+        noise[i] = (uint8_t)below(256);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t key = below(KEYS);
+        keys[key] = (uint8_t)key;
+        ops[i] = (struct bruit_store_op){
+            .space = br_bytes_text("kv"), .key = br_bytes(&keys[key], 1), .is_delete = below(5) == 0};
+        if (!ops[i].is_delete)
+            ops[i].value = br_bytes(noise + below(50000), is_large ? 4000 + below(2000) : 1 + key);
+        model[key] = ops[i].is_delete ? 0 : fingerprint(ops[i].key, ops[i].value);
+    }
+    assert_int_equal(br_sqlite_write(store, ops, count, why), 0);
+}
+
+/* Each life ends with a stop or with a crash. */
+static void play_member(bool has_large_batches)
+{
+    uint64_t model[KEYS] = {0};
+    put_files(br_bytes(NULL, 0), br_bytes(NULL, 0));
+    make_file_of_0_3();
+    (void)take_copy(model);
+    for (int life = 0; life < LIVES; life++) {
+        struct br_sqlite *store;
+        const struct copy *last = NULL;
+        if (br_sqlite_open(&store, folder, words, why) != 0)
+            fail_msg("%s", why);
+        for (int i = 0; i < WRITES_OF_A_LIFE; i++) {
+            write_batch(store, model, has_large_batches && below(6) == 0);
+            last = take_copy(model);
+        }
+        br_sqlite_close(store);
+        if (below(3) == 0)
+            put_files(br_blob_bytes(&last->database), br_blob_bytes(&last->log));
+        else
+            (void)take_copy(model);
+    }
+}
+
+static int play_history(void **state)
+{
+    (void)state;
+    /* Hundreds of starts sync their files, which takes no time in memory. */
+    (void)snprintf(folder, sizeof folder, "%s/bruit-test-mixtures-XXXXXX",
+                   access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
+    assert_non_null(mkdtemp(folder));
+    (void)snprintf(database_path, sizeof database_path, "%s/state.db", folder);
+    (void)snprintf(log_path, sizeof log_path, "%s/state.db-wal", folder);
+    random_state = test_seed();
+    for (int i = 0; i < MEMBERS; i++)
+        play_member(i == 0);
+    return 0;
+}
+
+static int forget_history(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < copy_count; i++) {
+        br_blob_release(&copies[i].database);
+        br_blob_release(&copies[i].log);
+    }
+    put_files(br_bytes(NULL, 0), br_bytes(NULL, 0));
+    return rmdir(folder);
+}
+
+/* ------------------------------------------------------------------ the mixtures */
+
+/* Opens and reads the files, as a start does. Returns 0, or the error with a sentence in `why`. */
+static int start(uint64_t *content)
+{
+    struct br_sqlite *store;
+    *content = 0;
+    int error = br_sqlite_open(&store, folder, words, why);
+    if (error == 0)
+        error = br_sqlite_read(store, add_fingerprint, content, why);
+    br_sqlite_close(store);
+    return error;
+}
+
+static bool was_ever_held(uint64_t content)
+{
+    for (size_t i = 0; i < copy_count; i++)
+        if (copies[i].content == content)
+            return true;
+    return false;
+}
+
+/* Near copies differ in few pages, so SQLite itself notices least there. */
+static const struct copy *pick_near(const struct copy *copy)
+{
+    size_t reach = below(4) == 0 ? copy_count : 2 * WRITES_OF_A_LIFE;
+    return &copies[((size_t)(copy - copies) + copy_count + below(2 * reach) - reach) % copy_count];
+}
+
+static void test_files_of_one_moment_open_whole(void **state)
+{
+    uint64_t content;
+    (void)state;
+    for (const struct copy *copy = copies; copy < copies + copy_count; copy++) {
+        put_files(br_blob_bytes(&copy->database), br_blob_bytes(&copy->log));
+        if (start(&content) != 0)
+            fail_msg("copy %td: %s", copy - copies, why);
+        assert_int_equal(content, copy->content);
+    }
+}
+
+/* A refusal changes no file, so the copy of state.db still opens once the log is out of the way. */
+static void test_a_log_of_another_time_is_harmless_or_refused(void **state)
+{
+    unsigned refused = 0;
+    uint64_t content;
+    (void)state;
+    for (int i = 0; i < MIXTURES; i++) {
+        const struct copy *first = &copies[below(copy_count)], *second = pick_near(first);
+        struct bruit_bytes database = br_blob_bytes(&first->database), log = br_blob_bytes(&second->log);
+        log.size = below(4) == 0 ? below(log.size + 1) : log.size;
+        put_files(database, log);
+        int error = start(&content);
+        if (error != 0) {
+            refused++;
+            assert_int_equal(error, BRUIT_EFORMAT);
+            if (strstr(why, "remove state.db-wal") == NULL)
+                fail_msg("\"%s\" lacks the remedy", why);
+            expect_file(database_path, database);
+            expect_file(log_path, log);
+            assert_int_equal(unlink(log_path), 0);
+            assert_int_equal(start(&content), 0);
+        }
+        if (!was_ever_held(content))
+            fail_msg("state.db of copy %td beside the log of copy %td has records that never were together",
+                     first - copies, second - copies);
+    }
+    print_message("%u of %d were refused\n", refused, MIXTURES);
+    assert_in_range(refused, MIXTURES / 20, MIXTURES - MIXTURES / 20);
+}
+
+/* A copy of a file that changes meanwhile has pages of two times. */
+static void test_pages_of_two_times_are_harmless_or_refused(void **state)
+{
+    uint64_t content;
+    (void)state;
+    for (int i = 0; i < MIXTURES; i++) {
+        const struct copy *first = &copies[below(copy_count)], *second = pick_near(first);
+        struct br_blob mixed = BR_BLOB_EMPTY;
+        size_t size = first->database.size < second->database.size ? first->database.size : second->database.size;
+        size_t pages = size / PAGE_SIZE, from = 1 + below(pages - 1), count = below(2) == 0 ? 1 : pages - from;
+        br_blob_add(&mixed, br_blob_bytes(&first->database));
+        memcpy(mixed.data + from * PAGE_SIZE, second->database.data + from * PAGE_SIZE, count * PAGE_SIZE);
+        put_files(br_blob_bytes(&mixed), br_bytes(NULL, 0));
+        br_blob_release(&mixed);
+        if (first->database.size == copies[0].database.size)
+            continue; /* the first page is that of 0.3, whose files carry no proof */
+        int error = start(&content);
+        if (error != 0 && (error != BRUIT_EFORMAT || strstr(why, "move it away") == NULL))
+            fail_msg("\"%s\" lacks the remedy", why);
+        if (error == 0 && !was_ever_held(content))
+            fail_msg("copy %td with pages of copy %td has records that never were together", first - copies,
+                     second - copies);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_files_of_one_moment_open_whole),
+        cmocka_unit_test(test_a_log_of_another_time_is_harmless_or_refused),
+        cmocka_unit_test(test_pages_of_two_times_are_harmless_or_refused),
+    };
+    return cmocka_run_group_tests_name("mixtures", tests, play_history, forget_history);
+}
