@@ -1,32 +1,24 @@
 /*
  * /v1/kv: Consul's key-value store on replicated state, with the same keys and bytes as `bruit kv`.
- *
- * Replicated state has no place for Consul's flags. Flags other than 0 are kept under FLAGS_PREFIX KEY, as the text
- * "1 ACTOR COUNTER FLAGS": a version, and the write to which the flags belong. So the flags of one writer never appear
- * with the value of another.
+ * flags.h says where the flags are.
  */
 #include "agent/consul/consul.h"
 
+#include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define FLAGS_PREFIX ".consul-flags/"
-#define FLAGS_PREFIX_SIZE (sizeof FLAGS_PREFIX - 1)
-#define FLAGS_TEXT_MAX 64
-
 /* A recursive delete gives the loop a turn after this many keys. */
 #define DELETES_AT_ONCE 128
 
 /* A listing is written in one turn of the loop, which must stay well below the timeout of a probe. */
 #define LISTING_SIZE_MAX ((size_t)16 << 20)
+#define EXPORT_PAGE_SIZE ((size_t)1 << 20)
 
 /* Clients in JavaScript read numbers as doubles. */
-
-/* The key of the flags of `key`. It lives until the end of the enclosing block. */
-#define FLAGS_KEY(key) flags_key(key, (uint8_t[FLAGS_PREFIX_SIZE + BRUIT_KV_KEY_MAX]){0})
 
 struct flags {
     uint64_t value;
@@ -42,44 +34,14 @@ struct kv_write {
 
 /* ------------------------------------------------------------------ flags */
 
-static bool has_prefix(struct bruit_bytes text, struct bruit_bytes prefix)
-{
-    return text.size >= prefix.size && br_bytes_equal(br_bytes(text.data, prefix.size), prefix);
-}
-
-static bool is_flags_key(struct bruit_bytes key)
-{
-    return has_prefix(key, br_bytes_string(FLAGS_PREFIX));
-}
-
-static struct bruit_bytes flags_key(struct bruit_bytes key, uint8_t *buffer)
-{
-    BR_ASSERT(key.size <= BRUIT_KV_KEY_MAX);
-    memcpy(buffer, FLAGS_PREFIX, FLAGS_PREFIX_SIZE);
-    memcpy(buffer + FLAGS_PREFIX_SIZE, key.data, key.size);
-    return br_bytes(buffer, FLAGS_PREFIX_SIZE + key.size);
-}
-
-/* Writes the text that precedes the flags of this write, and returns its size. */
-static size_t format_flags_head(const struct bruit_kv_entry *entry, char text[FLAGS_TEXT_MAX])
-{
-    return (size_t)snprintf(text, FLAGS_TEXT_MAX, "1 %016" PRIx64 " %" PRIu64 " ", entry->actor,
-                            entry->counter);
-}
-
 /* The flags may arrive after their value, so they raise its index. The store leaves that number free. */
 static struct flags read_flags(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)
 {
-    struct bruit_bytes key = FLAGS_KEY(entry->key);
+    struct bruit_bytes key = BR_KV_FLAGS_KEY(entry->key);
     struct bruit_kv_entry record;
     for (uint32_t sibling = 0; bruit_kv_get(engine, key, sibling, &record) == 0; sibling++) {
-        char text[FLAGS_TEXT_MAX];
         uint64_t value;
-        size_t size = format_flags_head(entry, text);
-        if (!has_prefix(record.value, br_bytes(text, size)))
-            continue;
-        (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(record.value));
-        if (br_consul_parse_number(text + size, &value))
+        if (br_kv_flags_parse(record.value, entry->actor, entry->counter, &value))
             return (struct flags){value, entry->index + 1};
     }
     return (struct flags){0, entry->index};
@@ -110,7 +72,7 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
             consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
             consul->kv_index = mark->index;
     } else if (bruit_kv_next_change(engine, mark->cursor, key, &change) ||
-               bruit_kv_next_change(engine, mark->cursor, FLAGS_KEY(key), &change)) {
+               bruit_kv_next_change(engine, mark->cursor, BR_KV_FLAGS_KEY(key), &change)) {
         mark->index = consul->kv_index;
     }
     mark->cursor = consul->kv_cursor;
@@ -150,7 +112,7 @@ static void render_listing(struct br_http_request *request)
     bool only_keys = br_http_param(request, "keys") != NULL;
     br_json_array(&request->json, NULL);
     while (bruit_kv_list(request->agent->engine, prefix, entry.key, &entry)) {
-        if (is_flags_key(entry.key))
+        if (br_kv_is_flags_key(entry.key))
             continue;
         struct bruit_bytes name = cut_at_separator(request, entry.key);
         if (!only_keys)
@@ -168,6 +130,38 @@ static void render_listing(struct br_http_request *request)
         request->status = 404;
         br_http_static(request, BR_HTTP_JSON, previous);
     }
+}
+
+/*
+ * One page of an export: the keys behind ?bruit-after. It fails where a plain listing would lack a key, or replace
+ * some of its bytes. Unlike the answer to a query, it is never cached.
+ */
+static void render_export_page(struct br_http_request *request, struct bruit_bytes after)
+{
+    struct bruit_engine *engine = request->agent->engine;
+    struct bruit_kv_entry entry = {.key = after};
+    struct bruit_kv_stat stat;
+    bool has_more = true;
+    if (bruit_kv_stat(engine, &stat) == 0 && stat.is_incomplete) {
+        br_http_fail(request, 500,
+                     "This agent's store is incomplete, because it has refused keys of other members: ask another "
+                     "agent, or raise the limit that \"bruit kv stat\" names");
+        return;
+    }
+    br_json_array(&request->json, NULL);
+    while (request->json.out.size < EXPORT_PAGE_SIZE &&
+           (has_more = bruit_kv_list(engine, br_bytes_string(request->rest), entry.key, &entry))) {
+        if (br_kv_is_flags_key(entry.key))
+            continue;
+        if (!br_json_is_text(entry.key) || memchr(entry.key.data, 0, entry.key.size) != NULL) {
+            br_http_fail(request, 400,
+                         "The key \"%.300s\" is no text, so an export cannot hold it: use \"bruit backup\"",
+                         BR_ESCAPED(entry.key));
+            return;
+        }
+        write_kv_entry(request, &entry);
+    }
+    br_http_add_header(request, "X-Bruit-Page", has_more ? "more" : "last");
 }
 
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)
@@ -194,8 +188,8 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
         br_http_fail(request, 400, "Missing key name");
     else if (strlen(request->rest) > size_max)
         br_http_fail(request, 400, "The key is too long: the limit is %zu bytes", size_max);
-    else if (is_flags_key(br_bytes_string(request->rest)))
-        br_http_fail(request, 400, "Keys that begin with " FLAGS_PREFIX " are reserved");
+    else if (br_kv_is_flags_key(br_bytes_string(request->rest)))
+        br_http_fail(request, 400, "Keys that begin with " BR_KV_FLAGS_PREFIX " are reserved");
     else
         return true;
     return false;
@@ -209,9 +203,13 @@ static bool has_answer_here(const struct br_http_request *request)
 void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {update_kv_mark, render_kv};
-    if (check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) &&
-        (has_answer_here(request) || br_gate_http(request)))
+    const char *after = is_listing(request) ? br_http_param(request, "bruit-after") : NULL;
+    if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX))
+        return;
+    if (after == NULL && (has_answer_here(request) || br_gate_http(request)))
         br_consul_query(request, &source);
+    else if (after != NULL && br_consul_check_scope(request) && br_gate_http(request))
+        render_export_page(request, br_bytes_string(after));
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -244,22 +242,22 @@ static int put_key(struct br_http_request *request, uint64_t flags)
     const struct bruit_engine *engine = request->agent->engine;
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_entry entry;
-    char text[FLAGS_TEXT_MAX];
+    char text[BR_KV_FLAGS_TEXT_MAX];
     int error = change_key(request, key, &request->body);
     if (error != 0)
         return error;
     if (flags == 0 || bruit_kv_get(engine, key, 0, &entry) != 0)
-        return change_key(request, FLAGS_KEY(key), NULL);
-    size_t size = format_flags_head(&entry, text);
+        return change_key(request, BR_KV_FLAGS_KEY(key), NULL);
+    size_t size = br_kv_flags_head(entry.actor, entry.counter, text);
     (void)snprintf(text + size, sizeof text - size, "%" PRIu64, flags);
     struct bruit_bytes record = br_bytes_string(text);
-    return change_key(request, FLAGS_KEY(key), &record);
+    return change_key(request, BR_KV_FLAGS_KEY(key), &record);
 }
 
 static int delete_key(struct br_http_request *request, struct bruit_bytes key)
 {
     int error = change_key(request, key, NULL);
-    return error != 0 ? error : change_key(request, FLAGS_KEY(key), NULL);
+    return error != 0 ? error : change_key(request, BR_KV_FLAGS_KEY(key), NULL);
 }
 
 static int delete_next_keys(struct br_http_request *request)
@@ -275,7 +273,7 @@ static int delete_next_keys(struct br_http_request *request)
             break;
         memcpy(write->last, entry.key.data, entry.key.size);
         write->last_size = entry.key.size;
-        if (!is_flags_key(entry.key))
+        if (!br_kv_is_flags_key(entry.key))
             error = delete_key(request, br_bytes(write->last, write->last_size));
     }
     return error;
@@ -337,7 +335,7 @@ void br_consul_write_kv(struct br_http_request *request)
     uint64_t flags = 0;
     if (!read_write_params(request, &flags) ||
         (request->method == BR_HTTP_DELETE && !br_consul_read_flag(request, "recurse", &is_recursive)) ||
-        !check_key(request, is_recursive, BRUIT_KV_KEY_MAX - (flags == 0 ? 0 : FLAGS_PREFIX_SIZE)))
+        !check_key(request, is_recursive, BRUIT_KV_KEY_MAX - (flags == 0 ? 0 : BR_KV_FLAGS_PREFIX_SIZE)))
         return;
     /* A delete removes only what we hold. */
     if (request->method == BR_HTTP_DELETE && !has_answer_here(request) && !br_gate_http(request))

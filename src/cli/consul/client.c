@@ -94,12 +94,15 @@ static size_t print_reply_bytes(char *data, size_t size, size_t count, void *rep
     return fwrite(data, 1, size * count, stdout) == size * count && fflush(stdout) == 0 ? size * count : 0;
 }
 
-static size_t take_reply_header(char *line, size_t size, size_t count, void *index)
+static size_t take_reply_header(char *line, size_t size, size_t count, void *context)
 {
+    struct br_invocation *call = context;
     char text[40];
     (void)snprintf(text, sizeof text, "%.*s", (int)(size * count), line);
     if (strncasecmp(text, "X-Consul-Index: ", 16) == 0)
-        (void)snprintf(index, 24, "%.*s", (int)strspn(text + 16, "0123456789"), text + 16);
+        (void)snprintf(call->index, sizeof call->index, "%.*s", (int)strspn(text + 16, "0123456789"), text + 16);
+    if (strncasecmp(text, "X-Bruit-Page: ", 14) == 0)
+        (void)snprintf(call->page, sizeof call->page, "%.4s", text + 14);
     return size * count;
 }
 
@@ -185,7 +188,7 @@ static long perform_request(struct br_invocation *call, const char *method)
     SET_OPTION(WRITEFUNCTION, call->prints_reply ? print_reply_bytes : take_reply_bytes);
     SET_OPTION(WRITEDATA, &call->text);
     SET_OPTION(HEADERFUNCTION, take_reply_header);
-    SET_OPTION(HEADERDATA, call->index);
+    SET_OPTION(HEADERDATA, call);
     SET_OPTION(ERRORBUFFER, problem);
     bool has_memory =
         !url.failed && !route.failed && !token.failed && !call->target.failed && !call->body.failed;
@@ -230,7 +233,7 @@ bool br_invocation_send(struct br_invocation *call, const char *method, const ch
 {
     struct br_blob message = BR_BLOB_EMPTY;
     call->text.size = 0;
-    call->index[0] = 0;
+    call->index[0] = call->page[0] = 0;
     long status = call->http_status = send_request(call, method);
     bool is_done = status == 200 || (status == 404 && call->allows_404);
     json_decref(call->reply);

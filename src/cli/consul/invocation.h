@@ -34,6 +34,7 @@ struct br_invocation {
     void *curl;       /* NULL before the first request */
     long http_status; /* of the last request; 0 if there was no answer */
     char index[24];   /* its X-Consul-Index, or "" */
+    char page[8];     /* its X-Bruit-Page, or "" */
     struct br_blob text; /* its body */
     json_t *reply;       /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];

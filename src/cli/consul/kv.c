@@ -1,6 +1,7 @@
 /* consul kv: get, put, delete, export and import. */
 #include "cli/consul/invocation.h"
 
+#include "agent/dropin/watch_config.h"
 #include "text/json.h"
 
 #define MISSING_KEY "Error! Missing KEY argument"
@@ -72,26 +73,46 @@ int br_invoke_kv_get(struct br_invocation *call)
     return 0;
 }
 
-int br_invoke_kv_export(struct br_invocation *call)
+/* An agent without pages, such as one of 0.3, replaces the bytes of a key that are no text by U+FFFD. */
+static bool print_export_entry(const struct br_invocation *call, const json_t *entry, bool is_first)
 {
     char number[24];
-    br_invocation_begin(call, "kv/", key_argument(call));
-    br_invocation_param(call, "recurse", "true");
+    const char *name = br_schema_text(entry, "Key");
+    if (strlen(name) != json_string_length(json_object_get(entry, "Key")) ||
+        (call->page[0] == 0 && strstr(name, "\xef\xbf\xbd") != NULL))
+        return br_invocation_fail("Error! A key is no text, so an export cannot hold it: use \"bruit backup\"") == 0;
+    struct br_json key = {.layout = BR_JSON_COMPACT};
+    br_json_string(&key, NULL, name);
+    (void)printf("%s\n\t{\n\t\t\"key\": %s,\n\t\t\"flags\": %s,\n\t\t\"value\": \"%s\"\n\t}", is_first ? "[" : ",",
+                 br_blob_string(&key.out), br_invocation_number(entry, "Flags", number),
+                 br_schema_text(entry, "Value"));
+    br_blob_release(&key.out);
+    return true;
+}
+
+/* After an error the list stays open, so that no import takes it for a whole one. */
+int br_invoke_kv_export(struct br_invocation *call)
+{
+    struct br_blob last = BR_BLOB_EMPTY;
+    bool is_sound = true;
     call->allows_404 = true;
-    if (!br_invocation_send(call, "GET", QUERY_FAILED))
-        return 1;
-    size_t count = json_array_size(call->reply);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *entry = json_array_get(call->reply, i);
-        struct br_json key = {.layout = BR_JSON_COMPACT};
-        br_json_string(&key, NULL, br_schema_text(entry, "Key"));
-        (void)printf("%s\n\t{\n\t\t\"key\": %s,\n\t\t\"flags\": %s,\n\t\t\"value\": \"%s\"\n\t}",
-                     i == 0 ? "[" : ",", br_blob_string(&key.out),
-                     br_invocation_number(entry, "Flags", number), br_schema_text(entry, "Value"));
-        br_blob_release(&key.out);
-    }
-    (void)puts(count == 0 ? "[]" : "\n]");
-    return 0;
+    do {
+        br_invocation_begin(call, "kv/", key_argument(call));
+        br_invocation_param(call, "recurse", "true");
+        br_blob_text(&call->target, "&bruit-after=");
+        br_url_add_escaped(&call->target, br_blob_string(&last));
+        is_sound = br_invocation_send(call, "GET", QUERY_FAILED);
+        for (size_t i = 0; is_sound && i < json_array_size(call->reply); i++) {
+            const json_t *entry = json_array_get(call->reply, i);
+            is_sound = print_export_entry(call, entry, last.size == 0);
+            last.size = 0;
+            br_blob_text(&last, br_schema_text(entry, "Key"));
+        }
+    } while (is_sound && strcmp(call->page, "more") == 0);
+    if (is_sound)
+        (void)puts(last.size == 0 ? "[]" : "\n]");
+    br_blob_release(&last);
+    return is_sound ? 0 : 1;
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -218,12 +239,35 @@ static int import_entries(struct br_invocation *call, const json_t *entries)
     return failures == 0 ? 0 : br_invocation_fail("%zu of %zu keys were not imported", failures, count);
 }
 
+/*
+ * PowerShell's `>` writes UTF-16 with a byte order mark. Outside ASCII, JSON has only texts, and its escapes there are
+ * UTF-16 too.
+ */
+static void escape_utf16(struct br_blob *text)
+{
+    struct br_blob plain = BR_BLOB_EMPTY;
+    unsigned mark = text->size >= 2 && text->size % 2 == 0 ? br_load_u16(text->data) : 0;
+    if (mark != 0xfffe && mark != 0xfeff)
+        return;
+    size_t high = mark == 0xfffe;
+    for (size_t at = 2; at < text->size; at += 2) {
+        unsigned unit = (unsigned)text->data[at + high] << 8 | text->data[at + 1 - high];
+        if (unit > 0 && unit < 0x80)
+            br_blob_add(&plain, br_bytes(&text->data[at + 1 - high], 1));
+        else
+            br_blob_printf(&plain, "\\u%04x", unit);
+    }
+    br_blob_release(text);
+    *text = plain;
+}
+
 int br_invoke_kv_import(struct br_invocation *call)
 {
     struct br_blob text = BR_BLOB_EMPTY;
     if (call->word_count == 0)
         return br_invocation_fail("Error! Missing DATA argument");
     bool is_read = br_invocation_read_data(call->words[0], &text);
+    escape_utf16(&text);
     json_t *entries = is_read ? br_invocation_parse(br_blob_bytes(&text), call->why) : NULL;
     br_blob_release(&text);
     if (entries == NULL)
