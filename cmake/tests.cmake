@@ -115,6 +115,9 @@ foreach(source IN LISTS fuzzers)
     if(name MATCHES "^(filter|http|rpc|dns|mdns|config|consul.*|definition_.*|service|snapshot)$") # the agent's
         target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-agent br-uv)
     endif()
+    if(name STREQUAL "backup") # the command line's
+        target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-cli br-agent br-uv)
+    endif()
     if(name STREQUAL "scenario") # the simulator's
         target_link_libraries(${target} PRIVATE br-sim-tool br-sim)
     endif()

@@ -154,6 +154,7 @@ void br_command_list(const struct br_command *group, struct br_blob *out);
 
 extern const struct br_command br_command_agent;
 extern const struct br_command br_command_agg;
+extern const struct br_command br_command_backup;
 extern const struct br_command br_command_check;
 extern const struct br_command br_command_check_fail;
 extern const struct br_command br_command_check_list;
@@ -186,6 +187,7 @@ extern const struct br_command br_command_owner;
 extern const struct br_command br_command_query;
 extern const struct br_command br_command_reachability;
 extern const struct br_command br_command_reload;
+extern const struct br_command br_command_restore;
 extern const struct br_command br_command_rtt;
 extern const struct br_command br_command_service;
 extern const struct br_command br_command_service_deregister;

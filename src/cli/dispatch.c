@@ -6,6 +6,7 @@
 const struct br_command *const br_commands[] = {
     &br_command_agent,
     &br_command_agg,
+    &br_command_backup,
     &br_command_check,
     &br_command_check_fail,
     &br_command_check_list,
@@ -38,6 +39,7 @@ const struct br_command *const br_commands[] = {
     &br_command_query,
     &br_command_reachability,
     &br_command_reload,
+    &br_command_restore,
     &br_command_rtt,
     &br_command_service,
     &br_command_service_deregister,

@@ -84,7 +84,7 @@ void br_session_close(struct br_session *session)
 
 /* ------------------------------------------------------------------ requests */
 
-static int send_all(struct br_session *session, struct bruit_bytes bytes)
+int br_session_send(struct br_session *session, struct bruit_bytes bytes)
 {
     while (bytes.size > 0) {
         ssize_t size = send(session->fd, bytes.data, bytes.size, MSG_NOSIGNAL);
@@ -126,7 +126,7 @@ int br_session_call(struct br_session *session, const char *command, struct brui
     br_pack_uint(&request, "Seq", ++session->seq);
     br_blob_add(&request, body);
     int error = request.failed ? br_session_fail(session, BRUIT_ENOMEM, "out of memory")
-                               : send_all(session, br_blob_bytes(&request));
+                               : br_session_send(session, br_blob_bytes(&request));
     br_blob_release(&request);
     if (error == 0)
         error = await_reply_header(session, &refusal);

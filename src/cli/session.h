@@ -46,6 +46,9 @@ int br_session_fail(struct br_session *session, int error, const char *why);
 /* Fails if a value of a reply was read with the wrong type. */
 int br_session_check_replies(struct br_session *session);
 
+/* Sends encoded requests, and reads nothing. */
+int br_session_send(struct br_session *session, struct bruit_bytes bytes);
+
 /* Sends a command with its encoded body, which may be empty, and reads the header of the reply. */
 int br_session_call(struct br_session *session, const char *command, struct bruit_bytes body);
 

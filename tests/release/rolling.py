@@ -148,6 +148,37 @@ class RollingUpgrade(Cluster):
         self.wait_for_all()
 
 
+class Rollback(Cluster):
+    """Hosts go back as the manual says, with their data directories, and are upgraded again. Nothing is lost."""
+
+    releases = since("0.3")
+
+    def replace_all(self, program: Path) -> None:
+        for port in PORTS:
+            process = self.agents[port].process
+            if port == PORTS[1]:
+                process.kill()
+            else:
+                process.terminate()
+            process.wait(PATIENCE)
+            self.start(program, port)
+            self.agents[port].wait("-synced", f"-members={len(PORTS)}")
+            self.wait_for_all()
+            self.change_keys(10)
+            self.wait_for_all()
+
+    def test_the_release_opens_what_we_stored_and_we_open_it_again(self) -> None:
+        self.change_keys(20)
+        self.replace_all(self.build / "bruit")
+        self.replace_all(self.released_program())
+        agent = self.agents[PORTS[0]]
+        agent.command("backup", str(self.scratch / "keys"))
+        agent.command("kv", "delete", min(self.values))
+        agent.command("restore", str(self.scratch / "keys"))
+        self.wait_for_all()
+        self.replace_all(self.build / "bruit")
+
+
 class LargeValues(Cluster):
     """Agents miss writes while they are away, and one is killed. Large values wait for the last old member."""
 

@@ -1,6 +1,7 @@
 /* Replicated state (<bruit/kv.h>) for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/features/list.h"
 
+#include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 
 #include <inttypes.h>
@@ -82,10 +83,11 @@ static void set_wall_time(struct br_agent *agent, bruit_time now)
 /* ------------------------------------------------------------------ reading */
 
 /* Writes an ENTRY. Without `with_value`, its Value is empty and only its Size remains. */
-static void write_entry(struct br_blob *out, const struct bruit_kv_entry *entry, bool with_value)
+static void write_entry(struct br_blob *out, const struct bruit_engine *engine,
+                        const struct bruit_kv_entry *entry, bool with_value)
 {
     BR_ASSERT(entry->lifetime <= BRUIT_KV_OWNED);
-    br_pack_map(out, NULL, 14);
+    br_pack_map(out, NULL, 15);
     br_pack_uint(out, "Actor", entry->actor);
     br_pack_uint(out, "Count", entry->sibling_count);
     br_pack_uint(out, "Counter", entry->counter);
@@ -100,6 +102,7 @@ static void write_entry(struct br_blob *out, const struct bruit_kv_entry *entry,
     br_pack_uint(out, "TTL", entry->ttl);
     br_rpc_write_bytes(out, "Value", with_value ? entry->value : br_bytes_text(""));
     br_pack_uint(out, "Version", entry->version);
+    br_pack_uint(out, "Flags", br_kv_flags_of(engine, entry)); /* last, because reading it ends `seen` */
 }
 
 /* Writes "Entries" with at most `max` values of a key, the winner first. Returns their number. */
@@ -110,7 +113,7 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
     uint32_t count = 0;
     size_t list = br_rpc_begin(out, "Entries");
     for (; count < max && bruit_kv_get(engine, key, count, &entry) == 0; count++)
-        write_entry(out, &entry, true);
+        write_entry(out, engine, &entry, true);
     br_rpc_end_array(out, list);
     return count;
 }
@@ -144,7 +147,7 @@ static const char *execute_kv_list(struct br_request *request)
     for (size_t i = 0; i < limit && out->size - list < PAGE_BYTES && !is_last; i++) {
         is_last = !bruit_kv_list(request->agent->engine, args->prefix, entry.key, &entry);
         if (!is_last)
-            write_entry(out, &entry, args->values);
+            write_entry(out, request->agent->engine, &entry, args->values);
     }
     br_rpc_end_array(out, list);
     br_pack_bool(out, "Last", is_last);

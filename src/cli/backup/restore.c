@@ -1,0 +1,336 @@
+/*
+ * bruit restore: writes the keys of a backup to a running cluster.
+ *
+ * It walks the file and the store side by side, one key at a time. The first walk checks the whole file and counts.
+ * With -prune the second one deletes, which makes room. The last one writes.
+ */
+#include "cli/backup/writer.h"
+
+#include "agent/config/why.h"
+#include "agent/consul/flags.h"
+#include "cli/member.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Two readings of one expiry differ by the time of a request. */
+#define EXPIRY_TOLERANCE_MS 1000
+#define SIBLINGS_MAX 64
+/* Without -dry-run, the plan names so many keys of each kind. */
+#define NAMES_MAX 10
+
+struct options {
+    const char *prefix;
+    int64_t ack;
+    bool prune, dry_run;
+};
+
+static const struct br_flag flags[] = {
+    {"ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",
+     "Wait until this many members have each write, 1 to 64, the asked agent included. Default: 1."},
+    {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
+     "Check the file and list every key that would change, but change nothing."},
+    {"prefix", BR_FLAG_TEXT, offsetof(struct options, prefix), "text", NULL,
+     "Restore only the keys that begin with this text."},
+    {"prune", BR_FLAG_SWITCH, offsetof(struct options, prune), NULL, NULL,
+     "Make the prefix equal to the backup: also delete the keys below it that the backup lacks. It needs -prefix; "
+     "write -prefix= for all keys."},
+};
+
+enum walk { WALK_PLAN, WALK_DELETE, WALK_WRITE };
+enum change { CHANGE_ADD, CHANGE_REPLACE, CHANGE_DELETE, CHANGE_NONE, CHANGE_COUNT };
+static const char *const change_names[] = {"add", "replace", "delete", "equal"};
+
+struct restoring {
+    struct br_cli *cli;
+    const struct options *options;
+    struct bruit_bytes prefix;
+    struct br_backup_source source; /* its `why` has every error */
+    struct br_backup_writer writer;
+    struct br_members members;
+
+    struct br_backup_file backup;
+    struct br_backup_record ahead; /* the first record that is not in `values`; without a key at the end */
+    /* The values of the file's current key that are still alive. Their bytes are copies in `copies`. */
+    struct br_backup_record values[SIBLINGS_MAX];
+    struct br_blob copies[SIBLINGS_MAX];
+    size_t count;
+
+    uint64_t planned[CHANGE_COUNT], expired, orphaned;
+    uint64_t deleted, written;
+    bruit_time told_at;
+};
+
+/* ------------------------------------------------------------------ the file */
+
+/* The file is read several times, so a pipe is copied first. Returns NULL with errno set. */
+static FILE *open_input(const char *name)
+{
+    char block[16384];
+    FILE *file = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
+    if (file == NULL || ftello(file) == 0)
+        return file;
+    FILE *copy = tmpfile();
+    for (size_t size; copy != NULL && !ferror(copy) && (size = fread(block, 1, sizeof block, file)) > 0;)
+        (void)fwrite(block, 1, size, copy); /* the stream remembers an error */
+    bool is_copied = copy != NULL && !ferror(file) && !ferror(copy) && fflush(copy) == 0;
+    int cause = errno;
+    (void)fclose(file);
+    if (!is_copied && copy != NULL)
+        (void)fclose(copy);
+    errno = cause;
+    return is_copied ? copy : NULL;
+}
+
+static int blame_file(struct restoring *r, int error)
+{
+    char *why = r->source.why;
+    return error == 0 ? 0 : br_why(why, error, "%.300s cannot be restored, because %s", r->cli->words[0], why);
+}
+
+static int read_ahead(struct restoring *r)
+{
+    int error = br_backup_read_record(&r->backup, &r->ahead, r->source.why);
+    if (error != 0)
+        r->ahead.key.size = 0;
+    return error == BRUIT_ENOENT ? 0 : blame_file(r, error);
+}
+
+/* A clock that is behind that of the backup does not lengthen a life. */
+static uint64_t remaining_ms(const struct restoring *r, const struct br_backup_record *record)
+{
+    uint64_t now = br_backup_wall_ms() > r->backup.taken_ms ? br_backup_wall_ms() : r->backup.taken_ms;
+    return record->expires_ms > now ? record->expires_ms - now : 0;
+}
+
+/* Adds `ahead` to the values of the current key, unless its life has ended or it is outside the prefix. */
+static int keep_ahead(struct restoring *r)
+{
+    struct br_backup_record record = r->ahead;
+    if (record.key.size < r->prefix.size || !br_bytes_equal(br_bytes(record.key.data, r->prefix.size), r->prefix))
+        return 0;
+    bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;
+    bool is_orphaned =
+        record.lifetime == BRUIT_KV_OWNED && br_members_find(&r->members, record.owner, "alive") == NULL;
+    r->expired += is_expired;
+    r->orphaned += is_orphaned;
+    if (is_expired || is_orphaned)
+        return 0;
+    BR_ASSERT(r->count < SIBLINGS_MAX);
+    struct br_blob *copy = &r->copies[r->count];
+    copy->size = 0;
+    br_blob_add(copy, record.key);
+    br_blob_add(copy, record.owner);
+    br_blob_add(copy, record.value);
+    if (copy->failed)
+        return br_why(r->source.why, BRUIT_ENOMEM, "out of memory");
+    record.key.data = copy->data;
+    record.owner.data = record.key.data + record.key.size;
+    record.value.data = record.owner.data + record.owner.size;
+    r->values[r->count++] = record;
+    return 0;
+}
+
+/* Reads the values of the next key that has any. `count` is 0 at the end of the file. */
+static int read_key(struct restoring *r)
+{
+    int error = 0;
+    r->count = 0;
+    while (error == 0 && r->ahead.key.size > 0 && (r->count == 0 || br_bytes_equal(r->ahead.key, r->values[0].key)))
+        if ((error = keep_ahead(r)) == 0)
+            error = read_ahead(r);
+    return error;
+}
+
+/* ------------------------------------------------------------------ one key */
+
+static bool is_same_value(const struct br_backup_record *a, const struct br_backup_record *b)
+{
+    uint64_t apart = a->expires_ms > b->expires_ms ? a->expires_ms - b->expires_ms : b->expires_ms - a->expires_ms;
+    return br_bytes_equal(a->value, b->value) && a->flags == b->flags && a->lifetime == b->lifetime &&
+           br_bytes_equal(a->owner, b->owner) && apart <= EXPIRY_TOLERANCE_MS;
+}
+
+/* Compares the store's current key with the file's, and finds out whether it has flags. */
+static int compare_values(struct restoring *r, bool *is_equal, bool *has_flags)
+{
+    struct br_backup_record stored;
+    int error = 0;
+    *is_equal = r->source.values.count == r->count;
+    for (size_t i = 0; i < r->source.values.count && error == 0; i++) {
+        error = br_backup_source_value(&r->source, i, &stored);
+        *is_equal = *is_equal && is_same_value(&stored, &r->values[i]);
+        *has_flags |= stored.flags != 0;
+    }
+    return error;
+}
+
+static void plan_change(struct restoring *r, enum change change, struct bruit_bytes key)
+{
+    r->planned[change]++;
+    if (change == CHANGE_NONE || r->cli->is_json || (!r->options->dry_run && r->planned[change] > NAMES_MAX))
+        return;
+    br_blob_printf(&r->cli->text, "%-7s  ", change_names[change]);
+    br_kv_quote_key(&r->cli->text, key);
+    br_blob_text(&r->cli->text, "\n");
+}
+
+/* Flags of a value that goes would stay behind as a key of their own. */
+static int make_change(struct restoring *r, enum change change, struct bruit_bytes key, bool had_flags)
+{
+    int error = had_flags ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key)) : 0;
+    if (change == CHANGE_DELETE && error == 0)
+        error = br_backup_delete(&r->writer, key);
+    for (size_t i = 0; change != CHANGE_DELETE && i < r->count && error == 0; i++) {
+        uint64_t left = remaining_ms(r, &r->values[i]);
+        bruit_time ttl = br_time_mul(BRUIT_MILLISECOND, left > 0 ? left : 1);
+        error = br_backup_put(&r->writer, &r->values[i], r->values[i].lifetime == BRUIT_KV_EXPIRES ? ttl : 0, i > 0);
+    }
+    r->deleted += change == CHANGE_DELETE;
+    r->written += change != CHANGE_DELETE;
+    br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written,
+                            r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] + r->planned[CHANGE_DELETE]);
+    return error == 0 ? 0 : br_why(r->source.why, error, "%s", r->writer.session.why);
+}
+
+/* Handles the lower of the two current keys, and moves past it. */
+static int visit_key(struct restoring *r, enum walk walk)
+{
+    int order = r->count == 0 ? 1 : r->source.key.size == 0 ? -1 : br_bytes_compare(r->values[0].key, r->source.key);
+    struct bruit_bytes key = order < 0 ? r->values[0].key : r->source.key;
+    bool is_wanted = order <= 0 || r->options->prune, is_equal = false, has_flags = false;
+    int error = order >= 0 && is_wanted ? compare_values(r, &is_equal, &has_flags) : 0;
+    enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : is_equal ? CHANGE_NONE : CHANGE_REPLACE;
+    if (is_wanted && walk == WALK_PLAN)
+        plan_change(r, change, key);
+    else if (error == 0 && is_wanted && change != CHANGE_NONE && (change == CHANGE_DELETE) == (walk == WALK_DELETE))
+        error = make_change(r, change, key, has_flags);
+    if (error == 0 && order >= 0)
+        error = br_backup_source_next(&r->source);
+    return error == 0 && order <= 0 ? read_key(r) : error;
+}
+
+/* ------------------------------------------------------------------ the command */
+
+static int walk_keys(struct restoring *r, enum walk walk)
+{
+    rewind(r->backup.file);
+    r->expired = r->orphaned = 0;
+    int error = blame_file(r, br_backup_read_head(&r->backup, r->source.why));
+    if (error == 0)
+        error = read_ahead(r);
+    if (error == 0)
+        error = read_key(r);
+    if (error == 0)
+        error = br_backup_source_first(&r->source, r->prefix);
+    while (error == 0 && (r->count > 0 || (r->options->prune && r->source.key.size > 0)))
+        error = visit_key(r, walk);
+    if (error == 0 && (error = br_backup_flush(&r->writer)) != 0)
+        (void)br_why(r->source.why, error, "%s", r->writer.session.why);
+    return error;
+}
+
+/* An agent cannot prune the keys that it has refused. */
+static int make_plan(struct restoring *r)
+{
+    struct br_session *session = &r->writer.session;
+    r->backup.file = open_input(r->cli->words[0]);
+    if (r->backup.file == NULL)
+        return br_why_errno(r->source.why, "open", r->cli->words[0]);
+    int error = br_backup_source_open(&r->source, r->cli);
+    if (error == 0)
+        error = br_backup_source_check(&r->source, r->cli, !r->options->prune);
+    if (error != 0)
+        return error;
+    error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
+    if (error == 0)
+        error = br_members_fetch(session, &r->members);
+    return error != 0 ? br_why(r->source.why, error, "%s", session->why) : walk_keys(r, WALK_PLAN);
+}
+
+static void tell_plan(struct restoring *r)
+{
+    struct br_cli *cli = r->cli;
+    char taken[BR_KV_STAMP_TEXT_MAX];
+    (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
+    br_cli_line(cli,
+                "The backup of %s has %" PRIu64 " keys to add, %" PRIu64 " to replace and %" PRIu64
+                " to delete; %" PRIu64 " are equal.",
+                taken, r->planned[CHANGE_ADD], r->planned[CHANGE_REPLACE], r->planned[CHANGE_DELETE],
+                r->planned[CHANGE_NONE]);
+    if (r->expired + r->orphaned > 0)
+        br_cli_line(cli, "Left out: %" PRIu64 " values that have expired, and %" PRIu64 " whose owner is not alive.",
+                    r->expired, r->orphaned);
+    br_json_string(&cli->json, "taken", taken);
+    for (size_t i = 0; i < CHANGE_COUNT; i++)
+        br_json_uint(&cli->json, change_names[i], r->planned[i]);
+    br_json_uint(&cli->json, "expired", r->expired);
+    br_json_uint(&cli->json, "without_owner", r->orphaned);
+    br_cli_print_progress(cli);
+}
+
+/* Returns the exit code. */
+static int plan_and_restore(struct restoring *r)
+{
+    if (make_plan(r) != 0)
+        return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
+    tell_plan(r);
+    if (r->options->dry_run) {
+        br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
+        return 0;
+    }
+    int error = r->planned[CHANGE_DELETE] > 0 ? walk_keys(r, WALK_DELETE) : 0;
+    if (error == 0 && r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] > 0)
+        error = walk_keys(r, WALK_WRITE);
+    if (error != 0)
+        return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);
+    br_cli_line(r->cli, "Restored: %" PRIu64 " keys written, %" PRIu64 " deleted.", r->written, r->deleted);
+    br_json_uint(&r->cli->json, "written", r->written);
+    br_json_uint(&r->cli->json, "deleted", r->deleted);
+    return 0;
+}
+
+static int restore_backup(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    if (options->prune && options->prefix == NULL)
+        return br_cli_error(cli, "-prune deletes keys, so it needs -prefix: write -prefix= if you mean all keys");
+    if (options->ack < 1 || options->ack > BRUIT_KV_ACK_MAX)
+        return br_cli_error(cli, "Invalid number for -ack: write 1 to %d", BRUIT_KV_ACK_MAX);
+    struct restoring *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return br_cli_error(cli, "out of memory");
+    r->cli = cli;
+    r->options = options;
+    r->prefix = br_bytes_string(options->prefix == NULL ? "" : options->prefix);
+    r->writer.ack = (uint32_t)options->ack;
+    r->told_at = br_clock_now();
+    int code = plan_and_restore(r);
+    if (r->backup.file != NULL)
+        (void)fclose(r->backup.file); /* it was only read */
+    for (size_t i = 0; i < SIBLINGS_MAX; i++)
+        br_blob_release(&r->copies[i]);
+    br_blob_release(&r->backup.part);
+    br_blob_release(&r->writer.requests);
+    br_members_release(&r->members);
+    br_session_close(&r->writer.session);
+    br_backup_source_close(&r->source);
+    free(r);
+    return code;
+}
+
+const struct br_command br_command_restore = {
+    .name = "restore",
+    .synopsis = "Writes the keys of a backup to the cluster",
+    .usage = "Usage: bruit restore [options] file\n\n"
+             "  Checks a file of \"bruit backup\", says what will change, and then writes each\n"
+             "  key that is missing or different; - is the standard input. Other keys stay,\n"
+             "  unless -prune is given. Values that have expired since, or whose owner is not\n"
+             "  alive, are left out. A damaged file changes nothing.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},
+    .completes = "path",
+    .failure = "Nothing was changed",
+    .run = restore_backup,
+};

@@ -1,0 +1,160 @@
+/* bruit backup: writes all keys of a running agent to a file. A file that exists is replaced only by a whole one. */
+#include "cli/backup/source.h"
+
+#include "agent/config/why.h"
+#include "driver/disk/folder.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct saving {
+    struct br_cli *cli;
+    struct br_backup_source source;
+    struct br_backup_file backup;
+    char path[PATH_MAX]; /* where the unfinished file goes at the end */
+    uint64_t keys, bytes;
+};
+
+/* The unfinished file, or "". It is static because a signal removes it. */
+static char unfinished[PATH_MAX + 16];
+
+static void remove_unfinished(int signal_number)
+{
+    (void)unlink(unfinished);
+    (void)signal(signal_number, SIG_DFL);
+    (void)raise(signal_number);
+}
+
+static int explain_file_error(struct saving *saving)
+{
+    return br_why(saving->source.why, BRUIT_EIO, "%.300s cannot be written: %s", saving->cli->words[0],
+                  strerror(errno));
+}
+
+/* Pipes and devices are written directly. Only the owner may read a new file, because values may be secret. */
+static FILE *open_output(struct saving *saving, const char *name)
+{
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGXFSZ};
+    struct stat about;
+    if (strcmp(name, "-") == 0)
+        return stdout;
+    if (stat(name, &about) == 0 && !S_ISREG(about.st_mode))
+        return fopen(name, "we");
+    if (realpath(name, saving->path) == NULL) /* a link stays a link */
+        (void)snprintf(saving->path, sizeof saving->path, "%s", name);
+    (void)snprintf(unfinished, sizeof unfinished, "%s.XXXXXX", saving->path);
+    int fd = mkstemp(unfinished);
+    if (fd < 0) {
+        unfinished[0] = 0;
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+        if (signal(signals[i], remove_unfinished) == SIG_IGN)
+            (void)signal(signals[i], SIG_IGN);
+    return fdopen(fd, "w");
+}
+
+static bool put_in_place(struct saving *saving)
+{
+    if (unfinished[0] == 0)
+        return true;
+    if (fsync(fileno(saving->backup.file)) != 0 || rename(unfinished, saving->path) != 0)
+        return false;
+    unfinished[0] = 0;
+    (void)br_folder_sync(dirname(saving->path)); /* a folder that we may not read has the file all the same */
+    return true;
+}
+
+static int save_key(struct saving *saving)
+{
+    struct br_backup_record record;
+    for (size_t i = 0; i < saving->source.values.count; i++) {
+        int error = br_backup_source_value(&saving->source, i, &record);
+        if (error != 0)
+            return error;
+        if (!br_backup_write_record(&saving->backup, &record))
+            return explain_file_error(saving);
+        saving->bytes += record.key.size + record.value.size;
+    }
+    saving->keys++;
+    return br_backup_source_next(&saving->source);
+}
+
+/* The agent is checked afterwards too, because it may refuse keys meanwhile. */
+static int save_keys(struct saving *saving)
+{
+    struct br_backup_source *source = &saving->source;
+    bruit_time told_at = br_clock_now();
+    int error = br_backup_source_open(source, saving->cli);
+    if (error == 0)
+        error = br_backup_source_check(source, saving->cli, false);
+    if (error != 0)
+        return error;
+    saving->backup.file = open_output(saving, saving->cli->words[0]);
+    if (saving->backup.file == NULL || !br_backup_write_head(&saving->backup, br_backup_wall_ms()))
+        return explain_file_error(saving);
+    error = br_backup_source_first(source, br_bytes_text(""));
+    while (error == 0 && source->key.size > 0) {
+        error = save_key(saving);
+        br_backup_tell_progress(saving->cli, &told_at, saving->keys, source->key_count);
+    }
+    if (error == 0)
+        error = br_backup_source_check(source, saving->cli, false);
+    if (error != 0)
+        return error;
+    return br_backup_write_end(&saving->backup) && put_in_place(saving) ? 0 : explain_file_error(saving);
+}
+
+static bool is_stdout(const char *name)
+{
+    struct stat file, out;
+    return strcmp(name, "-") == 0 || (stat(name, &file) == 0 && fstat(STDOUT_FILENO, &out) == 0 &&
+                                      file.st_dev == out.st_dev && file.st_ino == out.st_ino);
+}
+
+static int save_backup(struct br_cli *cli)
+{
+    struct saving saving = {.cli = cli};
+    bool takes_stdout = is_stdout(cli->words[0]);
+    if (takes_stdout && isatty(STDOUT_FILENO))
+        return br_cli_error(cli, "A backup is binary: name a file, or redirect the output");
+    cli->is_json &= !takes_stdout;
+    int error = save_keys(&saving);
+    if (saving.backup.file != NULL && saving.backup.file != stdout)
+        (void)fclose(saving.backup.file); /* a whole backup was flushed */
+    if (unfinished[0] != 0)
+        (void)unlink(unfinished);
+    br_blob_release(&saving.backup.part);
+    br_backup_source_close(&saving.source);
+    if (error != 0)
+        return br_cli_error(cli, "No backup was made: %s", saving.source.why);
+    if (saving.source.is_cut_off)
+        br_cli_warn(cli, "this agent is cut off from most members, so the backup may lack their newest writes");
+    if (takes_stdout)
+        return 0;
+    br_cli_line(cli, "Saved %" PRIu64 " key%s with %" PRIu64 " bytes in %s", saving.keys,
+                saving.keys == 1 ? "" : "s", saving.bytes, cli->words[0]);
+    br_json_uint(&cli->json, "keys", saving.keys);
+    br_json_uint(&cli->json, "bytes", saving.bytes);
+    return 0;
+}
+
+const struct br_command br_command_backup = {
+    .name = "backup",
+    .synopsis = "Saves all keys in a file",
+    .usage = "Usage: bruit backup [options] file\n\n"
+             "  Saves all keys of a running agent, with their values, flags, lifetimes and\n"
+             "  owners, in a file that \"bruit restore\" reads; - is the standard output. It\n"
+             "  refuses an agent that is not synced, or whose store is incomplete. After an\n"
+             "  error, a file that existed is as it was.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},
+    .completes = "path",
+    .failure = "No backup was made",
+    .run = save_backup,
+};

@@ -1,0 +1,192 @@
+/* The store of an agent as records; see source.h. */
+#include "cli/backup/source.h"
+
+#include "agent/config/why.h"
+#include "agent/consul/flags.h"
+
+uint64_t br_backup_wall_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / BRUIT_MILLISECOND;
+}
+
+void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all)
+{
+    if (br_clock_now() - *told_at < BRUIT_SECOND)
+        return;
+    *told_at = br_clock_now();
+    br_cli_warn(cli, "%" PRIu64 " of about %" PRIu64 " keys", done, all > done ? all : done);
+}
+
+/* Passes the result of a session on, with its sentence. */
+static int adopt_error(struct br_backup_source *source, struct br_session *session, int error)
+{
+    error = error != 0 ? error : br_session_check_replies(session);
+    return error == 0 ? 0 : br_why(source->why, error, "%s", session->why);
+}
+
+static int ask_agent(struct br_backup_source *source, struct br_session *session, const char *command,
+                     struct br_blob *body, struct br_reply *reply)
+{
+    session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
+    return adopt_error(source, session, br_session_request(session, command, body, reply));
+}
+
+static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,
+                        uint32_t limit)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_reply reply;
+    br_pack_map(&body, NULL, 4);
+    br_pack_bin(&body, "After", after);
+    br_pack_uint(&body, "Limit", limit);
+    br_pack_bin(&body, "Prefix", prefix);
+    br_pack_bool(&body, "Values", true);
+    int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
+    if (error != 0)
+        return error;
+    source->page_ms = br_backup_wall_ms();
+    source->page = br_reply_list(reply, "Entries");
+    source->is_last_page = source->page.count == 0 || br_reply_bool(reply, "Last");
+    source->next = 0;
+    return adopt_error(source, &source->pages, 0);
+}
+
+/* All values of a key, the winner first. A key that does not exist has none. */
+static int ask_for_values(struct br_backup_source *source, struct br_session *session, struct bruit_bytes key,
+                          struct br_replies *out)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_reply reply;
+    *out = (struct br_replies){.count = 0};
+    br_pack_map(&body, NULL, 2);
+    br_pack_bool(&body, "All", true);
+    br_pack_bin(&body, "Key", key);
+    int error = ask_agent(source, session, "kv-get", &body, &reply);
+    if (error == 0)
+        *out = br_reply_list(reply, "Entries");
+    if (error == BRUIT_EREMOTE && strstr(source->why, "no such key") != NULL)
+        return 0;
+    return error != 0 ? error : adopt_error(source, session, 0);
+}
+
+int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli)
+{
+    struct br_session *sessions[] = {&source->pages, &source->siblings, &source->flags};
+    int error = 0;
+    for (size_t i = 0; i < sizeof sessions / sizeof sessions[0] && error == 0; i++)
+        error = adopt_error(source, sessions[i], br_session_open(sessions[i], cli->rpc_addr, cli->rpc_auth));
+    return error;
+}
+
+void br_backup_source_close(struct br_backup_source *source)
+{
+    br_session_close(&source->pages);
+    br_session_close(&source->siblings);
+    br_session_close(&source->flags);
+}
+
+/* Releases before 0.3 cannot tell, and end the connection after a command that they do not know. */
+static int check_synced(struct br_backup_source *source, const struct br_cli *cli)
+{
+    struct br_session session;
+    struct br_reply reply;
+    int error = adopt_error(source, &session, br_session_open(&session, cli->rpc_addr, cli->rpc_auth));
+    if (error == 0)
+        error = ask_agent(source, &session, "readiness", NULL, &reply);
+    if (error == 0 && !br_reply_bool(reply, "Synced"))
+        error = br_why(source->why, BRUIT_EBUSY,
+                       "the agent is not synced, so it may lack keys: \"bruit wait -synced\" waits for that");
+    source->is_cut_off = error == 0 && br_reply_bool(reply, "CutOff");
+    br_session_close(&session);
+    return error == BRUIT_EREMOTE ? 0 : error;
+}
+
+int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bool allows_full)
+{
+    struct br_reply stat;
+    int error = check_synced(source, cli);
+    if (error == 0)
+        error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
+    if (error != 0)
+        return error;
+    source->key_count = br_reply_uint(stat, "keys");
+    if (!allows_full && !br_reply_is(stat, "complete", "yes"))
+        return br_why(source->why, BRUIT_EFULL,
+                      "the agent's store is incomplete, because it has refused keys of other members: ask another "
+                      "agent with -rpc-addr, or raise the limit that \"bruit kv stat\" names");
+    return 0;
+}
+
+int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix)
+{
+    int error = ask_for_page(source, br_bytes_text(BR_KV_FLAGS_PREFIX), br_bytes_text(""), 1);
+    source->has_flags = error == 0 && source->page.count > 0;
+    source->prefix = prefix;
+    if (error == 0)
+        error = ask_for_page(source, prefix, br_bytes_text(""), 0);
+    return error != 0 ? error : br_backup_source_next(source);
+}
+
+/* Moves to the next entry of the listing, whatever it is. */
+static int take_entry(struct br_backup_source *source)
+{
+    int error = 0;
+    if (source->next == source->page.count && !source->is_last_page)
+        error = ask_for_page(source, source->prefix, source->key, 0);
+    source->key = br_bytes(NULL, 0);
+    if (error != 0 || source->next == source->page.count)
+        return error;
+    source->values = (struct br_replies){&source->page.items[source->next++], 1};
+    source->values_ms = source->page_ms;
+    struct br_kv_entry winner = br_kv_entry_decode(source->values.items[0]);
+    source->key = winner.key;
+    error = adopt_error(source, &source->pages, 0);
+    if (error != 0 || winner.count == 1)
+        return error;
+    source->values_ms = br_backup_wall_ms();
+    return ask_for_values(source, &source->siblings, winner.key, &source->values);
+}
+
+int br_backup_source_next(struct br_backup_source *source)
+{
+    int error;
+    do
+        error = take_entry(source);
+    while (error == 0 && source->key.size > 0 && (source->values.count == 0 || br_kv_is_flags_key(source->key)));
+    return error;
+}
+
+/* Agents before 0.4 do not send the flags with a value. */
+static int ask_for_flags(struct br_backup_source *source, const struct br_kv_entry *entry, uint64_t *out)
+{
+    struct br_replies records;
+    int error = ask_for_values(source, &source->flags, BR_KV_FLAGS_KEY(entry->key), &records);
+    for (size_t i = 0; i < records.count; i++)
+        if (br_kv_flags_parse(br_kv_entry_decode(records.items[i]).value, entry->actor, entry->counter, out))
+            return error;
+    *out = 0;
+    return error;
+}
+
+int br_backup_source_value(struct br_backup_source *source, size_t index, struct br_backup_record *out)
+{
+    BR_ASSERT(index < source->values.count);
+    struct br_reply item = source->values.items[source->values.count - 1 - index];
+    struct br_kv_entry entry = br_kv_entry_decode(item);
+    *out = (struct br_backup_record){.key = entry.key, .value = entry.value};
+    if (br_bytes_equal(entry.lifetime, br_bytes_text("expires"))) {
+        out->lifetime = BRUIT_KV_EXPIRES;
+        out->expires_ms = source->values_ms + entry.ttl / BRUIT_MILLISECOND;
+    } else if (br_bytes_equal(entry.lifetime, br_bytes_text("owned"))) {
+        out->lifetime = BRUIT_KV_OWNED;
+        out->owner = entry.owner;
+    }
+    if (item.decoder->is_invalid)
+        return br_why(source->why, BRUIT_EFORMAT, "the agent sent an invalid answer");
+    if (br_reply_type(item, "Flags") == BR_MP_INVALID)
+        return source->has_flags ? ask_for_flags(source, &entry, &out->flags) : 0;
+    out->flags = br_reply_uint(item, "Flags");
+    return 0;
+}

@@ -1,0 +1,50 @@
+/*
+ * Reads the store of an agent of any release as records of a backup, page by page, in the order of the keys.
+ *
+ * Functions return 0, or an error with a sentence in `why`.
+ */
+#ifndef BR_CLI_BACKUP_SOURCE_H
+#define BR_CLI_BACKUP_SOURCE_H
+
+#include "cli/backup/format.h"
+#include "cli/kv/entry.h"
+
+/* An agent that answers nothing for so long is given up. */
+#define BR_BACKUP_PATIENCE (60 * BRUIT_SECOND)
+
+/* Replies are borrowed from their connection, so each kind of request has its own. */
+struct br_backup_source {
+    struct br_session pages, siblings, flags;
+    struct bruit_bytes prefix;
+    struct br_replies page, values; /* the winners of one page; all values of the current key */
+    size_t next;                    /* in `page` */
+    bool is_last_page;
+    bool is_cut_off;             /* from most members, at the last check */
+    bool has_flags;              /* the store has a key of flags */
+    uint64_t page_ms, values_ms; /* the wall time at which each was read */
+    uint64_t key_count;          /* in the whole store, for progress */
+    struct bruit_bytes key;      /* the current key; empty at the end */
+    char why[BR_WHY_MAX];
+};
+
+/* The wall time in milliseconds after 1970. */
+uint64_t br_backup_wall_ms(void);
+
+/* Connects. The caller closes the source after an error too. */
+int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli);
+void br_backup_source_close(struct br_backup_source *source);
+
+/* Fails if the agent is not synced, or knows that it lacks keys. `allows_full` accepts a store at its limit. */
+int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bool allows_full);
+
+/* These make the first key with this prefix, or the next one, the current key. */
+int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix);
+int br_backup_source_next(struct br_backup_source *source);
+
+/* One of the `values.count` values of the current key, in the order of a backup. It lives until the next key. */
+int br_backup_source_value(struct br_backup_source *source, size_t index, struct br_backup_record *out);
+
+/* Tells a person or a log how far the work is, once a second. `told_at` begins as the time of the start. */
+void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all);
+
+#endif

@@ -1,0 +1,138 @@
+/* Writes of a restore, in batches; see writer.h. */
+#include "cli/backup/writer.h"
+
+#include "agent/config/why.h"
+#include "agent/consul/flags.h"
+#include "codec/crc32.h"
+
+/* Far below what an agent queues for its disk. The answers to a batch are no larger, so they never block the agent. */
+#define BATCH_SIZE_MAX (512u << 10)
+
+/* Below BR_BACKUP_PATIENCE, so that the agent says what it waited for. */
+#define WRITE_TIMEOUT (30 * BRUIT_SECOND)
+
+/* Adds the header of a request, and begins its body with the key. */
+static void begin_request(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
+                          size_t more_fields)
+{
+    br_pack_map(&writer->requests, NULL, 2);
+    br_pack_string(&writer->requests, "Command", command);
+    br_pack_uint(&writer->requests, "Seq", ++writer->session.seq);
+    br_pack_map(&writer->requests, NULL, 1 + more_fields);
+    br_pack_bin(&writer->requests, "Key", key);
+    writer->count++;
+}
+
+static void begin_write(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
+                        size_t more_fields)
+{
+    begin_request(writer, command, key, 2 + more_fields);
+    br_pack_uint(&writer->requests, "Ack", writer->ack);
+    br_pack_uint(&writer->requests, "Timeout", WRITE_TIMEOUT);
+}
+
+/* The mode "seen" with nothing seen replaces nothing. */
+static void add_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
+                    bool is_sibling)
+{
+    static const char *const lifetimes[] = {"", "expires", "owned"};
+    begin_write(writer, "kv-put", record->key, 5);
+    br_pack_string(&writer->requests, "Lifetime", lifetimes[record->lifetime]);
+    br_pack_string(&writer->requests, "Mode", is_sibling ? "seen" : "");
+    br_pack_bin(&writer->requests, "Owner", record->owner);
+    br_pack_uint(&writer->requests, "TTL", ttl);
+    br_pack_bin(&writer->requests, "Value", record->value);
+}
+
+/* Notes which write a flagged value has become, unless somebody else has replaced it already. */
+static void note_write(struct br_backup_writer *writer, uint64_t seq, struct br_reply reply)
+{
+    for (size_t i = 0; i < writer->flagged_count; i++) {
+        struct br_backup_flagged *flagged = &writer->flagged[i];
+        struct br_replies entries =
+            flagged->seq == seq ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
+        struct br_kv_entry entry = entries.count > 0 ? br_kv_entry_decode(entries.items[0]) : (struct br_kv_entry){0};
+        if (entries.count > 0 && br_crc32(entry.value) == flagged->value_checksum) {
+            flagged->actor = entry.actor;
+            flagged->counter = entry.counter;
+        }
+    }
+}
+
+/* An answer with an error has no body. One without may report in its body that the write is not confirmed. */
+static int read_answer(struct br_backup_writer *writer)
+{
+    struct br_session *session = &writer->session;
+    struct bruit_bytes refusal;
+    struct br_reply reply;
+    uint64_t seq;
+    session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
+    int error = br_session_read_header(session, &seq, &refusal);
+    if (error != 0 || br_bytes_equal(refusal, br_bytes_text("there is no such key")))
+        return error;
+    if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
+        refusal = br_reply_text(reply, "Error");
+        note_write(writer, seq, reply);
+    }
+    if (error == 0 && refusal.size > 0)
+        return br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
+    return error != 0 ? error : br_session_check_replies(session);
+}
+
+static int exchange_batch(struct br_backup_writer *writer)
+{
+    int error = writer->requests.failed ? br_session_fail(&writer->session, BRUIT_ENOMEM, "out of memory")
+                                        : br_session_send(&writer->session, br_blob_bytes(&writer->requests));
+    writer->requests.size = 0;
+    for (; error == 0 && writer->count > 0; writer->count--)
+        error = read_answer(writer);
+    return error;
+}
+
+int br_backup_flush(struct br_backup_writer *writer)
+{
+    int error = exchange_batch(writer);
+    for (size_t i = 0; error == 0 && i < writer->flagged_count; i++) {
+        const struct br_backup_flagged *flagged = &writer->flagged[i];
+        char text[BR_KV_FLAGS_TEXT_MAX];
+        size_t size = br_kv_flags_head(flagged->actor, flagged->counter, text);
+        (void)snprintf(text + size, sizeof text - size, "%" PRIu64, flagged->flags);
+        struct br_backup_record record = {.key = BR_KV_FLAGS_KEY(br_bytes(flagged->key, flagged->key_size)),
+                                          .value = br_bytes_string(text)};
+        if (flagged->actor != 0)
+            add_put(writer, &record, 0, flagged->is_sibling);
+    }
+    writer->flagged_count = 0;
+    return error != 0 ? error : exchange_batch(writer);
+}
+
+static int flush_if_full(struct br_backup_writer *writer)
+{
+    bool is_full = writer->count >= BR_BACKUP_BATCH_MAX || writer->requests.size >= BATCH_SIZE_MAX;
+    return is_full ? br_backup_flush(writer) : 0;
+}
+
+int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
+                  bool is_sibling)
+{
+    BR_ASSERT(record->key.size <= BRUIT_KV_KEY_MAX);
+    BR_ASSERT(writer->flagged_count < BR_BACKUP_BATCH_MAX);
+    add_put(writer, record, ttl, is_sibling);
+    if (record->flags != 0) {
+        begin_request(writer, "kv-get", record->key, 0);
+        struct br_backup_flagged *flagged = &writer->flagged[writer->flagged_count++];
+        *flagged = (struct br_backup_flagged){.key_size = record->key.size,
+                                              .flags = record->flags,
+                                              .seq = writer->session.seq,
+                                              .value_checksum = br_crc32(record->value),
+                                              .is_sibling = is_sibling};
+        memcpy(flagged->key, record->key.data, record->key.size);
+    }
+    return flush_if_full(writer);
+}
+
+int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key)
+{
+    begin_write(writer, "kv-delete", key, 0);
+    return flush_if_full(writer);
+}

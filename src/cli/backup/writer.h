@@ -1,0 +1,41 @@
+/*
+ * Writes records to an agent of any release. It sends many before it waits, so that they share the commits of a disk.
+ *
+ * Functions return 0, or an error with a sentence in `session.why`. Writes before an error remain.
+ */
+#ifndef BR_CLI_BACKUP_WRITER_H
+#define BR_CLI_BACKUP_WRITER_H
+
+#include "cli/backup/source.h"
+
+/* Half of what an agent lets one client have under way. */
+#define BR_BACKUP_BATCH_MAX 256
+
+struct br_backup_writer {
+    struct br_session session;
+    uint32_t ack;            /* members that must hold each write */
+    struct br_blob requests; /* not sent yet */
+    size_t count;            /* of these */
+    /* Flags name the write of their value, so they follow when that is known. */
+    struct br_backup_flagged {
+        uint8_t key[BRUIT_KV_KEY_MAX];
+        size_t key_size;
+        uint64_t flags, actor, counter;
+        uint64_t seq; /* of the request that reads the value back */
+        uint32_t value_checksum;
+        bool is_sibling;
+    } flagged[BR_BACKUP_BATCH_MAX];
+    size_t flagged_count;
+};
+
+/* `ttl` is for a value that expires. A sibling is added to the values of its key; any other value replaces them. */
+int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
+                  bool is_sibling);
+
+/* A key that does not exist is no error. */
+int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key);
+
+/* Waits until the agent has confirmed all writes. */
+int br_backup_flush(struct br_backup_writer *writer);
+
+#endif

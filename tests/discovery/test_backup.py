@@ -1,0 +1,146 @@
+"""bruit backup and restore, and the export and import of Consul's command."""
+import json
+import os
+import random
+import subprocess
+
+from harness import Node, discovery, folder, same
+from support import until
+
+
+def run(lab, *words, data=b""):
+    done = subprocess.run([lab.binaries["ours"], *words], input=data, capture_output=True, timeout=120, check=False)
+    return done.returncode, done.stdout, done.stderr.decode()
+
+
+def command(lab, node, name, *words, code=0, data=b""):
+    """Returns the output of a success, or the error of a failure."""
+    found, out, err = run(lab, name, "-rpc-addr=" + node.rpc_text, *words, data=data)
+    assert found == code, (found, out[:300], err)
+    return err if code else out
+
+
+def consul(lab, node, verb, *words, data=b""):
+    return run(lab, "consul", "kv", verb, f"-http-addr={node.agent.rpc_address[0]}:8500", *words, data=data)
+
+
+def call(node, name, **body):
+    return node.agent.rpc().call(name, body or None, has_answer=True)
+
+
+def put(node, key, value, **how):
+    same(call(node, "kv-put", Key=key, Value=value, **how)["Error"], "")
+
+
+def contents(node):
+    """All values of all keys, with what a backup keeps of them."""
+    found, page = {}, {"Last": False, "Entries": [{"Key": b""}]}
+    while not page["Last"]:
+        page = call(node, "kv-list", After=page["Entries"][-1]["Key"], Values=True)
+        for entry in page["Entries"]:
+            values = [entry] if entry["Count"] == 1 else call(node, "kv-get", Key=entry["Key"], All=True)["Entries"]
+            found[entry["Key"]] = [(v["Value"], v["Flags"], v["Lifetime"], v["Owner"]) for v in values]
+    return {key: values for key, values in found.items() if not key.startswith(b".consul-flags/")}
+
+
+def write_at_random(node, chance, count):
+    for _ in range(count):
+        key = chance.choice([b"a/", b"b/", b"\xff", b"\0"]) + bytes([chance.randrange(256)])
+        value, kind = chance.randbytes(chance.choice([0, 10, 10, 3000, 3000, 100000])), chance.randrange(6)
+        if kind == 0:
+            node.put(f"kv/{chance.choice('ab')}/f{chance.randrange(40)}?flags={chance.getrandbits(64)}", value)
+        else:
+            put(node, key, value, **{1: {"Lifetime": "expires", "TTL": 3600 * 10**9}, 2: {"Lifetime": "owned"},
+                                     3: {"Mode": "seen"}}.get(kind, {}))
+
+
+# Two stores are written at random, with every kind of key and value. A restore merges, and with -prune makes equal.
+@discovery()
+def test_a_restore_merges_or_makes_a_prefix_equal(lab):
+    chance, path = random.Random(os.environ.get("BRUIT_TEST_SEED", "1")), os.path.join(folder(lab), "keys")
+    node = Node(lab)
+    write_at_random(node, chance, 500)
+    saved = contents(node)
+    command(lab, node, "backup", path)
+    same(os.stat(path).st_mode & 0o777, 0o600)
+    assert f"0 to replace and 0 to delete; {len(saved)} are equal" in command(lab, node, "restore", path).decode()
+    write_at_random(node, chance, 300)
+    for key in chance.sample(sorted(saved), 50):
+        call(node, "kv-delete", Key=key)
+    later = contents(node)
+    assert b"delete   " in command(lab, node, "restore", "-dry-run", "-prune", "-prefix=", path)
+    assert "needs -prefix" in command(lab, node, "restore", "-prune", path, code=1)
+    assert contents(node) == later
+    command(lab, node, "restore", "-prune", "-prefix=a/", path)
+    later = {key: values for store, inside in ((saved, True), (later, False))
+             for key, values in store.items() if key.startswith(b"a/") == inside}
+    assert contents(node) == later
+    command(lab, node, "restore", path)
+    assert contents(node) == later | saved
+    with open(path, "rb") as file:
+        command(lab, node, "restore", "-prune", "-prefix=", "-", data=file.read())
+    assert contents(node) == saved
+
+
+@discovery()
+def test_a_restore_revives_nothing_that_has_ended(lab):
+    node, other = Node(lab), Node(lab, name="other")
+    put(node, b"hour", b"1", Lifetime="expires", TTL=3600 * 10**9)
+    put(node, b"owned", b"2", Lifetime="owned")
+    put(node, b"second", b"3", Lifetime="expires", TTL=10**9)
+    backup = command(lab, node, "backup", "-")
+    until(lambda: b"second" not in contents(node), 10, "the value expires")
+    assert b"1 whose owner is not alive" in command(lab, other, "restore", "-", data=backup)
+    same(list(contents(other)), [b"hour"])
+    assert 3500 * 10**9 < call(other, "kv-get", Key=b"hour")["Entries"][0]["TTL"] < 3599.5 * 10**9
+
+
+@discovery()
+def test_a_damaged_backup_changes_nothing(lab):
+    chance = random.Random(os.environ.get("BRUIT_TEST_SEED", "1"))
+    node, other = Node(lab), Node(lab, name="other")
+    for i in range(600):
+        put(node, b"%03d" % i, b"v")
+    put(other, b"mine", b"stays")
+    whole = command(lab, node, "backup", "-")
+    places = [*range(0, 40, 3), *chance.sample(range(len(whole)), 15), len(whole) - 17, len(whole) - 1]
+    for data in [whole + b"\0", whole[:34] + whole[67:], *(whole[:at] for at in places),
+                 *(whole[:at] + bytes([whole[at] ^ 4]) + whole[at + 1:] for at in places)]:
+        assert "Nothing was changed" in command(lab, other, "restore", "-prune", "-prefix=", "-", code=1, data=data)
+    same(list(contents(other)), [b"mine"])
+
+
+@discovery()
+def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
+    path, node = os.path.join(folder(lab), "keys"), Node(lab)
+    put(node, b"large", b"v" * 50000)
+    command(lab, node, "backup", path)
+    before = os.stat(path)
+    small = Node(lab, name="small", flags=["-kv-memory=20kB"], join=node.agent)
+    until(lambda: call(small, "kv-stat")["complete"] == "no" and call(small, "readiness")["Synced"], 40, "it is full")
+    assert "incomplete" in command(lab, small, "backup", path, code=1)
+    code, _, err = consul(lab, small, "export")
+    assert code == 1 and "incomplete" in err, err
+    early = Node(lab, name="early", flags=[f"-retry-join={node.agent.rpc_address[0]}:1"])
+    assert "not synced" in command(lab, early, "backup", path, code=1)
+    same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
+
+
+@discovery()
+def test_an_export_has_every_key_or_fails(lab):
+    node, other = Node(lab), Node(lab, name="other")
+    odd = ["/app/config", "a//b", "a/../c", "a/", "é &+?#%\U0001f600", "\ufffd"]
+    for key in [*odd, *(f"big/{i} &+" for i in range(30))]:
+        put(node, key.encode(), os.urandom(450000 if key.startswith("big") else 5))
+    node.put(f"kv/flagged?flags={2**64 - 1}", "x")
+    code, text, err = consul(lab, node, "export")
+    same((code, err, len(json.loads(text))), (0, "", 37))
+    assert consul(lab, node, "export")[1] == text
+    small = json.dumps([e for e in json.loads(text) if not e["key"].startswith("big")], ensure_ascii=False)
+    same(consul(lab, other, "import", "-", data=small.encode("utf-16"))[::2], (0, ""))
+    same(contents(other), {key: values for key, values in contents(node).items() if not key.startswith(b"big")})
+    for key in (b"z\xe9", b"z\0"):
+        put(node, key, b"v")
+        code, text, err = consul(lab, node, "export", "z")
+        assert code == 1 and "bruit backup" in err and not text.endswith(b"]\n"), err
+        call(node, "kv-delete", Key=key)
