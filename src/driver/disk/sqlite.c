@@ -206,6 +206,8 @@ static int check_owner(struct br_sqlite *store, int64_t *format, bool has_wal, c
     "CREATE TABLE state (space TEXT NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL," \
     " sum INTEGER NOT NULL, PRIMARY KEY (space, key)) WITHOUT ROWID;"
 #define CREATE_LOG "CREATE TABLE log (number INTEGER PRIMARY KEY, batch BLOB NOT NULL, sum INTEGER NOT NULL);"
+/* A record above a quarter of a page takes a further page of its own. With SQLite's 4 KiB, values of 1 kB did. */
+#define SET_PAGE_SIZE "PRAGMA page_size=8192"
 #define SET_APPLICATION "PRAGMA application_id=" TEXT(APPLICATION) ";"
 
 /* Writes the whole database, with what its write-ahead log holds, to a new file. */
@@ -301,8 +303,9 @@ static int check_file(struct br_sqlite *store, int64_t format, uint64_t serial_m
     /* What is kept may be secret; and before the log is made, which gets the file's mode. */
     if (format == 0 && chmod(store->path, 0600) != 0)
         return SQLITE_PERM;
-    /* It answers with the mode that it is in: another one when the file system cannot do it. */
-    int code = expect_word(store, "PRAGMA journal_mode=WAL", "wal", SQLITE_READONLY);
+    int code = format == 0 ? br_database_execute(store, SET_PAGE_SIZE) : SQLITE_OK;
+    if (code == SQLITE_OK) /* answers with the mode that it is in: another one when the file system cannot do it */
+        code = expect_word(store, "PRAGMA journal_mode=WAL", "wal", SQLITE_READONLY);
     if (code == SQLITE_OK)
         code = br_database_execute(store, "PRAGMA synchronous=FULL");
     if (code == SQLITE_OK) /* a lost record would count as a delete */

@@ -8,8 +8,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* SQLite's own default: about 4 MB. */
-#define CHECKPOINT_FRAMES 1000
+/* SQLite's own default, 1,000 pages of 4 KiB. */
+#define CHECKPOINT_SIZE 4096000
 
 /* state.db grows by so many bytes more than it needs, so that few commits have to ask the volume. */
 #define GROWTH_AHEAD 65536
@@ -172,7 +172,7 @@ int br_wal_commit(struct br_sqlite *store)
     if (code != SQLITE_OK)
         return code;
     store->wal.has_header = true;
-    if (store->wal.frames >= CHECKPOINT_FRAMES)
+    if (store->wal.frames * store->wal.page_size >= CHECKPOINT_SIZE)
         (void)br_wal_checkpoint(store, false); /* the commit is durable; the next one tries again */
     return SQLITE_OK;
 }

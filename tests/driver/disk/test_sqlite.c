@@ -37,6 +37,13 @@ static int setup(void **state)
     return mkdtemp(folder) == NULL;
 }
 
+/* For a thousand starts, each of which syncs its files. */
+static int setup_in_memory(void **state)
+{
+    (void)snprintf(folder, sizeof folder, "/dev/shm/bruit-test-sqlite-XXXXXX");
+    return mkdtemp(folder) == NULL ? setup(state) : 0;
+}
+
 static int teardown(void **state)
 {
     char command[128];
@@ -585,7 +592,7 @@ int main(void)
         TEST(test_an_empty_file_is_a_new_store),
         TEST(test_says_what_is_wrong_with_the_directory),
         TEST(test_makes_the_directory),
-        TEST(test_a_changed_byte_is_found),
+        cmocka_unit_test_setup_teardown(test_a_changed_byte_is_found, setup_in_memory, teardown),
         TEST(test_a_file_that_was_taken_away_is_missed),
         TEST(test_a_log_that_is_removed_in_use_is_replaced),
         TEST(test_a_log_that_is_removed_after_a_crash_is_missed),
