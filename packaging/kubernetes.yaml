@@ -68,6 +68,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # The hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true

@@ -18,7 +18,7 @@ type Code int
 const (
 	ErrInvalid     Code = C.BRUIT_EINVAL
 	ErrNoMemory    Code = C.BRUIT_ENOMEM  // Config.MemoryMax is reached
-	ErrClosed      Code = C.BRUIT_ECLOSED // the member has left or was closed
+	ErrClosed      Code = C.BRUIT_ECLOSED // the member is stopping, has left or was closed
 	ErrBusy        Code = C.BRUIT_EBUSY
 	ErrNotFound    Code = C.BRUIT_ENOENT
 	ErrTooBig      Code = C.BRUIT_ETOOBIG
@@ -35,6 +35,7 @@ const (
 	ErrIO          Code = C.BRUIT_EIO
 	ErrRemote      Code = C.BRUIT_EREMOTE
 	ErrChanged     Code = C.BRUIT_ECHANGED
+	ErrUnsent      Code = C.BRUIT_EUNSENT // a stop has left something behind
 )
 
 func (c Code) Error() string { return "bruit: " + C.GoString(C.bruit_strerror(C.int(c))) }
@@ -46,7 +47,7 @@ func (c Code) Is(target error) bool { return c == ErrTimeout && target == contex
 var plainTexts = map[Code]string{
 	ErrInvalid:  "invalid argument",
 	ErrNoMemory: "out of memory: raise Config.MemoryMax",
-	ErrClosed:   "the member has left or was closed: start a new one",
+	ErrClosed:   "the member is stopping, has left or was closed: start a new one",
 	ErrBusy:     "too many requests of this kind are running: try again later",
 	ErrNotFound: "not found",
 	ErrTooBig:   "too big",

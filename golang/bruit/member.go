@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -158,34 +159,66 @@ func (m *Member) spawn(work func()) {
 	}()
 }
 
-// Leave tells the cluster that this member leaves, and closes it in any case. The announcement may take until the
-// context's deadline, or ten seconds without one. After an error, some members may see a failure instead.
+// Leave hands the last writes, messages and answers to a member that stays, tells the cluster that this member leaves,
+// and closes it in any case. The hand-over lasts while it makes progress: for at most half of the time until the
+// context's deadline, or 30 seconds without one. If something stays behind, the error matches ErrUnsent and says what.
+// After another error, some members may see a failure instead of a leave.
 //
 // Do not pass the context whose end made the program stop.
 func (m *Member) Leave(ctx context.Context) error {
-	defer m.Close()
 	const unheard = "some members may not have heard of it, and will see a failure"
-	return inOp("leave", m.await(ctx, &request{
-		kind:  C.BRUIT_EVENT_LEAVE_DONE,
-		state: unheard,
-		start: func(_ *C.uint32_t, now C.bruit_time) error {
-			// The engine uses the timeout twice: for the modules, and for membership.
-			return check(C.bruit_leave(m.engine, timeLeft(ctx, 10*time.Second)/2, now),
-				whys{ErrBusy: "another leave is under way"})
-		},
-		end: func(event *C.struct_bruit_event) error { return check(event.error, whys{ErrTimeout: unheard}) },
+	return inOp("leave", m.stop(ctx, unheard, func(now C.bruit_time) C.int {
+		if _, hasDeadline := ctx.Deadline(); hasDeadline {
+			return C.bruit_leave(m.engine, timeLeft(ctx, 0)/2, now) // which takes twice its timeout at most
+		}
+		return C.bruit_stop(m.engine, C.BRUIT_STOP_LEAVE, C.BRUIT_STOP_LIMIT, nanoseconds(5*time.Second), now)
 	}))
 }
 
-// CloseForRestart announces that another process will soon take this member's place, and closes it in any case.
-// If the successor starts before a suspicion ends, the others see neither a failure nor a join.
+// CloseForRestart hands over as Leave does, announces that another process will soon take this member's place, and
+// closes it in any case. The hand-over may last until shortly before the context's deadline. If the successor starts
+// before a suspicion ends, the others see neither a failure nor a join.
 func (m *Member) CloseForRestart(ctx context.Context) error {
+	const unheard = "some members may not have heard of it, and will see a crash"
+	return inOp("close for restart", m.stop(ctx, unheard, func(now C.bruit_time) C.int {
+		const reserve = 2 * C.BRUIT_RESTART_LEAD
+		left := timeLeft(ctx, C.BRUIT_STOP_LIMIT+reserve)
+		return C.bruit_stop(m.engine, C.BRUIT_STOP_RESTART, left-min(left/2, reserve), 0, now)
+	}))
+}
+
+// stop begins an orderly stop, waits for its end, and closes the member.
+func (m *Member) stop(ctx context.Context, unheard string, begin func(now C.bruit_time) C.int) error {
 	defer m.Close()
-	err := m.call(ctx, func(now C.bruit_time) error { return check(C.bruit_announce_restart(m.engine, now), nil) })
-	if err == nil && !m.sleep(ctx, C.BRUIT_RESTART_LEAD) && ctx.Err() != nil {
-		err = interrupted(ctx, "some members may not have heard of it, and will see a crash")
+	var unsent error
+	err := m.await(ctx, &request{
+		kind:  C.BRUIT_EVENT_STOP_DONE,
+		state: unheard,
+		start: func(_ *C.uint32_t, now C.bruit_time) error {
+			return check(begin(now), whys{ErrBusy: "another stop is under way"})
+		},
+		end: func(event *C.struct_bruit_event) error {
+			unsent = m.remains()
+			return check(event.error, whys{ErrTimeout: unheard})
+		},
+		abandon: func(_ C.uint32_t, now C.bruit_time) {
+			C.bruit_stop_hurry(m.engine, now)
+			unsent = m.remains()
+		},
+	})
+	if unsent != nil {
+		return &Error{Code: ErrUnsent, Why: unsent.Error(), Cause: err}
 	}
-	return inOp("close for restart", err)
+	return err
+}
+
+// remains says what the stop leaves behind, or returns nil.
+func (m *Member) remains() error {
+	var text [400]C.char
+	if C.bruit_stop_remains(m.engine, &text[0], C.size_t(len(text))) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s (%s)", ErrUnsent.text(), C.GoString(&text[0]))
 }
 
 // Close stops the member without a word, so the others see a crash. Waiting calls return ErrClosed. When Close

@@ -9,6 +9,7 @@ x-agent: &agent
   read_only: true
   cap_drop: [ALL]
   restart: on-failure
+  stop_grace_period: 45s # the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more
   healthcheck:
     test: [CMD, bruit, wait, -synced, -timeout=3s]
     interval: 5s

@@ -106,9 +106,20 @@ static int start_leave(struct br_py_context *c)
     return bruit_leave(c->engine, c->call->number, c->now);
 }
 
-static int announce_restart(struct br_py_context *c)
+static int stop_to_leave(struct br_py_context *c)
 {
-    return bruit_announce_restart(c->engine, c->now);
+    return bruit_stop(c->engine, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT, c->call->number, c->now);
+}
+
+static int stop_to_restart(struct br_py_context *c)
+{
+    return bruit_stop(c->engine, BRUIT_STOP_RESTART, c->call->number, 0, c->now);
+}
+
+static int hurry_stop(struct br_py_context *c)
+{
+    bruit_stop_hurry(c->engine, c->now);
+    return 0;
 }
 
 static int force_leave(struct br_py_context *c)
@@ -138,7 +149,9 @@ const struct br_py_operation br_py_cluster_operations[] = {
     {"owners", find_owners, &bruit_owner_module},       /* name, number: count -> members */
     {"set meta", set_meta, NULL},                       /* value */
     {"leave", start_leave, NULL},                       /* number: timeout */
-    {"announce restart", announce_restart, NULL},       /* nothing */
+    {"stop to leave", stop_to_leave, NULL},             /* number: timeout of the goodbye */
+    {"stop to restart", stop_to_restart, NULL},         /* number: limit */
+    {"hurry stop", hurry_stop, NULL},                   /* nothing */
     {"force leave", force_leave, &bruit_status_module}, /* name, number: prune -> request */
     {"keyring", ask_keyring, &bruit_keys_module},       /* number: command, value: key -> request */
     {0},

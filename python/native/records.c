@@ -232,6 +232,15 @@ static void pack_result(struct br_blob *out, const char *kind, uint32_t request,
     br_pack_uint(out, NULL, result);
 }
 
+static void pack_stopped(struct br_blob *out, const struct bruit_engine *engine)
+{
+    char remains[400];
+    (void)bruit_stop_remains(engine, remains, sizeof remains);
+    br_py_pack_head(out, "left", 2);
+    br_pack_uint(out, NULL, 0);
+    br_pack_string(out, NULL, remains);
+}
+
 static void pack_direct_done(struct br_blob *out, const struct bruit_event *event)
 {
     br_py_pack_head(out, "direct", 3);
@@ -273,7 +282,7 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_QUERY: pack_query(out, event); break;
     case BRUIT_EVENT_QUERY_RESPONSE: pack_response(out, event); break;
     case BRUIT_EVENT_QUERY_DONE: pack_done(out, "asked", event->request); break;
-    case BRUIT_EVENT_LEAVE_DONE: pack_done(out, "left", 0); break;
+    case BRUIT_EVENT_STOP_DONE: pack_stopped(out, engine); break;
     case BRUIT_EVENT_KV_DONE: pack_written(out, event); break;
     case BRUIT_EVENT_SERVICE_CHANGED:
     case BRUIT_EVENT_KV_SYNCED: pack_signal(out, "services"); break;

@@ -102,7 +102,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_ring_init(&engine->spent, &core->alloc, sizeof(struct br_queued_event), UINT32_MAX / 2);
     br_ring_init(&engine->store, &core->alloc, sizeof(struct br_store_write), BR_STORE_WRITES_MAX);
     br_ring_init(&engine->forgotten, &core->alloc, sizeof(uint32_t), UINT32_MAX / 2);
-    engine->leave_deadline = BRUIT_NEVER;
+    engine->stop.deadline = BRUIT_NEVER;
 }
 
 /* Programs of earlier releases may use these bits, so it is no error. */

@@ -80,9 +80,30 @@ struct br_store_write {
 
 enum br_leave_stage {
     BR_LEAVE_NOT,
+    BR_LEAVE_HANDOVER,
+    BR_LEAVE_ANNOUNCED, /* the news of our restart spreads */
     BR_LEAVE_MODULES, /* modules say goodbye */
     BR_LEAVE_MEMBER,  /* our death as a member is being told */
     BR_LEAVE_DONE,
+};
+
+/* stop.c and handover.c */
+struct br_stop {
+    enum bruit_stop_kind kind;
+    bruit_time deadline;
+    bruit_time limit_at; /* of the hand-over */
+    bruit_time timeout;  /* of each stage of a goodbye */
+    bruit_time end_at;   /* of the whole stop */
+    br_ticket ticket;    /* of our goodbye, while it is being told */
+    int remains_error;   /* of the event, if something stays behind */
+
+    uint64_t remains;  /* the sum of the modules' counts at the last look */
+    uint64_t progress; /* likewise */
+    uint64_t link_bytes;
+    bruit_time began_at;
+    bruit_time progress_at;
+    bruit_time traced_at;
+    bool has_unreached; /* from br_host_note_unreached() */
 };
 
 struct bruit_host {
@@ -93,6 +114,7 @@ struct bruit_host {
     struct br_rng rng;
     size_t (*verify)(const void *self); /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
+    struct bruit_handover handover;     /* at the last look */
 };
 
 struct br_user_send {
@@ -188,11 +210,8 @@ struct bruit_engine {
     size_t ticks_to_verify; /* with BRUIT_SLOW_CHECKS only */
 
     enum br_leave_stage leave_stage;
-    bruit_time leave_timeout; /* of each stage */
-    bruit_time leave_deadline;
-    int leave_error;        /* from br_host_leave_failed() */
-    br_ticket leave_ticket; /* of our goodbye and of our new metadata, while they are being told */
-    br_ticket meta_ticket;
+    struct br_stop stop;
+    br_ticket meta_ticket; /* of our new metadata, while it is being told */
     uint32_t identity_version; /* heartbeats: our version at which our identity last changed */
 };
 
@@ -336,6 +355,8 @@ void br_life_follow_version(struct bruit_engine *engine, uint32_t slot);
 int br_life_announce(struct bruit_engine *engine, struct br_life life);
 /* At the start: a module needs links. */
 void br_life_take_links(struct bruit_engine *engine);
+/* Tells the modules and the cluster of our restart. Returns 0, or the errors of bruit_set_meta(). */
+int br_life_announce_restart(struct bruit_engine *engine);
 
 /* ---- engine/heartbeat/round.c ---- */
 
@@ -418,10 +439,26 @@ void br_hosts_tick(struct bruit_engine *engine);
 /* Call it after each tick. It counts `*ticks_left` down, and at 0 asserts that all structures agree. */
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left);
 
-/* ---- request.c ---- */
+/* ---- stop.c ---- */
 
 /* Announces that we leave, as soon as no module delays it. */
 void br_leave_go_on(struct bruit_engine *engine);
+/* The news with this ticket has been told. */
+void br_stop_told(struct bruit_engine *engine, br_ticket ticket);
+/* Goes on to the next stage, if it is time. */
+void br_stop_progress(struct bruit_engine *engine);
+
+/* ---- handover.c ---- */
+
+void br_handover_begin(struct bruit_engine *engine);
+/* Asks the modules how far they are. Returns whether the hand-over goes on, and then sets the next look. */
+bool br_handover_look(struct bruit_engine *engine);
+/* Settles what stays behind, and logs it. */
+void br_handover_end(struct bruit_engine *engine);
+
+/* ---- request.c ---- */
+
+bool br_is_anybody_else_live(const struct br_core *core);
 /* Ends requests whose news has been told, or whose time is up. */
 void br_requests_progress(struct bruit_engine *engine);
 /* A target of a join was reached (`error` 0) or not. */

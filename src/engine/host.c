@@ -403,11 +403,20 @@ int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, 
     return br_carry_datagram(host->engine, to, message);
 }
 
+/* Notes whose the new stream is, so that a stop can wait for it. */
+static int claim_stream(const struct bruit_host *host, int status)
+{
+    const struct br_streams *streams = &host->engine->streams;
+    if (status == 0)
+        streams->items[streams->count - 1]->origin = host;
+    return status;
+}
+
 int bruit_host_send_stream(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message)
 {
     if (message.size > BRUIT_STREAM_MESSAGE_MAX)
         return BRUIT_ETOOBIG;
-    return br_stream_user(host->engine, to, message);
+    return claim_stream(host, br_stream_user(host->engine, to, message));
 }
 
 int bruit_host_deliver(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message,
@@ -415,7 +424,7 @@ int bruit_host_deliver(struct bruit_host *host, const struct bruit_addr *to, str
 {
     if (message.size > BRUIT_LINK_MESSAGE_MAX)
         return BRUIT_ETOOBIG;
-    return br_stream_deliver(host->engine, to, message, host, number);
+    return claim_stream(host, br_stream_deliver(host->engine, to, message, host, number));
 }
 
 bool bruit_host_is_peer(const struct bruit_host *host, bruit_node node)
@@ -463,11 +472,6 @@ int bruit_host_emit(struct bruit_host *host, const struct bruit_event *event)
 int br_host_conclude(struct bruit_host *host, const struct bruit_event *event)
 {
     return br_event_conclude(host->engine, event);
-}
-
-void br_host_leave_failed(struct bruit_host *host)
-{
-    host->engine->leave_error = BRUIT_ETIMEOUT;
 }
 
 void bruit_host_leave_ready(struct bruit_host *host)

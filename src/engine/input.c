@@ -214,7 +214,7 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));
     next = br_time_min(next, engine->links.deadline);
-    next = br_time_min(next, engine->leave_deadline);
+    next = br_time_min(next, engine->stop.deadline);
     return br_time_min(next, br_hosts_deadline(engine));
 }
 

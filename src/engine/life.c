@@ -122,8 +122,11 @@ enum bruit_succession bruit_member_succession(const struct bruit_engine *engine,
 int bruit_announce_restart(struct bruit_engine *engine, bruit_time now)
 {
     br_engine_input(engine, now);
-    if (engine->leave_stage != BR_LEAVE_NOT)
-        return BRUIT_ECLOSED;
+    return engine->leave_stage != BR_LEAVE_NOT ? BRUIT_ECLOSED : br_life_announce_restart(engine);
+}
+
+int br_life_announce_restart(struct bruit_engine *engine)
+{
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_restart != NULL)
             engine->hosts[i].hooks.on_restart(engine->hosts[i].state);

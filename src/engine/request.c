@@ -1,8 +1,5 @@
 /*
- * Requests of the program: join, leave, new metadata, keys.
- *
- * Requests that take time are answered by an event. A leave has the stages modules, membership and done
- * (docs/internals/wire/memberlist.md 6.9). Each stage may take the whole timeout, as in memberlist.
+ * Requests of the program: join, new metadata, keys. Those that take time are answered by an event.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -106,82 +103,12 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
     br_event_end(engine, &event);
 }
 
-/* ---- leave ---- */
+/* ---- metadata ---- */
 
-static void end_leave(struct bruit_engine *engine, int error)
-{
-    BR_ASSERT(engine->leave_stage == BR_LEAVE_MEMBER);
-    struct bruit_event event = {.type = BRUIT_EVENT_LEAVE_DONE, .error = error != 0 ? error : engine->leave_error};
-    br_digest_stop(&engine->digest);
-    engine->leave_stage = BR_LEAVE_DONE;
-    engine->leave_ticket = 0;
-    engine->leave_deadline = BRUIT_NEVER;
-    br_event_end(engine, &event);
-}
-
-static bool is_anybody_else_live(const struct br_core *core)
+bool br_is_anybody_else_live(const struct br_core *core)
 {
     return br_view_live_count(&core->view) > (br_view_is_live(&core->view, core->self) ? 1u : 0u);
 }
-
-static void leave_member(struct bruit_engine *engine)
-{
-    BR_ASSERT(engine->leave_stage == BR_LEAVE_MODULES);
-    struct br_core *core = &engine->core;
-    core->leaving = true;
-    engine->leave_stage = BR_LEAVE_MEMBER;
-    engine->leave_deadline = br_time_add(core->now, engine->leave_timeout);
-    if (engine->detector->leave(engine) == 0 && is_anybody_else_live(core))
-        engine->leave_ticket = engine->detector->follow(engine);
-    if (engine->leave_ticket == 0)
-        end_leave(engine, 0);
-}
-
-void br_leave_go_on(struct bruit_engine *engine)
-{
-    if (engine->leave_stage != BR_LEAVE_MODULES)
-        return;
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].delays_leave)
-            return;
-    leave_member(engine);
-}
-
-/* A module may be ready before its on_leave() returns: so all count as delaying until each has been asked. */
-static void ask_modules(struct bruit_engine *engine)
-{
-    for (size_t i = 0; i < engine->host_count; i++)
-        engine->hosts[i].delays_leave = engine->hosts[i].module->on_leave != NULL;
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].delays_leave && !engine->hosts[i].module->on_leave(engine->hosts[i].state))
-            engine->hosts[i].delays_leave = false;
-}
-
-int bruit_leave(struct bruit_engine *engine, bruit_time timeout, bruit_time now)
-{
-    br_engine_input(engine, now);
-    if (engine->leave_stage == BR_LEAVE_DONE)
-        return BRUIT_ECLOSED;
-    if (engine->leave_stage != BR_LEAVE_NOT)
-        return BRUIT_EBUSY;
-    br_misuse_check_leave(engine);
-    engine->leave_stage = BR_LEAVE_MODULES;
-    engine->leave_timeout = timeout;
-    engine->leave_deadline = br_time_add(engine->core.now, timeout);
-    ask_modules(engine);
-    br_leave_go_on(engine);
-    return 0;
-}
-
-static void leave_timed_out(struct bruit_engine *engine)
-{
-    if (engine->leave_stage == BR_LEAVE_MODULES)
-        leave_member(engine);
-    else
-        end_leave(engine, BRUIT_ETIMEOUT);
-}
-
-/* ---- metadata ---- */
 
 static void end_meta(struct bruit_engine *engine)
 {
@@ -205,7 +132,7 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
     br_requests_progress(engine); /* the news of an earlier change was displaced: it is done */
     if (engine->meta_ticket != 0)
         end_meta(engine);
-    if (is_anybody_else_live(core))
+    if (br_is_anybody_else_live(core))
         engine->meta_ticket = engine->detector->follow(engine);
     if (engine->meta_ticket == 0) /* nobody to tell, or no memory to wait with */
         end_meta(engine);
@@ -221,16 +148,12 @@ void br_requests_progress(struct bruit_engine *engine)
     while ((ticket = engine->detector->next_told(engine)) != 0) {
         if (ticket == engine->meta_ticket)
             end_meta(engine);
-        if (ticket == engine->leave_ticket)
-            end_leave(engine, 0);
+        br_stop_told(engine, ticket);
     }
     /* The last who could be told are gone: the rumour waits for others to come, and the program need not. */
-    if (engine->meta_ticket != 0 && !is_anybody_else_live(&engine->core))
+    if (engine->meta_ticket != 0 && !br_is_anybody_else_live(&engine->core))
         end_meta(engine);
-    if (engine->leave_stage == BR_LEAVE_MEMBER && !is_anybody_else_live(&engine->core))
-        end_leave(engine, 0);
-    if (engine->leave_deadline <= engine->core.now)
-        leave_timed_out(engine);
+    br_stop_progress(engine);
 }
 
 /* ---- keys ---- */

@@ -57,6 +57,7 @@ struct br_stream {
     struct br_buf *sums; /* SYNC: theirs, for the second stream of a partial sync; or NULL */
     uint32_t sum_count;  /* SYNC: 0 unless it is partial; then `index` is the partner's slot */
     const struct bruit_host *sender; /* USER: the module that waits for the other side to close; or NULL */
+    const struct bruit_host *origin; /* USER: the module that has opened it; NULL: the courier */
     uint64_t delivery;               /* its number for the message */
     struct br_frame out;
     size_t out_sent;

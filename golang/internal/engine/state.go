@@ -22,6 +22,7 @@ package engine
 // #include "module/kv/replication/catchup.c"
 // #include "module/kv/replication/feed.c"
 // #include "module/kv/replication/gossip.c"
+// #include "module/kv/replication/handover.c"
 // #include "module/kv/replication/link.c"
 // #include "module/kv/replication/log.c"
 // #include "module/kv/replication/message.c"

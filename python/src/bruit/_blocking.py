@@ -168,18 +168,18 @@ class BlockingMember(LocalMember):
     def __enter__(self) -> "BlockingMember":
         return self.start()
 
-    def __exit__(self, *_: object) -> None:
-        self.leave()
+    def __exit__(self, *exception: object) -> None:
+        background.complete(self._member.__aexit__(*exception))
 
     def start(self) -> "BlockingMember":
         background.complete(self._member.start())
         return self
 
-    def leave(self, timeout: float = 5) -> None:
+    def leave(self, timeout: float | None = None) -> None:
         background.complete(self._member.leave(timeout))
 
-    def close(self, *, restart: bool = False) -> None:
-        background.complete(self._member.close(restart=restart))
+    def close(self, *, restart: bool = False, timeout: float | None = None) -> None:
+        background.complete(self._member.close(restart=restart, timeout=timeout))
 
     def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
              trusted: bool = False) -> None:

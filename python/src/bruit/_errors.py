@@ -65,6 +65,13 @@ class RemoteError(Error):
     code = "BRUIT_EREMOTE"
 
 
+class Unsent(Error):
+    """The member has stopped before another one had all that it had accepted. The message says what."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EUNSENT"
+
+
 CLASSES: dict[int, type[Error]] = {
     lib.BRUIT_EINVAL: Invalid,
     lib.BRUIT_ETOOBIG: Invalid,
@@ -74,6 +81,7 @@ CLASSES: dict[int, type[Error]] = {
     lib.BRUIT_EUNREACHABLE: Unreachable,
     lib.BRUIT_EREFUSED: Refused,
     lib.BRUIT_EREMOTE: RemoteError,
+    lib.BRUIT_EUNSENT: Unsent,
 }
 
 

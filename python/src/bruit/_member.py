@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from ._config import Profile, Settings, Watching, check_meta, configure, decode_key, encode_tags
 from ._convert import Arena, Data, call_explained, shown_seed, to_address, to_bytes, to_count, to_list, to_nanoseconds
 from ._direct import Direct
-from ._errors import Closed, Invalid, Timeout, check
+from ._errors import Closed, Invalid, Timeout, Unsent, check
 from ._events import Event
 from ._ffi import ffi, lib
 from ._inbox import Inbox, trace_level, within
@@ -26,6 +26,7 @@ JOIN_PAUSE_MIN = 0.05
 JOIN_PAUSE_MAX = 1.0
 # A seed that answers at all does so within this time.
 JOIN_GRACE = 0.5
+GOODBYE_NANOSECONDS = 5_000_000_000  # for each stage of a leave's goodbye, as the agent's -broadcast-timeout
 
 # Gossip takes a window of events in some tens of milliseconds.
 SEND_PAUSE = 0.005
@@ -109,8 +110,12 @@ class Member(LocalMember):
     async def __aenter__(self) -> "Member":
         return await self.start()
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.leave()
+    async def __aexit__(self, *exception: object) -> None:
+        try:
+            await self.leave()
+        except Unsent:
+            if not any(exception):  # otherwise the log has it, and the block's own exception matters more
+                raise
 
     async def start(self) -> "Member":
         """Opens the sockets and joins. After a failure or a cancellation it leaves, and nothing remains open."""
@@ -139,35 +144,47 @@ class Member(LocalMember):
         try:
             with contextlib.suppress(Closed, Timeout):
                 await within(grace, until_answered, str)
-            await self.leave()
+            with contextlib.suppress(Unsent):
+                await self.leave()
         finally:
             await self.close()
 
-    async def leave(self, timeout: float = 5) -> None:
-        """Tells the cluster that we leave, within twice `timeout`, and stops."""
-        nanoseconds = to_nanoseconds("timeout", timeout)
+    async def leave(self, timeout: float | None = None) -> None:
+        """Hands our last writes, messages and answers to a member that stays, tells the cluster, and stops.
+
+        The hand-over lasts while it makes progress, for at most 30 seconds. With `timeout` it has that long, and the
+        whole leave twice as long. Raises Unsent if something stays behind; the member has stopped all the same.
+        """
+        if timeout is None:
+            await self._stop_in_order("stop to leave", GOODBYE_NANOSECONDS)
+        else:
+            await self._stop_in_order("leave", to_nanoseconds("timeout", timeout))
+
+    async def close(self, *, restart: bool = False, timeout: float | None = None) -> None:
+        """Stops at once. The others then detect a failure.
+
+        With `restart`, the member first hands over as `leave` does, for at most `timeout`, and may raise Unsent. The
+        others then hear that a successor will come. If it comes within a suspicion, they get no event.
+        """
+        if restart:
+            limit = lib.BRUIT_STOP_LIMIT if timeout is None else to_nanoseconds("timeout", timeout)
+            await self._stop_in_order("stop to restart", limit)
+        else:
+            await self._stop()
+
+    async def _stop_in_order(self, operation: str, nanoseconds: int) -> None:
         async with self._leaving:
             try:
                 with contextlib.suppress(Closed):
                     self._inbox.require_open()
                     self._inbox.is_stopping = True
-                    self._engine.call("leave", number=nanoseconds)
-                    await self._inbox.result("left", 0)
+                    self._engine.call(operation, number=nanoseconds)
+                    [remains] = await self._inbox.result("left", 0, cancel="hurry stop")
+                    if remains:
+                        raise Unsent(f"{self.name} has stopped before another member had all that it had accepted "
+                                     f"({remains})")
             finally:
-                await self.close()
-
-    async def close(self, *, restart: bool = False) -> None:
-        """Stops at once. The others then detect a failure.
-
-        With `restart`, they first hear that a successor will come. If it comes within a suspicion, they get no event.
-        """
-        try:
-            if restart:
-                with contextlib.suppress(Closed):
-                    self._engine.call("announce restart")
-                    await asyncio.sleep(lib.BRUIT_RESTART_LEAD / 1e9)
-        finally:
-            await self._stop()
+                await self._stop()
 
     async def _stop(self) -> None:
         if self._was_started and not self._engine.is_inherited:  # a forked child shares the parent's selector

@@ -191,6 +191,9 @@ static const struct br_option table[] = {
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
          "restart."),
+    FLAG("stop-timeout", BR_FLAG_DURATION, stop_timeout, "30s", "30s", "stop_timeout",
+         "How long a leave or a restart may take to hand the last writes, messages and answers to another "
+         "member. If some stay behind, the exit code is 69."),
     FLAG("syslog", BR_FLAG_SWITCH, syslog, NULL, NULL, "enable_syslog", "Also send the log to syslog."),
     PAIRS("tag", tags, "key=value", "tags",
           "A tag of this member; may be repeated. All tags together may have 512 bytes."),

@@ -289,7 +289,7 @@ static void explain_refused_change(struct br_http_request *request, int error)
     else if (error == BRUIT_EFULL)
         br_http_fail(request, 503, "The store is busy or full: try again, or raise -kv-memory");
     else if (error == BRUIT_ECLOSED)
-        br_http_fail(request, 503, "This agent is leaving the cluster: ask another one");
+        br_http_fail(request, 503, "This agent is stopping: ask another one");
     else
         br_http_fail(request, 500, "%s", br_agent_strerror(error));
 }

@@ -3,9 +3,9 @@
  *
  *     from                 to        when
  *     STARTING             RUNNING   -join has finished
- *     STARTING, RUNNING    LEAVING   a client or a signal asks for a graceful leave
+ *     STARTING, RUNNING    LEAVING   a client or a signal asks for an orderly stop
  *     LEAVING              LEFT      the leave has had its time to spread
- *     any                  STOPPED   after the leave, or at once after a signal or a fatal error
+ *     any                  STOPPED   after the orderly stop, or at once after a second signal or a fatal error
  */
 #include "agent/core/agent.h"
 
@@ -176,6 +176,8 @@ void br_reload_fail(struct br_agent *agent, const char *format, ...)
 
 const char *br_agent_strerror(int error)
 {
+    if (error == BRUIT_ECLOSED)
+        return "this agent is stopping and takes nothing new: ask another agent, or wait for its restart";
     return error == BRUIT_ENOMEM ? "this agent is out of memory: allow it more (ulimit -v, its container)"
                                  : bruit_strerror(error);
 }

@@ -57,7 +57,7 @@ struct br_feature {
 enum br_agent_state {
     BR_AGENT_STARTING, /* until -join has finished */
     BR_AGENT_RUNNING,
-    BR_AGENT_LEAVING,
+    BR_AGENT_LEAVING, /* an orderly stop is under way, for a leave or for a restart */
     BR_AGENT_LEFT,    /* the leave has had its time to spread */
     BR_AGENT_STOPPED, /* handles are closing */
 };

@@ -50,6 +50,7 @@ static void release_event(struct br_handlers *handlers, struct shared_event *eve
         return;
     BR_ASSERT(handlers->bytes >= event->size);
     handlers->bytes -= event->size;
+    handlers->queries -= event->query != 0;
     br_blob_release(&event->query_name);
     br_blob_release(&event->input.variables);
     br_blob_release(&event->input.text);
@@ -176,6 +177,9 @@ static struct shared_event *share_event(struct br_handlers *handlers, const stru
     shared->input = br_script_input_format(event, self);
     if (event->query != NULL) {
         shared->query = event->query->handle;
+        if (handlers->queries == 0 || event->query->deadline > handlers->queries_deadline)
+            handlers->queries_deadline = event->query->deadline;
+        handlers->queries += shared->query != 0;
         br_blob_add(&shared->query_name, event->name);
     }
     shared->size = sizeof *shared + shared->input.variables.capacity + shared->input.text.capacity;

@@ -42,6 +42,8 @@ struct br_handlers {
     struct br_handlers_stats stats;
     struct br_handler_queue *queues;
     size_t bytes; /* of the queued and running events */
+    uint32_t queries;            /* among them, which a script may still answer */
+    bruit_time queries_deadline; /* the latest of these */
 };
 
 /*

@@ -179,7 +179,7 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ENOMEM)
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
     if (error == BRUIT_ECLOSED)
-        return "this agent is leaving the cluster and takes no more writes";
+        return "this agent is stopping and takes no more writes: ask another agent, or wait for its restart";
     char limit[BR_WHY_MAX];
     if (bruit_kv_check(request->agent->engine, args->key, args->value, limit, sizeof limit) == error)
         return br_request_error(request, "%s%s", limit,

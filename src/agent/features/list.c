@@ -27,6 +27,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_events,
     &br_feature_query,
     &br_feature_leave,
+    &br_feature_stop,
     &br_feature_coordinates,
     &br_feature_keyring,
     &br_feature_tags,

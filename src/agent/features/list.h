@@ -49,8 +49,13 @@ bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited)
 
 extern const struct br_feature br_feature_auto_reload;
 
-/* leave.c: begins a graceful leave, after which the agent stops. Returns 0 or the engine's error. */
-int br_leave_start(struct br_agent *agent);
+/* stop.c: begins an orderly stop, at whose end the agent exits. Returns 0 or the engine's error. */
+extern const struct br_feature br_feature_stop;
+int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind);
+/* Ends the agent now, and says what a stop that is under way leaves behind. */
+void br_stop_at_once(struct br_agent *agent);
+/* The exit code if something stays behind: EX_UNAVAILABLE of <sysexits.h>. The systemd unit has it too. */
+#define BR_EXIT_UNSENT 69
 
 /* snapshot.c: the remembered members; NULL without -snapshot and -data-dir. */
 extern const struct br_feature br_feature_rejoin;
@@ -69,6 +74,9 @@ void br_readiness_note_silence(struct br_agent *agent);
 
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;
+/* Does a service manager listen? Tells it that an orderly stop has begun, and how long that may take. */
+bool br_systemd_is_manager(const struct br_agent *agent);
+void br_systemd_stopping(struct br_agent *agent);
 void br_systemd_ready(struct br_agent *agent, const char *join_failure);
 
 #endif

@@ -8,41 +8,18 @@
 struct signals {
     struct br_reload reload;
     uv_signal_t interrupt, terminate, hangup;
-    uv_timer_t restart_timer;
-    bool has_requested_leave; /* the next signal stops the agent at once */
+    bool has_requested_stop; /* the next signal stops the agent at once */
 };
 
-static void on_restart_told(uv_timer_t *timer)
-{
-    br_agent_stop(timer->data, 1);
-}
-
-/* An agent that stops without leaving is expected back, so its watchers must not take the stop for a crash. */
-static void stop_for_restart(struct br_agent *agent, struct signals *signals)
-{
-    struct bruit_engine *engine = bruit_uv_engine(agent->uv);
-    struct bruit_member self;
-    if (bruit_announce_restart(engine, bruit_uv_now(agent->uv)) != 0 ||
-        bruit_member_get(engine, bruit_member_self(engine), &self) != 0 ||
-        bruit_member_succession(engine, self.node, self.life) == BRUIT_PROCESS_UNNUMBERED ||
-        bruit_member_alive_count(engine) == 1) {
-        br_agent_stop(agent, 1);
-        return;
-    }
-    bruit_uv_kick(agent->uv);
-    signals->has_requested_leave = true;
-    br_agent_start_timer(agent, &signals->restart_timer, on_restart_told, BRUIT_RESTART_LEAD);
-}
-
-/* Reloads, leaves gracefully or stops, as the signal and the options say. -broadcast-timeout bounds a leave. */
+/* Reloads, leaves or stops for a restart, as the signal and the options say. A second signal ends a stop. */
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct br_agent *agent = handle->data;
     struct signals *signals = br_feature_state(agent, &br_feature_signals);
     bool is_graceful =
         number == SIGINT ? !agent->options.skip_leave_on_interrupt : agent->options.leave_on_terminate;
-    if (signals->has_requested_leave) {
-        br_agent_stop(agent, 1);
+    if (signals->has_requested_stop) {
+        br_stop_at_once(agent);
         return;
     }
     if (number == SIGHUP)
@@ -54,17 +31,19 @@ static void on_signal(uv_signal_t *handle, int number)
     if (number == SIGHUP) {
         if (agent->state < BR_AGENT_LEAVING)
             br_reload_start(agent);
-    } else if (is_graceful && agent->state == BR_AGENT_RUNNING) {
+        return;
+    }
+    if (agent->state >= BR_AGENT_LEAVING) {
+        br_stop_at_once(agent);
+        return;
+    }
+    bool leaves = is_graceful && agent->state == BR_AGENT_RUNNING;
+    if (leaves)
         br_log_note(&agent->log, "Gracefully shutting down agent...");
-        signals->has_requested_leave = true;
-        int error = br_leave_start(agent);
-        if (error != 0) {
-            br_log_note(&agent->log, "Error: %s", br_agent_strerror(error));
-            br_agent_stop(agent, 1);
-        }
-    } else if (agent->state == BR_AGENT_RUNNING) {
-        stop_for_restart(agent, signals);
-    } else {
+    signals->has_requested_stop = true;
+    int error = br_stop_begin(agent, leaves ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART);
+    if (error != 0) {
+        br_log_note(&agent->log, "Error: %s", br_agent_strerror(error));
         br_agent_stop(agent, 1);
     }
 }

@@ -9,6 +9,7 @@
 #include "engine/progress.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/un.h>
@@ -19,6 +20,9 @@
 
 /* A busy service manager has a full queue, and must not miss that we are ready. */
 #define RETRY_DELAY (100 * BRUIT_MILLISECOND)
+
+/* What a stop needs beyond its hand-over and goodbye: the agent lingers, and waits up to 30 s for its disk. */
+#define STOP_MARGIN (35 * BRUIT_SECOND)
 
 struct manager {
     int fd;
@@ -130,6 +134,23 @@ static int open_manager(struct br_agent *agent)
     free(manager);
     systemd->manager = NULL;
     return 0;
+}
+
+bool br_systemd_is_manager(const struct br_agent *agent)
+{
+    return manager_of(agent) != NULL;
+}
+
+/* So a -stop-timeout above the unit's TimeoutStopSec needs no change of the unit. */
+void br_systemd_stopping(struct br_agent *agent)
+{
+    const struct manager *manager = manager_of(agent);
+    char message[96];
+    bruit_time goodbye = br_time_add(br_time_mul(agent->options.broadcast_timeout, 2), STOP_MARGIN);
+    (void)snprintf(message, sizeof message, "STATUS=Stopping\nEXTEND_TIMEOUT_USEC=%" PRIu64,
+                   br_time_add(agent->options.stop_timeout, goodbye) / BRUIT_MICROSECOND);
+    if (manager != NULL)
+        (void)notify_manager(manager, message);
 }
 
 /* This also ends the watchdog, while the last writes may wait for a slow disk. */

@@ -31,7 +31,7 @@ static const struct {
     {BRUIT_ENOSYS, 501, "Not delivered: that member is not known to run bruit 0.3 or later"},
     {BRUIT_EFULL, 503, "Not delivered: too many messages wait, here or at that member. Try again"},
     {BRUIT_ETOOBIG, 413, "Not delivered: the limit is 8 MiB"},
-    {BRUIT_ECLOSED, 503, "Not delivered: this agent has left the cluster"},
+    {BRUIT_ECLOSED, 503, "Not delivered: this agent is stopping"},
     {BRUIT_ETIMEOUT, 504, "Maybe delivered: the timeout has passed"},
     {BRUIT_ERESET, 502, "Maybe delivered: the connection to that member has ended"},
 };

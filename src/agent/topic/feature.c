@@ -37,7 +37,9 @@ static const char *explain_refusal(int error)
 {
     if (error == BRUIT_EBUSY)
         return "This agent has no room for another feed: use fewer topics, or raise -topic-feeds";
-    return error == 0 ? NULL : error == BRUIT_ENOMEM ? br_agent_strerror(error) : bruit_topic_strerror(error);
+    if (error == BRUIT_ENOMEM || error == BRUIT_ECLOSED)
+        return br_agent_strerror(error);
+    return error == 0 ? NULL : bruit_topic_strerror(error);
 }
 
 static struct held_message *held_by(const struct br_call *call)

@@ -175,7 +175,49 @@ int bruit_thread_members(struct bruit_thread *thread, bruit_thread_member_fn eac
     return bruit_thread_call(thread, list_members, &(struct listing){each, context});
 }
 
-/* ---- leave ---- */
+/* ---- stop ---- */
+
+/* For each stage of the goodbye, as the agent's -broadcast-timeout. */
+#define GOODBYE_TIMEOUT (5 * BRUIT_SECOND)
+
+struct stopping {
+    enum bruit_stop_kind kind;
+    bruit_time limit;
+    char remains[256];
+};
+
+static int start_stop(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct stopping *stopping = context;
+    int error = bruit_stop(engine, stopping->kind, stopping->limit, GOODBYE_TIMEOUT, now);
+    return error != 0 ? error : BR_THREAD_WAITS;
+}
+
+static int check_stopped(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    struct stopping *stopping = context;
+    if (event->type != BRUIT_EVENT_STOP_DONE)
+        return BR_THREAD_WAITS;
+    (void)bruit_stop_remains(engine, stopping->remains, sizeof stopping->remains);
+    return event->error;
+}
+
+int bruit_thread_stop(struct bruit_thread *thread, enum bruit_stop_kind kind, bruit_time limit, char *why,
+                      size_t why_size)
+{
+    struct stopping stopping = {.kind = kind, .limit = limit};
+    struct br_thread_call call = {.start = start_stop,
+                                  .on_event = check_stopped,
+                                  .context = &stopping,
+                                  .may_wait = true,
+                                  .timeout = BRUIT_NEVER};
+    int error = br_thread_call_run(thread, &call);
+    if (why != NULL && error == BRUIT_EUNSENT)
+        (void)snprintf(why, why_size, "%s (%s)", bruit_strerror(error), stopping.remains);
+    else if (why != NULL)
+        (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_strerror(error));
+    return error;
+}
 
 static int start_leave(void *timeout, struct bruit_engine *engine, bruit_time now)
 {

@@ -225,7 +225,7 @@ static br_ticket next_told_round(struct bruit_engine *engine)
 {
     if (engine->meta_ticket != 0 && engine->meta_ticket <= engine->digest.rounds)
         return engine->meta_ticket;
-    return engine->leave_ticket <= engine->digest.rounds ? engine->leave_ticket : 0;
+    return engine->stop.ticket <= engine->digest.rounds ? engine->stop.ticket : 0;
 }
 
 const struct br_detector br_heartbeat_detector = {

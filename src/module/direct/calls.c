@@ -29,7 +29,7 @@ static int begin_call(struct br_direct *d, enum br_direct_frame type, struct bru
 {
     if (d == NULL)
         return BRUIT_ENOENT;
-    if (d->is_leaving)
+    if (d->is_stopping)
         return BRUIT_ECLOSED;
     if (timeout == 0)
         return BRUIT_EINVAL;

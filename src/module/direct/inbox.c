@@ -65,7 +65,8 @@ void br_direct_call_begin(struct br_direct *d, struct br_direct_peer *peer, enum
 {
     struct bruit_member member;
     br_direct_call_abandon(d, peer);
-    if (!d->is_listening || bruit_member_get(bruit_host_engine(d->host), peer->node, &member) != 0) {
+    if (!d->is_listening || d->is_stopping ||
+        bruit_member_get(bruit_host_engine(d->host), peer->node, &member) != 0) {
         reply_status(d, peer, id, BR_DIRECT_NOT_LISTENING);
         return;
     }
@@ -88,7 +89,7 @@ void br_direct_call_begin(struct br_direct *d, struct br_direct_peer *peer, enum
 
 void br_direct_call_complete(struct br_direct *d, struct br_direct_peer *peer)
 {
-    if (!d->is_listening) {
+    if (!d->is_listening || d->is_stopping) {
         reply_status(d, peer, peer->call_in->id, BR_DIRECT_NOT_LISTENING);
         br_direct_call_abandon(d, peer);
         return;
@@ -144,6 +145,22 @@ static void reply_to_call(struct br_direct *d, const struct br_parcel *call, enu
     br_direct_advance(d, peer);
 }
 
+void br_direct_refuse_inbox(struct br_direct *d)
+{
+    struct br_list refused; /* a reply to ourselves can change the inbox */
+    br_list_init(&refused);
+    BR_LIST_EACH_SAFE(item, &d->inbox)
+    if (BR_PARCEL_OF(item)->session != 0) {
+        release_call(d, BR_PARCEL_OF(item));
+        br_list_push_back(&refused, item);
+    }
+    BR_LIST_EACH_SAFE(item, &refused)
+    {
+        reply_to_call(d, BR_PARCEL_OF(item), BR_DIRECT_NOT_LISTENING);
+        br_parcel_free(d, BR_PARCEL_OF(item));
+    }
+}
+
 int bruit_direct_listen(struct bruit_engine *engine, bool is_listening, bruit_time now)
 {
     struct br_direct *d = br_direct_enter(engine, now);
@@ -177,10 +194,14 @@ bool bruit_direct_next(struct bruit_engine *engine, struct bruit_direct_message 
                                          .payload = br_bytes(call->data, call->size),
                                          .addr = call->addr,
                                          .deadline = call->deadline};
-    if (call->type == BR_DIRECT_REQUEST)
-        out->handle = (uint64_t)call->session << 32 | call->id;
-    else
+    if (call->type != BR_DIRECT_REQUEST) {
         reply_to_call(d, call, BR_DIRECT_TAKEN);
+        return true;
+    }
+    out->handle = (uint64_t)call->session << 32 | call->id;
+    struct br_direct_peer *peer = find_session(d, call->session);
+    if (peer != NULL)
+        br_direct_note_request(d, peer, call);
     return true;
 }
 
@@ -195,6 +216,8 @@ static int answer_request(struct br_direct *d, uint64_t handle, enum br_direct_s
     if (peer == NULL)
         return BRUIT_ERESET;
     int error = br_direct_reply(d, peer, (uint32_t)handle, status, payload);
+    if (error == 0)
+        br_direct_note_answer(d, peer, (uint32_t)handle);
     br_direct_advance(d, peer);
     return error;
 }

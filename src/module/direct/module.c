@@ -75,6 +75,8 @@ void br_direct_take_frame(struct br_direct *d, struct br_direct_peer *peer, stru
     uint8_t type = br_read_u8(&r);
     if (type == BR_DIRECT_ABANDON)
         br_direct_call_abandon(d, peer);
+    if (type == BR_DIRECT_MARK || type == BR_DIRECT_ECHO)
+        br_direct_take_mark(d, peer, frame);
     if (type > BR_DIRECT_REPLY_MORE)
         return;
     if (type != BR_DIRECT_CALL_MORE && type != BR_DIRECT_REPLY_MORE) {
@@ -230,6 +232,8 @@ static int direct_init(void *self, struct bruit_host *host)
                                                         .on_link_up = direct_on_link_ready,
                                                         .on_link_down = direct_on_link_down,
                                                         .on_link_writable = direct_on_link_ready,
+                                                        .on_stop = br_direct_on_stop,
+                                                        .hand_over = br_direct_hand_over,
                                                         .on_unclaimed = direct_on_unclaimed,
                                                         .on_delivered = direct_on_delivered,
                                                         .link_resumes = true});
@@ -238,6 +242,7 @@ static int direct_init(void *self, struct bruit_host *host)
 static void direct_fini(void *self)
 {
     struct br_direct *d = self;
+    d->is_stopping = false; /* nothing is counted any more */
     BR_LIST_EACH_SAFE(item, &d->peers)
     {
         struct br_direct_peer *peer = BR_LIST_OF(item, struct br_direct_peer, link);

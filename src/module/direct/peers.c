@@ -53,6 +53,7 @@ struct br_direct_peer *br_direct_peer_get(struct br_direct *d, bruit_node node)
     br_list_init(&peer->queued);
     br_list_init(&peer->sent);
     br_list_init(&peer->replies);
+    br_list_init(&peer->unanswered);
     br_list_push_back(&d->peers, &peer->link);
     d->by_node[node] = peer;
     return peer;
@@ -68,6 +69,7 @@ static void free_reply(struct br_direct *d, struct br_direct_peer *peer, struct 
 
 void br_direct_peer_reset(struct br_direct *d, struct br_direct_peer *peer)
 {
+    br_direct_forget_answers(d, peer);
     BR_LIST_EACH_SAFE(item, &peer->replies)
     free_reply(d, peer, BR_PARCEL_OF(item));
     br_direct_call_abandon(d, peer);
@@ -134,6 +136,7 @@ static bool send_frame(struct br_direct *d, const struct br_direct_peer *peer, s
 
 static void send_pieces(struct br_direct *d, struct br_direct_peer *peer)
 {
+    br_direct_send_echo(d, peer);
     if (peer->owes_abandon && !send_frame(d, peer, br_bytes((const uint8_t[]){BR_DIRECT_ABANDON}, 1)))
         return;
     peer->owes_abandon = false;
@@ -154,6 +157,8 @@ static void send_pieces(struct br_direct *d, struct br_direct_peer *peer)
         br_write_bytes(&w, br_bytes(parcel->data + parcel->offset, size));
         if (!send_frame(d, peer, br_writer_bytes(&w)))
             return;
+        peer->pieces++;
+        peer->sent_at = bruit_host_now(d->host);
         note_piece_sent(d, peer, parcel, size);
         if (peer->is_self)
             br_direct_take_frame(d, peer, br_writer_bytes(&w));

@@ -12,6 +12,7 @@
  * One timer covers timeouts, turns and retries. Each expiry visits all calls, so expiries are 10 ms apart.
  *
  *     calls.c  our calls and their ends     inbox.c  their calls     peers.c  turns and sending     module.c  hooks
+ *     stop.c   the orderly stop
  */
 #ifndef BR_MODULE_DIRECT_STATE_H
 #define BR_MODULE_DIRECT_STATE_H
@@ -28,6 +29,8 @@ enum br_direct_frame {
     BR_DIRECT_REPLY,
     BR_DIRECT_REPLY_MORE,
     BR_DIRECT_ABANDON,
+    BR_DIRECT_MARK,
+    BR_DIRECT_ECHO,
 };
 enum br_direct_status { BR_DIRECT_TAKEN, BR_DIRECT_NOT_LISTENING, BR_DIRECT_FULL, BR_DIRECT_FAILED };
 #define BR_DIRECT_FRAME_MAX 16368 /* four fit into a record of a link */
@@ -77,6 +80,20 @@ struct br_direct_peer {
     bool owes_abandon; /* a call has ended half sent, and takes room in their inbox */
     bool
         is_streaming; /* a stream to a plain program is open; `sent` has its call, unless that has timed out */
+
+    /* stop.c */
+    struct br_list unanswered; /* an empty parcel for each request that the program has taken */
+    uint32_t unanswered_added;
+    uint32_t answers; /* given since `answers_since`, or not sent by then */
+    bruit_time answers_since;
+    bruit_time sent_at; /* of our last piece */
+    uint32_t pieces;    /* that we have sent */
+    uint32_t marked;    /* the number in our last mark */
+    uint32_t confirmed; /* the number in their last echo */
+    uint32_t their_mark;
+    bool owes_echo;
+    bool has_echoed; /* we have, on this link */
+    bool echoes;     /* they have */
 };
 
 struct br_direct {
@@ -96,7 +113,9 @@ struct br_direct {
     uint32_t last_id;
     uint32_t last_session;
     bool is_listening;
-    bool is_leaving;
+    uint64_t dropped_answers; /* during a stop, with their link */
+    bool is_stopping;
+    bool is_leaving; /* the hand-over of a leave has ended */
     bool owes_event; /* BRUIT_EVENT_DIRECT */
 };
 
@@ -157,5 +176,21 @@ void br_direct_call_abandon(struct br_direct *d, struct br_direct_peer *peer);
 bool br_direct_take_plain(struct br_direct *d, struct bruit_bytes message, const struct bruit_addr *from);
 /* Drops what has expired, and repeats an event that had no room. */
 void br_direct_inbox_review(struct br_direct *d);
+/* Refuses the calls in the inbox whose senders wait for a reply. */
+void br_direct_refuse_inbox(struct br_direct *d);
+
+/* ---- stop.c ---- */
+
+/* The hooks. */
+void br_direct_on_stop(void *self, enum bruit_stop_kind kind);
+void br_direct_hand_over(void *self, struct bruit_handover *out);
+/* The program has taken a request; its answer is queued; the link has ended, and takes no answer any more. */
+void br_direct_note_request(struct br_direct *d, struct br_direct_peer *peer, const struct br_parcel *call);
+void br_direct_note_answer(struct br_direct *d, struct br_direct_peer *peer, uint32_t id);
+void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer);
+/* A mark or an echo has come. */
+void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame);
+/* Sends the echo if one is owed, and the link has room. */
+void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer);
 
 #endif

@@ -356,11 +356,13 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         *request = number;
     }
     status = write_key(kv, key, value, is_delete, how, number);
-    if (status != 0)
+    if (status != 0) {
         br_kv_request_drop(kv, number);
-    else
-        kv->writes++;
-    return status;
+        return status;
+    }
+    kv->writes++;
+    br_kv_handover_on_write(kv);
+    return 0;
 }
 
 int bruit_kv_put(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,

@@ -33,6 +33,7 @@
 #include "module/kv/disk.h"
 #include "module/kv/expiry.h"
 #include "module/kv/fork.h"
+#include "module/kv/handover.h"
 #include "module/kv/lives.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
@@ -65,12 +66,13 @@ struct br_kv {
     struct br_kv_server server;
     struct br_kv_budget budget;
     struct br_kv_health health;
+    struct br_kv_handover handover;
 
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
     bool is_started; /* there was a write or a message: too late to configure or load */
     bool is_loaded;  /* at least one record came from the disk */
     bool has_joined; /* a join of ours has reached another member */
-    bool is_leaving;
+    bool is_leaving; /* a stop of either kind has begun */
 
     uint64_t change_base;     /* added to the store's cursors, so that those of an earlier life are invalid */
     uint64_t change_notified; /* the store's cursor when the program last read changes */

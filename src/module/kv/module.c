@@ -82,13 +82,6 @@ static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
     br_kv_catchup_on_joined(self, contacted);
 }
 
-static bool kv_on_leave(void *self)
-{
-    struct br_kv *kv = self;
-    kv->is_leaving = true;
-    return false;
-}
-
 static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
@@ -297,7 +290,10 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
-    struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_restart = kv_on_restart};
+    struct bruit_hooks hooks = {.struct_size = sizeof hooks,
+                                .on_restart = kv_on_restart,
+                                .on_stop = br_kv_on_stop,
+                                .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);
     int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
     return status != 0 ? status
@@ -310,6 +306,7 @@ static void kv_fini(void *self)
     BR_ASSERT_SLOW(br_kv_store_is_consistent(&kv->store));
     br_kv_requests_fini(kv);
     br_kv_serve_fini(kv);
+    br_kv_handover_fini(kv);
     br_kv_sync_fini(kv);
     br_kv_catchup_fini(kv);
     br_kv_feeds_fini(kv);
@@ -339,6 +336,5 @@ const struct bruit_module bruit_kv_module = {
     .deadline = kv_deadline,
     .on_time = kv_on_time,
     .on_joined = kv_on_joined,
-    .on_leave = kv_on_leave,
     .on_stored = on_stored,
 };

@@ -13,6 +13,7 @@
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/sync_archive.c  comparison with a peer: the archives
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
+ *     replication/handover.c    an orderly stop: waits until a peer that stays has all our writes (handover.h)
  *     replication/serve.c       comparison with a peer: answers its questions
  */
 #ifndef BR_MODULE_KV_REPLICATION_H
@@ -47,6 +48,9 @@ enum {
     /* In answers, two of these bits have another meaning. */
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
+
+    /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
+    BR_KV_STOPPING = 2,
 };
 
 struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
@@ -85,6 +89,7 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
 void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question);
 /* Reads both into the current comparison. */
 void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r);
+void br_kv_skip_context_head(struct br_reader *r);
 /* A digest with its trailer, or with the head of a context. */
 #define BR_KV_DIGEST_MAX 96
 

@@ -48,7 +48,6 @@ struct events {
         bruit_handle last; /* 0: none */
     } ages[AGE_GROUPS];
     bruit_time release_at; /* of held events */
-    bool delays_leave;
     uint64_t min_time; /* events before it are old, whatever the ring says */
     uint32_t size_limit;
 };
@@ -290,7 +289,8 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
     if (e == NULL)
         return br_module_missing(engine, &bruit_event_module);
     bruit_host_input(e->host, now);
-    int status = bruit_user_event_check(engine, name, payload, NULL, 0);
+    int status =
+        bruit_is_stopping(engine) ? BRUIT_ECLOSED : bruit_user_event_check(engine, name, payload, NULL, 0);
     if (status != 0)
         return status;
     struct br_serf_event event = {.name = name, .payload = payload, .coalesce = coalesce};
@@ -322,7 +322,7 @@ static void release_held(struct events *e)
 /* The timer does the work, because the hooks that call this must not queue broadcasts or change members. */
 static void release_soon(struct events *e)
 {
-    if (br_outbox_held(&e->outbox) > 0 ? br_outbox_is_open(&e->outbox, e->clock.time) : e->delays_leave)
+    if (br_outbox_held(&e->outbox) > 0 && br_outbox_is_open(&e->outbox, e->clock.time))
         e->release_at = bruit_host_now(e->host);
 }
 
@@ -337,24 +337,22 @@ static void event_on_broadcast_done(void *self, bruit_handle handle, int status)
 static void event_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct events *e = self;
-    uint32_t held = br_outbox_held(&e->outbox);
+    (void)node;
     if (!(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
-    if (held > 0 && node == bruit_member_self(bruit_host_engine(e->host))) {
-        BR_TRACE(e->tracer, events_unsent, .count = held);
-        br_host_leave_failed(e->host);
-    }
     if (is_alone(e)) { /* no broadcast ends while nobody can receive it */
         br_outbox_expire(&e->outbox, BRUIT_NEVER);
         release_soon(e);
     }
 }
 
-static bool event_on_leave(void *self)
+/* Gossip has no receipts. An event is handed over when it has been sent as often as any. */
+static void event_hand_over(void *self, struct bruit_handover *out)
 {
-    struct events *e = self;
-    e->delays_leave = !br_outbox_is_empty(&e->outbox);
-    return e->delays_leave;
+    const struct events *e = self;
+    out->what = "user events";
+    out->count = out->progress = br_outbox_count(&e->outbox);
+    out->is_waiting = out->count > 0;
 }
 
 static bruit_time event_deadline(const void *self)
@@ -369,10 +367,6 @@ static void event_on_time(void *self)
     e->release_at = BRUIT_NEVER;
     br_outbox_expire(&e->outbox, bruit_host_now(e->host));
     release_held(e);
-    if (e->delays_leave && br_outbox_is_empty(&e->outbox)) {
-        e->delays_leave = false;
-        bruit_host_leave_ready(e->host);
-    }
 }
 
 /* ------------------------------------------------------------------ push/pull */
@@ -471,7 +465,8 @@ static int event_init(void *self, struct bruit_host *host)
     br_outbox_init(&e->outbox, br_host_alloc(host));
     br_lamport_init(&e->clock);
     br_recall_init(&e->recall, br_host_alloc(host), options.memory_max);
-    return 0;
+    return bruit_host_hooks(
+        host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks), .hand_over = event_hand_over});
 }
 
 static void event_fini(void *self)
@@ -499,7 +494,6 @@ const struct bruit_module bruit_event_module = {
     .on_broadcast_done = event_on_broadcast_done,
     .deadline = event_deadline,
     .on_time = event_on_time,
-    .on_leave = event_on_leave,
     .export_section = event_export_section,
     .merge_sections = event_merge_sections,
 };

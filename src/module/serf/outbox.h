@@ -58,9 +58,10 @@ static inline uint32_t br_outbox_held(const struct br_outbox *outbox)
     return br_ring_count(&outbox->held);
 }
 
-static inline bool br_outbox_is_empty(const struct br_outbox *outbox)
+/* The events that are held or in gossip. */
+static inline uint32_t br_outbox_count(const struct br_outbox *outbox)
 {
-    return br_ring_count(&outbox->held) == 0 && br_ring_count(&outbox->window) == 0;
+    return br_ring_count(&outbox->held) + br_ring_count(&outbox->window);
 }
 
 #endif

@@ -135,14 +135,16 @@ static void on_service_time(void *self)
         br_service_review_presence(services);
 }
 
-static bool on_service_leave(void *self)
+/* A member that leaves takes its services away at once, however long its hand-over lasts. */
+static void on_service_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_services *services = self;
+    if (kind != BRUIT_STOP_LEAVE)
+        return;
     services->is_leaving = true;
     services->hold_until = 0;
     br_service_own_fini(services);
     br_service_repair(services);
-    return false;
 }
 
 static int init_services(void *self, struct bruit_host *host)
@@ -157,6 +159,7 @@ static int init_services(void *self, struct bruit_host *host)
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_stop = on_service_stop,
                                                         .on_non_peer = on_serviceless,
                                                         .on_process = on_service_process});
 }
@@ -182,5 +185,4 @@ const struct bruit_module bruit_service_module = {
     .on_member = on_service_member,
     .deadline = service_deadline,
     .on_time = on_service_time,
-    .on_leave = on_service_leave,
 };

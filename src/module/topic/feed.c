@@ -336,7 +336,6 @@ void br_topic_feed_free(struct br_topic *t, struct br_topic_feed *feed)
     struct br_topic_publisher *publisher = feed->publisher;
     BR_ASSERT(feed->entries == 0);
     br_topic_drop_pending(t, feed);
-    br_topic_confirm(t, feed);
     br_ring_fini(&feed->kept);
     br_ring_fini(&feed->waiting);
     br_list_remove(&feed->in_changed);

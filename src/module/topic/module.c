@@ -68,6 +68,7 @@ static void run_topic_timer(struct br_topic *t, enum br_topic_timer timer)
     case BR_TOPIC_TIMER_FORGET: br_topic_feeds_forget(t); break;
     case BR_TOPIC_TIMER_BACKLOG: (void)br_topic_holds_back(t); break;
     case BR_TOPIC_TIMER_NOTICE: br_topic_report_notice(t); break;
+    case BR_TOPIC_TIMER_LAST: br_topic_review_lasts(t); break;
     case BR_TOPIC_TIMER_RETRY: retry_topic_outputs(t); break;
     case BR_TOPIC_TIMERS: break;
     }
@@ -96,39 +97,10 @@ static void topic_on_time(void *self)
 
 /* ---- leaving ---- */
 
-void br_topic_confirm(struct br_topic *t, struct br_topic_feed *feed)
-{
-    if (!feed->is_unconfirmed)
-        return;
-    feed->is_unconfirmed = false;
-    if (--t->unconfirmed == 0)
-        bruit_host_leave_ready(t->host);
-}
-
-/* Can a neighbour still take our messages? */
-static bool has_heir(const struct br_topic *t)
-{
-    for (uint8_t i = 0; i < t->peer_end; i++)
-        if (t->peers[i].node != 0 && !t->peers[i].has_failed)
-            return true;
-    return false;
-}
-
 static bool topic_on_leave(void *self)
 {
-    struct br_topic *t = self;
-    br_topic_choose_neighbours(t); /* a leave may follow the join at once */
-    t->is_leaving = true;
-    br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE); /* a publisher that waits learns of the end */
-    for (uint32_t i = 0; i < t->feeds.count && has_heir(t); i++) {
-        struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        feed->is_unconfirmed = feed->is_own && feed->kept.count > 0;
-        t->unconfirmed += feed->is_unconfirmed;
-        if (feed->is_unconfirmed)
-            br_topic_orphan(t, feed);
-    }
-    br_topic_flush(t);
-    return t->unconfirmed > 0;
+    ((struct br_topic *)self)->is_leaving = true;
+    return false;
 }
 
 /* ---- links ---- */
@@ -152,7 +124,8 @@ static void topic_on_link_up(void *self, bruit_node node)
 {
     struct br_topic *t = self;
     struct br_topic_peer *peer = br_topic_peer_find(t, node);
-    br_topic_set_lacks(t, node, false);
+    if (!t->stop.is_on) /* otherwise the mark may stand for a member that stops too */
+        br_topic_set_lacks(t, node, false);
     if (peer != NULL)
         peer->is_up = true;
     br_topic_flush(t);
@@ -166,12 +139,10 @@ static void topic_on_link_down(void *self, bruit_node node, int error)
         return;
     if (error == BRUIT_ENOENT)
         br_topic_set_lacks(t, node, true);
-    peer->has_failed |= !peer->is_up || t->is_leaving;
+    peer->has_failed |= !peer->is_up;
     peer->is_up = false;
     br_topic_peer_reset(t, peer);
     br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + 10 * BR_TOPIC_MS);
-    for (uint32_t i = 0; i < t->feeds.count && t->unconfirmed > 0 && !has_heir(t); i++)
-        br_topic_confirm(t, br_topic_feed_at(t, i));
     br_topic_flush(t);
 }
 
@@ -245,6 +216,8 @@ static int topic_init(void *self, struct bruit_host *host)
     apply_topic_options(t, &options);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_link_message = topic_on_link_message,
+                                                        .on_stop = br_topic_on_stop,
+                                                        .hand_over = br_topic_hand_over,
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
                                                         .on_link_writable = topic_on_link_writable,
@@ -255,10 +228,8 @@ static void topic_fini(void *self)
 {
     struct br_topic *t = self;
     br_topic_log_fini(t);
-    while (t->feeds.count > 0) {
-        br_topic_feed_at(t, 0)->is_unconfirmed = false;
+    while (t->feeds.count > 0)
         br_topic_feed_free(t, br_topic_feed_at(t, 0));
-    }
     br_topic_index_fini(&t->feeds);
     br_topic_index_fini(&t->subjects);
     br_topic_index_fini(&t->publishers);
@@ -356,7 +327,7 @@ int bruit_topic_publish(struct bruit_engine *engine, struct bruit_bytes topic, s
         return BRUIT_EINVAL;
     if (payload.size > BRUIT_TOPIC_MESSAGE_MAX)
         return BRUIT_ETOOBIG;
-    if (t->is_leaving)
+    if (t->stop.is_on)
         return BRUIT_ECLOSED;
     if (br_topic_holds_back(t)) {
         t->stats.held_back++;

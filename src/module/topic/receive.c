@@ -33,6 +33,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
     edge->lost_born = now - have->lost_age;
     edge->has_failed = have->declines;
+    edge->has_missed = have->has_missed;
     if (have->asks)
         take_topic_ask(t, feed, peer, have);
     else if (edge->from < have->offer)
@@ -42,8 +43,8 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
         if (feed->partial == NULL) /* our children may well get the large message before us */
             br_topic_dismiss(t, feed, 0);
     }
-    if (have->offer >= br_topic_offer(feed))
-        br_topic_confirm(t, feed);
+    br_topic_note_held(t, feed, peer);
+    br_topic_note_last(t, feed, peer, have);
     br_topic_review(t, feed);
 }
 
@@ -121,10 +122,10 @@ static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uin
     edge->has_failed = false;
     if (edge->mode == BR_TOPIC_NEXT) /* the neighbour has found a parent */
         edge->mode = BR_TOPIC_QUIET;
-    if (end >= br_topic_offer(feed))
-        br_topic_confirm(t, feed);
+    edge->has_missed = false;
+    br_topic_note_held(t, feed, peer);
 
-    bool is_next = is_next_piece(feed, edge, piece);
+    bool is_next = !t->stop.is_on && is_next_piece(feed, edge, piece);
     t->stats.duplicates += !is_next;
     if (is_next && (feed->partial != NULL || begin_partial(t, feed, piece))) {
         if (feed->parent == BR_TOPIC_NO_PARENT)

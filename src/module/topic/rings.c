@@ -57,6 +57,8 @@ static bool insert_near(struct br_topic_near *near, uint64_t distance, bruit_nod
 
 static bool stands_on_rings(const struct br_topic *t, bruit_node node)
 {
+    if (t->stop.is_on && !bruit_host_is_staying(t->host, node))
+        return false;
     return bruit_host_can_link(t->host, node) && !(node < t->lacks_capacity && t->lacks[node]);
 }
 

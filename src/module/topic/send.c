@@ -50,6 +50,8 @@ bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *f
 {
     unsigned busy = 0;
     int64_t limit = SEND_BULK_CHILDREN + (br_topic_now(t) - feed->bulk_since) / SEND_BULK_STEP;
+    if (t->stop.children_max > 0)
+        return br_topic_stop_is_crowded(t, feed);
     if (limit > t->peer_end)
         return false;
     for (uint8_t i = 0; i < t->peer_end; i++)
@@ -134,15 +136,16 @@ static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8
     return status;
 }
 
-/* A leaving publisher asks from just before its head, so that a neighbour answers as soon as it has all. */
-static void choose_ask(const struct br_topic_feed *feed, uint8_t peer, struct br_topic_have *have)
+/* A member that owes a feed asks from just before its end, so that a neighbour answers as soon as it has all. */
+static void choose_ask(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer,
+                       struct br_topic_have *have)
 {
-    bool seeks =
-        feed->parent == BR_TOPIC_NO_PARENT && !feed->is_own && !feed->is_refused && feed->held_until == 0;
-    have->mode = feed->parent == peer            ? BR_TOPIC_PUSH
-                 : seeks || feed->is_unconfirmed ? BR_TOPIC_NEXT
-                                                 : BR_TOPIC_QUIET;
-    have->from = br_topic_got(feed) - feed->is_unconfirmed;
+    bool seeks = feed->parent == BR_TOPIC_NO_PARENT && !feed->is_own && !feed->is_refused &&
+                 feed->held_until == 0 && !t->stop.is_on;
+    have->mode = feed->parent == peer      ? BR_TOPIC_PUSH
+                 : seeks || feed->owed > 0 ? BR_TOPIC_NEXT
+                                           : BR_TOPIC_QUIET;
+    have->from = feed->owed > 0 ? br_topic_position(feed->owed, 0) - 1 : br_topic_got(feed);
 }
 
 static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
@@ -156,12 +159,15 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
                                             .lost_age = now - feed->lost_born,
                                             .declines = edge->mode != BR_TOPIC_PUSH &&
                                                         (edge->owes_decline || br_topic_is_crowded(t, feed)),
+                                            .has_missed = feed->skipped == feed->head && feed->head > 0,
+                                            .is_last = br_topic_is_last_holder(t, feed),
                                             .asks = edge->owes_ask || !edge->is_named}};
-    choose_ask(feed, peer, &frame.have);
+    choose_ask(t, feed, peer, &frame.have);
     int status = send_about_feed(t, feed, peer, &frame);
     if (status != 0)
         return status;
     edge->owes_have = edge->owes_ask = edge->owes_decline = false;
+    feed->is_last_told |= frame.have.is_last;
     edge->told = frame.have.declines ? 0 : frame.have.offer;
     if (frame.have.declines)
         plan_announcement(t, feed);
@@ -196,8 +202,8 @@ static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint
         return status;
     edge->from = edge->told = br_topic_piece_end(&piece);
     br_topic_taken(t, entry, edge->from == br_topic_position(entry->number, 0));
-    /* Each piece ends the neighbour's NEXT, so a leaving publisher asks again behind the last. */
-    edge->owes_ask |= feed->is_unconfirmed && edge->from == br_topic_offer(feed);
+    /* Each piece ends the neighbour's NEXT, so a member that owes the feed asks again behind the last. */
+    edge->owes_ask |= feed->owed > 0 && edge->from == br_topic_position(feed->owed, 0);
     if (edge->mode == BR_TOPIC_NEXT)
         edge->mode = BR_TOPIC_QUIET;
     else if (edge->from == feed->bulk_end) /* there is room for another child */

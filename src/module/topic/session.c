@@ -15,6 +15,8 @@
 #define SESSION_NOTICE_TIME (10 * BR_TOPIC_SECOND)
 /* After this time we greet a member again that had no room, or has not answered. */
 #define SESSION_GREETING_PAUSE (5 * BR_TOPIC_SECOND)
+/* The same for a member without room while we stop. Many that stop together may wait for the same heir. */
+#define SESSION_STOP_PAUSE (200 * BR_TOPIC_MS)
 
 struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node node)
 {
@@ -50,6 +52,7 @@ static void close_session(struct br_topic *t, struct br_topic_peer *peer)
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         struct br_topic_edge *edge = &feed->edges[index];
+        br_topic_note_held(t, feed, index);
         br_list_remove(&edge->turn);
         *edge = (struct br_topic_edge){0};
         br_list_init(&edge->turn);
@@ -68,7 +71,7 @@ static void open_session(struct br_topic *t, struct br_topic_peer *peer)
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         BR_ASSERT(!feed->edges[index].is_named);
         /* A feed's first small message announces itself; see send.c. */
-        feed->edges[index].owes_ask = feed->head != 1 || feed->is_unconfirmed;
+        feed->edges[index].owes_ask = feed->head != 1 || feed->owed > 0;
         br_topic_wake(t, feed, index);
         if (feed->head == 1)
             br_topic_spread(t, feed);
@@ -82,6 +85,7 @@ void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer)
 {
     close_session(t, peer);
     peer->they_want = peer->has_greeted = peer->is_blocked = false;
+    peer->is_stopping = peer->says_heir = false;
     peer->owes_hello = true;
     if (!peer->we_want) {
         peer->node = 0;
@@ -147,7 +151,10 @@ static struct br_topic_peer *admit_guest(struct br_topic *t, bruit_node node)
         return peer;
     bruit_host_drop(t->host, BRUIT_DROP_LINK_REFUSED);
     /* If the refusal is lost too, the member greets us again. */
-    (void)br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello.is_full = true});
+    (void)br_topic_send(t, node,
+                        &(struct br_topic_frame){
+                            .type = BR_TOPIC_HELLO,
+                            .hello = {.is_full = true, .hands_over = true, .is_stopping = t->stop.is_on}});
     return NULL;
 }
 
@@ -156,7 +163,7 @@ static void take_session_refusal(struct br_topic *t, struct br_topic_peer *peer)
     br_topic_peer_reset(t, peer);
     peer->owes_hello = false;
     peer->has_failed = true;
-    peer->greet_at = br_topic_now(t) + SESSION_GREETING_PAUSE;
+    peer->greet_at = br_topic_now(t) + (t->stop.is_on ? SESSION_STOP_PAUSE : SESSION_GREETING_PAUSE);
     br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
 }
 
@@ -167,6 +174,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
         peer = admit_guest(t, node);
     if (peer == NULL)
         return;
+    br_topic_take_stop_flags(t, peer, hello);
     if (hello->is_full) {
         take_session_refusal(t, peer);
         return;
@@ -192,6 +200,9 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
     struct br_topic_frame frame = {.type = BR_TOPIC_HELLO,
                                    .hello = {.is_first = !peer->has_greeted || !peer->is_open,
                                              .wants = peer->we_want,
+                                             .hands_over = true,
+                                             .is_stopping = t->stop.is_on,
+                                             .is_heir = peer->is_stopping && !t->stop.is_on,
                                              .has_forgotten = t->has_horizon,
                                              .forgotten_age = now - t->horizon,
                                              .forgotten_feed = t->horizon_feed,

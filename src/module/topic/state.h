@@ -12,6 +12,7 @@
  *     receive.c  haves and pieces            verdict.c  messages that wait for the program
  *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
  *     module.c   hooks, timers, publishing   report.c   lists and counters
+ *     stop.c     the orderly stop
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
  */
@@ -84,6 +85,15 @@ struct br_topic_edge {
     bool owes_decline;
     bool has_failed; /* it was slow or has declined, and has been silent since: no candidate for parent */
     bool is_spoiled; /* it sent the message that the program has rejected */
+    bool has_missed; /* it has a gap in the place of the newest message that it offers */
+};
+
+/* What a neighbour that stops has said of a feed that nobody else may have in full. */
+struct br_topic_last {
+    uint64_t number;     /* of its last message; 0: nothing is said */
+    bruit_node sender;   /* 0: its process is known to have ended */
+    int64_t heard_at;    /* when we last had a session with it */
+    int64_t quiet_since; /* since when it is gone, and no neighbour is ahead of us */
 };
 
 /* Counts in two periods, from which a sliding mean follows. */
@@ -130,12 +140,17 @@ struct br_topic_feed {
     uint64_t rejected;  /* the number of a message that the program has rejected */
     uint64_t rejected_hash;
 
+    uint64_t skipped; /* the head behind our last gap */
+    uint64_t held;    /* the messages that some neighbour is known to have had */
+    uint64_t owed;    /* we stop, and no heir has the messages up to this one; or 0 */
+    struct br_topic_last last;
+
     bool is_own;
     bool is_admitted; /* it counts towards feeds_max */
     bool is_refused;
-    bool follows_gap;    /* we took the parent at a gap, and have not caught up since */
-    bool has_readers;    /* readers have had a message or a gap of it */
-    bool is_unconfirmed; /* we leave, and no neighbour has shown that it has all */
+    bool follows_gap;  /* we took the parent at a gap, and have not caught up since */
+    bool has_readers;  /* readers have had a message or a gap of it */
+    bool is_last_told; /* we have told a neighbour that nobody else may have all of it */
     struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];
 };
 
@@ -153,6 +168,19 @@ struct br_topic_peer {
     bool owes_hello;
     bool is_blocked; /* the link is full */
     bool has_failed; /* it cannot be reached, or has no room */
+    bool hands_over; /* these three are from its last hello */
+    bool is_stopping;
+    bool says_heir;
+};
+
+struct br_topic_stop {
+    bool is_on;
+    int64_t began_at;
+    int64_t moved_at; /* when `progress` last changed */
+    uint64_t progress;
+    uint32_t children_max; /* of each feed that we owe; 0: any number */
+    uint32_t passed_over;  /* members that stop too */
+    uint32_t refusals;     /* by members that stay, but have no room for us yet */
 };
 
 struct br_topic_near {
@@ -168,6 +196,7 @@ enum br_topic_timer {
     BR_TOPIC_TIMER_FORGET,
     BR_TOPIC_TIMER_BACKLOG,
     BR_TOPIC_TIMER_NOTICE,
+    BR_TOPIC_TIMER_LAST,
     BR_TOPIC_TIMER_RETRY, /* of what failed for lack of memory */
     BR_TOPIC_TIMERS,
 };
@@ -189,8 +218,9 @@ struct br_topic {
     struct bruit_topic_stats stats; /* also holds feeds_max, feeds_in_use, kept_bytes and backlog_bytes */
     uint8_t events_armed;           /* by bit, from BRUIT_EVENT_TOPIC on: the program waits for the event */
     uint8_t events_owed;
-    bool is_leaving;
-    uint32_t unconfirmed; /* feeds */
+    bool is_leaving; /* the hand-over of a leave has ended */
+    struct br_topic_stop stop;
+    int64_t relied_until; /* a neighbour has stopped lately, and we may be the only one to have what it had */
 
     /* log.c */
     struct br_ring log;     /* struct br_topic_entry * */
@@ -316,8 +346,6 @@ void br_topic_set_timer(struct br_topic *t, enum br_topic_timer timer, int64_t t
 /* Emits one of our events if the program waits for it. */
 void br_topic_emit(struct br_topic *t, uint32_t event);
 void br_topic_arm(struct br_topic *t, uint32_t event);
-/* While we leave: a neighbour has all of this feed. */
-void br_topic_confirm(struct br_topic *t, struct br_topic_feed *feed);
 
 /* ---- log.c ---- */
 
@@ -438,6 +466,24 @@ void br_topic_report_notice(struct br_topic *t);
 void br_topic_choose_neighbours(struct br_topic *t);
 void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
 void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks);
+
+/* ---- stop.c ---- */
+
+/* The hooks. */
+void br_topic_on_stop(void *self, enum bruit_stop_kind kind);
+void br_topic_hand_over(void *self, struct bruit_handover *out);
+/* Remembers how much of the feed this neighbour has, beyond the end of its session. */
+void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);
+/* While we stop: does the feed have all the children that it may? May it end with us? */
+bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
+bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed);
+/* These take what a hello or a have says about a stop. */
+void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
+                              const struct br_topic_hello *hello);
+void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                        const struct br_topic_have *have);
+/* Reports the messages that have ended with their sender as gaps. */
+void br_topic_review_lasts(struct br_topic *t);
 
 /* ---- report.c ---- */
 

@@ -79,7 +79,7 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
     while (br_ring_pop(&feed->kept)) /* the log still has them, for our readers */
         continue;
     br_ring_trim(&feed->kept, 0);
-    feed->head = head;
+    feed->head = feed->skipped = head;
     feed->lost_born = br_topic_later(feed->lost_born, born);
     br_topic_spread(t, feed);
     return true;
@@ -259,8 +259,10 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
 
 void br_topic_review(struct br_topic *t, struct br_topic_feed *feed)
 {
-    if (feed->is_own)
+    if (feed->is_own || t->stop.is_on) {
+        br_list_remove(&feed->in_watched);
         return;
+    }
     do
         feed->due = review_feed(t, feed);
     while (feed->due <= br_topic_now(t));

@@ -7,7 +7,9 @@
 #define TOPIC_POSITION_MAX (BR_TOPIC_NUMBER_MAX * BR_TOPIC_POSITION_STEP)
 
 enum { HELLO_FIRST = 1, HELLO_WANTS = 2, HELLO_FULL = 4, HELLO_FORGOTTEN = 8, HELLO_NOTICE = 16 };
-enum { HAVE_MODE = 3, HAVE_DECLINES = 4 }; /* the mode + 1, or 0 without an ask */
+enum { HELLO_HEIR = 32, HELLO_STOPPING = 64, HELLO_HANDS_OVER = 128 };
+enum { HAVE_MODE = 3 }; /* the mode + 1, or 0 without an ask */
+enum { HAVE_DECLINES = 4, HAVE_MISSED = 64, HAVE_LAST = 128 };
 
 /* Fails above `max`. */
 static uint64_t read_leb128(struct br_reader *r, uint64_t max)
@@ -50,6 +52,9 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
     *out = (struct br_topic_hello){.is_first = flags & HELLO_FIRST,
                                    .wants = flags & HELLO_WANTS,
                                    .is_full = flags & HELLO_FULL,
+                                   .hands_over = flags & HELLO_HANDS_OVER,
+                                   .is_stopping = flags & HELLO_STOPPING,
+                                   .is_heir = flags & HELLO_HEIR,
                                    .has_forgotten = flags & HELLO_FORGOTTEN,
                                    .has_notice = flags & HELLO_NOTICE};
     if (out->has_forgotten) {
@@ -65,7 +70,8 @@ static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *
 {
     br_write_u8(w, (uint8_t)(hello->is_first * HELLO_FIRST | hello->wants * HELLO_WANTS |
                              hello->is_full * HELLO_FULL | hello->has_forgotten * HELLO_FORGOTTEN |
-                             hello->has_notice * HELLO_NOTICE));
+                             hello->has_notice * HELLO_NOTICE | hello->hands_over * HELLO_HANDS_OVER |
+                             hello->is_stopping * HELLO_STOPPING | hello->is_heir * HELLO_HEIR));
     if (hello->has_forgotten) {
         write_topic_age(w, hello->forgotten_age);
         br_write_u64(w, hello->forgotten_feed);
@@ -78,7 +84,10 @@ static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *
 static void read_topic_have(struct br_reader *r, struct br_topic_have *out)
 {
     uint8_t flags = br_read_u8(r);
-    *out = (struct br_topic_have){.declines = flags & HAVE_DECLINES, .asks = flags & HAVE_MODE};
+    *out = (struct br_topic_have){.declines = flags & HAVE_DECLINES,
+                                  .has_missed = flags & HAVE_MISSED,
+                                  .is_last = flags & HAVE_LAST,
+                                  .asks = flags & HAVE_MODE};
     out->offer = read_leb128(r, TOPIC_POSITION_MAX);
     out->kept = read_leb128(r, br_topic_messages_at(out->offer));
     out->age = read_topic_age(r);
@@ -92,7 +101,8 @@ static void read_topic_have(struct br_reader *r, struct br_topic_have *out)
 static void write_topic_have(struct br_writer *w, const struct br_topic_have *have)
 {
     BR_ASSERT(have->kept <= br_topic_messages_at(have->offer));
-    br_write_u8(w, (uint8_t)((have->asks ? (int)have->mode + 1 : 0) | have->declines * HAVE_DECLINES));
+    br_write_u8(w, (uint8_t)((have->asks ? (int)have->mode + 1 : 0) | have->declines * HAVE_DECLINES |
+                             have->has_missed * HAVE_MISSED | have->is_last * HAVE_LAST));
     write_leb128(w, have->offer);
     write_leb128(w, have->kept);
     write_topic_age(w, have->age);

@@ -33,9 +33,12 @@ enum br_topic_mode {
 };
 
 struct br_topic_hello {
-    bool is_first; /* the sender has just begun this session */
-    bool wants;    /* the sender has chosen the receiver as a neighbour */
-    bool is_full;  /* the sender has no room for the session */
+    bool is_first;    /* the sender has just begun this session */
+    bool wants;       /* the sender has chosen the receiver as a neighbour */
+    bool is_full;     /* the sender has no room for the session */
+    bool hands_over;  /* the sender sets the next two, which release 0.3 does not */
+    bool is_stopping; /* the sender has begun an orderly stop */
+    bool is_heir;     /* the sender has heard that the receiver stops, and stays */
     bool has_forgotten;
     bool has_notice;
     int64_t forgotten_age; /* of the newest message in any feed that the sender has forgotten */
@@ -50,6 +53,8 @@ struct br_topic_have {
     int64_t age;      /* of the newest message */
     int64_t lost_age; /* of the newest one that is not kept */
     bool declines;    /* the sender takes no further child at present */
+    bool has_missed;  /* the sender has a gap in the place of the newest message */
+    bool is_last;     /* the sender stops, and perhaps nobody else has all that it offers */
     bool asks;        /* `mode` and `from` are set */
     enum br_topic_mode mode;
     uint64_t from; /* the position that the sender has */

@@ -13,8 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Agents give a leave that long (docs/internals/wire/serf-agent.md), and linger for Serf's leave_propagate_delay. */
-#define LEAVE_TIMEOUT (5 * BRUIT_SECOND)
+/* After a leave, agents linger for Serf's leave_propagate_delay. */
 #define LINGER BRUIT_SECOND
 
 /* ------------------------------------------------------------------ the ledger, written */
@@ -157,8 +156,8 @@ static void end_after(struct br_run *run, uint32_t node, bruit_time delay)
 
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event)
 {
-    if (event->type == BRUIT_EVENT_LEAVE_DONE)
-        end_after(run, node, LINGER);
+    if (event->type == BRUIT_EVENT_STOP_DONE)
+        end_after(run, node, run->nodes[node].has_announced ? 0 : LINGER);
     else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
         ask_again(run, node);
     else if (event->type == BRUIT_EVENT_SEEDS_DUE)
@@ -231,7 +230,7 @@ static void leave(struct br_run *run, uint32_t node)
 {
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
-    if (bruit_sim_leave(run->sim, node, LEAVE_TIMEOUT) == 0) {
+    if (bruit_sim_stop(run->sim, node, BRUIT_STOP_LEAVE) == 0) {
         run->nodes[node].has_left = true;
         run->changed = br_run_now(run);
     }
@@ -241,10 +240,8 @@ static void announce_restart(struct br_run *run, uint32_t node)
 {
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
-    (void)bruit_sim_announce_restart(run->sim, node); /* without memory it ends all the same */
-    run->nodes[node].has_announced = true;
+    run->nodes[node].has_announced = bruit_sim_stop(run->sim, node, BRUIT_STOP_RESTART) == 0;
     run->changed = br_run_now(run);
-    end_after(run, node, BRUIT_RESTART_LEAD);
 }
 
 static void move(struct br_run_statement *st, uint32_t node)

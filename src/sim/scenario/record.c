@@ -253,6 +253,10 @@ void br_recorder_input(struct br_recorder *r, const struct bruit_sim *sim, uint3
         break;
     case BRUIT_SIM_IN_JOIN: put_join(r, input); break;
     case BRUIT_SIM_IN_LEAVE: put_u64(r, input->timeout); break;
+    case BRUIT_SIM_IN_STOP:
+        put_u32(r, input->flags);
+        put_u64(r, input->timeout);
+        break;
     case BRUIT_SIM_IN_UNSENT:
     case BRUIT_SIM_IN_STORED:
         put_u64(r, input->token);

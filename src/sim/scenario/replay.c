@@ -392,6 +392,11 @@ static void input(struct replay *p, bruit_time now)
     case BRUIT_SIM_IN_JOIN: join(p, now); return;
     case BRUIT_SIM_IN_LEAVE: (void)bruit_leave(p->engine, br_read_u64(r), now); return;
     case BRUIT_SIM_IN_ANNOUNCE: (void)bruit_announce_restart(p->engine, now); return;
+    case BRUIT_SIM_IN_STOP: {
+        enum bruit_stop_kind kind = (enum bruit_stop_kind)br_read_u32(r);
+        (void)bruit_stop(p->engine, kind, BRUIT_STOP_LIMIT, br_read_u64(r), now);
+        return;
+    }
     case BRUIT_SIM_IN_PULLED: pull(p, now); return;
     case BRUIT_SIM_IN_STORED: stored(p, now); return;
     case BRUIT_SIM_IN_UNSENT: fail_send(p, now); return;

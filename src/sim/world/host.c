@@ -25,7 +25,7 @@ static const uint64_t salts[] = {
     UINT64_C(0x082efa98ec4e6c89), UINT64_C(0x452821e638d01377), UINT64_C(0xbe5466cf34e90c6c),
     UINT64_C(0xc0ac29b7c97c50dd), UINT64_C(0x3f84d5b5b5470917), UINT64_C(0x9216d5d98979fb1b),
     UINT64_C(0xd1310ba698dfb5ac), UINT64_C(0x2ffd72dbd01adfb7), UINT64_C(0xb8e1afed6a267e96),
-    UINT64_C(0xba7c9045f12c7f99), UINT64_C(0x24a19947b3916cf7),
+    UINT64_C(0xba7c9045f12c7f99), UINT64_C(0x24a19947b3916cf7), UINT64_C(0x0801f2e2858efc16),
 };
 
 /* The first and the last bytes say enough: what differs elsewhere shows in what the engine does. */

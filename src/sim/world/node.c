@@ -411,6 +411,18 @@ int bruit_sim_leave(struct bruit_sim *sim, uint32_t index, bruit_time timeout)
     return status;
 }
 
+int bruit_sim_stop(struct bruit_sim *sim, uint32_t index, enum bruit_stop_kind kind)
+{
+    struct br_sim_node *node = br_sim_node(sim, index);
+    bruit_time timeout = 5 * BRUIT_SECOND; /* the agent's -broadcast-timeout */
+    if (node->engine == NULL)
+        return BRUIT_ENOENT;
+    br_sim_input(node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_STOP, .flags = kind, .timeout = timeout});
+    int status = bruit_stop(node->engine, kind, BRUIT_STOP_LIMIT, timeout, bruit_sim_clock(sim, index));
+    bruit_sim_kick(sim, index);
+    return status;
+}
+
 int bruit_sim_announce_restart(struct bruit_sim *sim, uint32_t index)
 {
     struct br_sim_node *node = br_sim_node(sim, index);

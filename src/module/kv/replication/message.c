@@ -141,6 +141,17 @@ void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
     sync->heard.hlc = br_read_u64(r);
 }
 
+void br_kv_skip_context_head(struct br_reader *r)
+{
+    struct br_kv_dot heard;
+    if (take_context_tag(r, BR_KV_WITH_ARCHIVE))
+        (void)br_read_u64(r);
+    if (!take_context_tag(r, BR_KV_WITH_HEARD))
+        return;
+    br_kv_read_dot(r, &heard);
+    (void)br_read_u64(r);
+}
+
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)
 {
     bruit_handle handle = message.size == 0 ? 0 : bruit_host_broadcast(kv->host, message, 0);
@@ -201,7 +212,10 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
     bruit_node from = read_sender(kv, sender, r);
     switch (from == 0 ? 0 : br_read_u8(r)) {
     case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
-    case BR_KV_PULL: br_kv_on_pull(kv, from, r); break;
+    case BR_KV_PULL:
+        if (br_kv_handover_lets_fetch(kv, from))
+            br_kv_on_pull(kv, from, r);
+        break;
     case BR_KV_BATCH: br_kv_on_batch(kv, from, r); break;
     case BR_KV_FULL: br_kv_health_on_full(kv, from, r); break;
     case BR_KV_CLOCK: br_kv_health_on_clock_message(kv, from, r); break;

@@ -91,6 +91,10 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     if (!is_short)
         kv->sync.differed_at = br_kv_now(kv);
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_upgrade_flags(kv) | br_kv_catchup_flags(kv);
+    if (session->flags & BR_KV_STOPPING && kv->is_leaving)
+        flags &= (uint8_t)~BR_KV_LAST;
+    else if (session->flags & BR_KV_STOPPING)
+        br_kv_handover_on_question(kv);
     size_t context_size = is_short ? 0 : br_kv_context_size_max(context);
     struct br_writer w = br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX + context_size);
     br_kv_begin_session(kv, &w, is_short ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
@@ -352,7 +356,10 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
         break;
     case BR_KV_BRANCHES: answer_branches(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     case BR_KV_ARCHIVE: answer_archive(kv, from, (uint32_t)session.id, is_bulk, &r); break;
-    case BR_KV_WANT: answer_want(kv, from, (uint32_t)session.id, is_bulk, &r); break;
+    case BR_KV_WANT:
+        if (br_kv_handover_lets_fetch(kv, from))
+            answer_want(kv, from, (uint32_t)session.id, is_bulk, &r);
+        break;
     default: r.failed = true;
     }
     if (r.failed)

@@ -132,6 +132,7 @@ static void start_sync(struct br_kv *kv)
     sync->salt = bruit_host_random(kv->host);
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
+    kv->handover.asked_counter = kv->store.counter;
     sync->our_archive = kv->store.context.archive.sum;
     begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX, br_kv_upgrade_flags(kv));
     br_kv_write_digest(&w, &sync->ours);
@@ -270,6 +271,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         finish_sync(kv, false, "peer's context cannot be read");
         return;
     }
+    br_kv_handover_on_context(kv, &sync->theirs);
     if (yield_to_newcomer(kv, flags))
         return;
     sync->peer_flags = flags;
@@ -301,6 +303,8 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         br_kv_catchup_on_hidden(kv);
     else /* the peer has all our actors, so the check drops nothing */
         (void)br_kv_upgrade_check(kv, flags, &kv->store.context);
+    if (is_equal)
+        br_kv_handover_on_context(kv, NULL);
     finish_sync(kv, is_equal, is_equal ? "equal" : "the peer's state is outdated");
 }
 
@@ -371,6 +375,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
         (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
         return;
     }
+    if (br_kv_handover_take_answer(kv, kind, session, from, r))
+        return;
     if (kind == BR_KV_LEAVES && session->id == 0) {
         br_kv_on_pong(kv, from, session->flags);
         return;

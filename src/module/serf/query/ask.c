@@ -233,7 +233,7 @@ int bruit_query_start(struct bruit_engine *engine, const struct bruit_query_para
     if (q == NULL)
         return br_module_missing(engine, &bruit_query_module);
     bruit_host_input(q->host, now);
-    return start(q, params, 0, request);
+    return bruit_is_stopping(engine) ? BRUIT_ECLOSED : start(q, params, 0, request);
 }
 
 /* A module's question is a query whose name has the prefix BR_QUERY_INTERNAL. */

@@ -365,6 +365,16 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
+static void status_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_status *s = self;
+    struct bruit_reach reach;
+    (void)kind;
+    bruit_reach_get(bruit_host_engine(s->host), &reach);
+    if (reach.reached < reach.total)
+        br_host_note_unreached(s->host);
+}
+
 /* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */
 static bool status_on_leave(void *self)
 {
@@ -601,7 +611,8 @@ static int status_init(void *self, struct bruit_host *host)
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
-    return 0;
+    return bruit_host_hooks(
+        host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks), .on_stop = status_on_stop});
 }
 
 static void status_fini(void *self)

@@ -303,7 +303,7 @@ static void expect_held(struct br_run *run, struct br_topic_truth *topics, const
     }
 }
 
-/* "One that leaves waits until a neighbour has them", and only one that crashes may take them with it. */
+/* "One that stops in good order waits until a neighbour that stays has them, or says that it could not." */
 static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics,
                                const struct br_true_feed *feed, uint32_t node)
 {

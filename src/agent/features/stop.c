@@ -1,0 +1,127 @@
+/*
+ * The agent's orderly stop, for a leave and for a restart (docs/concepts/stopping.md). The engine hands over what we
+ * have accepted. This file begins that, and turns its result into the exit code and the answer to `leave`.
+ */
+#include "agent/features/list.h"
+
+#include "agent/http/request.h"
+
+#include <stdio.h>
+
+struct stop {
+    enum bruit_stop_kind kind;
+    struct br_calls leave_calls;
+    uv_timer_t linger_timer;
+};
+
+int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
+{
+    BR_ASSERT(agent->state < BR_AGENT_LEAVING);
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    if (kind == BRUIT_STOP_LEAVE)
+        BR_LOG(agent, INFO, "requesting graceful leave from Serf");
+    int error = bruit_stop(agent->engine, kind, agent->options.stop_timeout, agent->options.broadcast_timeout,
+                           br_agent_now(agent));
+    if (error != 0)
+        return error;
+    stop->kind = kind;
+    br_agent_set_state(agent, BR_AGENT_LEAVING);
+    br_systemd_stopping(agent);
+    if (kind == BRUIT_STOP_LEAVE)
+        BR_CALL_FEATURES(agent, leave, agent);
+    br_agent_kick(agent);
+    return 0;
+}
+
+/* Answers the client that has asked for the leave, and ends the agent: with `exit_code`, if nothing stays behind. */
+static void end_agent(struct br_agent *agent, int exit_code)
+{
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    char what[BR_WHY_MAX], sentence[2 * BR_WHY_MAX];
+    bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
+    (void)snprintf(sentence, sizeof sentence,
+                   "The agent has stopped before another member had all that it had accepted (%s). Check the "
+                   "network to the other members; on a slow one, raise -stop-timeout",
+                   what);
+    if (has_remains)
+        br_log_note(&agent->log, "%s", sentence);
+    if (has_remains || agent->state == BR_AGENT_LEFT)
+        br_call_finish(stop->leave_calls.first, has_remains ? sentence : NULL, NULL);
+    br_agent_stop(agent, has_remains ? BR_EXIT_UNSENT : exit_code);
+}
+
+void br_stop_at_once(struct br_agent *agent)
+{
+    if (agent->state == BR_AGENT_STOPPED)
+        return;
+    bruit_stop_hurry(agent->engine, br_agent_now(agent));
+    br_agent_kick(agent); /* the first datagrams of the goodbye or the announcement still get out */
+    if (agent->state != BR_AGENT_STOPPED)
+        end_agent(agent, 1);
+}
+
+static void on_linger_timer(uv_timer_t *timer)
+{
+    br_agent_set_state(timer->data, BR_AGENT_LEFT);
+    end_agent(timer->data, 0);
+}
+
+static void on_stop_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    struct bruit_status_options status;
+    if (event->type != BRUIT_EVENT_STOP_DONE)
+        return;
+    if (stop->kind == BRUIT_STOP_RESTART) {
+        /* Serf ends with 1 here, which systemd would take for a failure at every `systemctl restart`. */
+        end_agent(agent, br_systemd_is_manager(agent) ? 0 : 1);
+        return;
+    }
+    if (event->error == BRUIT_ETIMEOUT)
+        br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "timeout while waiting for graceful leave");
+    /* The agent lingers, so that probes that are under way still get their ack. */
+    bruit_status_options_default(&status);
+    br_agent_start_timer(agent, &stop->linger_timer, on_linger_timer, status.leave_propagate_delay);
+}
+
+/* `leave`: answers when the leave has spread. As in Serf, an error stops the agent too, but not amid a hand-over. */
+static const char *execute_leave(struct br_request *request)
+{
+    struct stop *stop = request->state;
+    struct br_agent *agent = request->agent;
+    int error = agent->state == BR_AGENT_LEAVING ? BRUIT_EBUSY : br_stop_begin(agent, BRUIT_STOP_LEAVE);
+    if (error == BRUIT_EBUSY && stop->kind == BRUIT_STOP_RESTART)
+        return "This agent is stopping for a restart: ask its successor to leave";
+    if (error == BRUIT_EBUSY && bruit_stop_remains(agent->engine, NULL, 0) > 0)
+        return "Leave already in progress";
+    struct br_call *call = br_call_open(request, &stop->leave_calls, BR_CALL_BLOCKING, 0);
+    if (error != 0) {
+        br_call_finish(call, error == BRUIT_EBUSY ? "Leave already in progress" : br_agent_strerror(error),
+                       NULL);
+        br_agent_stop(agent, 0);
+    }
+    return NULL;
+}
+
+static const struct br_rpc_command commands[] = {{"leave", execute_leave, BR_RPC_NO_BODY}, {0}};
+
+static void handle_leave(struct br_http_request *request)
+{
+    struct br_agent *agent = request->agent;
+    const struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    int error = agent->state >= BR_AGENT_LEAVING ? 0 : br_stop_begin(agent, BRUIT_STOP_LEAVE);
+    if (error != 0)
+        br_http_fail(request, 500, "%s", br_agent_strerror(error));
+    else if (stop->kind == BRUIT_STOP_RESTART)
+        br_http_fail(request, 503, "This agent is stopping for a restart: ask its successor to leave");
+}
+
+static const struct br_http_route routes[] = {
+    {.path = "/v1/agent/leave", .handle = handle_leave, .methods = BR_HTTP_PUT}, {0}};
+
+const struct br_feature br_feature_stop = {
+    .state_size = sizeof(struct stop),
+    .commands = commands,
+    .routes = routes,
+    .engine_event = on_stop_event,
+};

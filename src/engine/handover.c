@@ -1,0 +1,180 @@
+/*
+ * The hand-over, with which every orderly stop begins. Modules do the work, and say at each look how much would stay
+ * behind if the process ended now. This file decides how long they get, and keeps what they said last for the report.
+ *
+ * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
+ * and on streams, would stay behind.
+ */
+#include "base/check.h"
+#include "base/text.h"
+#include "base/time.h"
+#include "engine/engine.h"
+#include "module/host.h"
+
+/* A look is cheap, and a stop with little to do should cost little more than a round trip. */
+#define HANDOVER_LOOK_EVERY (10 * BRUIT_MILLISECOND)
+/* Time without progress after which we give up. It outlasts the replacement of a stalled link, which takes 5 s. */
+#define HANDOVER_PATIENCE (8 * BRUIT_SECOND)
+/* The same while nothing is known to be at stake, and modules only want to be sure. */
+#define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
+/* So many bytes on links count as progress. The small frames that keep a link alive never add up to it in time. */
+#define HANDOVER_BYTES_STEP 16384
+#define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
+#define HANDOVER_TEXT_MAX 400
+
+bool bruit_host_is_staying(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_core *core = &host->engine->core;
+    return node != core->self && br_view_is_listed(&core->view, node) && br_view_is_live(&core->view, node) &&
+           !br_process_is_restarting(core, node);
+}
+
+void br_host_note_unreached(struct bruit_host *host)
+{
+    host->engine->stop.has_unreached = true;
+}
+
+void br_handover_begin(struct bruit_engine *engine)
+{
+    struct br_stop *stop = &engine->stop;
+    stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].hooks.on_stop != NULL)
+            engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
+}
+
+/* ---- one look ---- */
+
+static void answer_for_module(const struct bruit_engine *engine, unsigned index, struct bruit_handover *out)
+{
+    for (uint32_t i = 0; i < engine->links.count; i++) {
+        const struct br_link *link = engine->links.items[i];
+        out->count +=
+            link->stage == BR_LINK_UP && link->common >> index & 1 && link->channels[index].queued > 0;
+    }
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        if (stream->origin != &engine->hosts[index] || stream->stage == BR_STREAM_CLOSED)
+            continue;
+        out->count++;
+        out->progress += stream->out_sent;
+    }
+    out->what = "connections with messages of the program's modules";
+    out->is_waiting = out->count > 0;
+}
+
+/* Datagrams and the courier's streams promise no delivery, but answers to queries travel so: let them get out. */
+static bool has_unsent_messages(const struct bruit_engine *engine, uint64_t *progress)
+{
+    bool has = br_ring_count(&engine->user_sends) > 0 || br_ring_count(&engine->courier.deliveries) > 0;
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        if (stream->purpose == BR_STREAM_USER && stream->origin == NULL &&
+            stream->stage != BR_STREAM_CLOSED) {
+            has = true;
+            *progress += stream->out_sent;
+        }
+    }
+    return has;
+}
+
+/* Modules cannot see how the bytes move that they have given to a link. */
+static bool have_links_moved(struct bruit_engine *engine)
+{
+    uint64_t bytes = 0, before = engine->stop.link_bytes;
+    for (uint32_t i = 0; i < engine->links.count; i++)
+        bytes += engine->links.items[i]->bytes_out;
+    if (bytes < before || bytes >= before + HANDOVER_BYTES_STEP) /* fewer if a link has ended */
+        engine->stop.link_bytes = bytes;
+    return bytes >= before + HANDOVER_BYTES_STEP;
+}
+
+static struct bruit_bytes remains_text(const struct bruit_engine *engine, char buffer[HANDOVER_TEXT_MAX])
+{
+    (void)bruit_stop_remains(engine, buffer, HANDOVER_TEXT_MAX);
+    return br_bytes_string(buffer);
+}
+
+bool br_handover_look(struct bruit_engine *engine)
+{
+    BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
+    struct br_stop *stop = &engine->stop;
+    bruit_time now = engine->core.now;
+    uint64_t progress = 0;
+    bool is_waiting = false;
+    stop->remains = 0;
+    for (unsigned i = 0; i < engine->host_count; i++) {
+        struct bruit_host *host = &engine->hosts[i];
+        host->handover = (struct bruit_handover){.what = host->module->name};
+        if (host->hooks.hand_over != NULL)
+            host->hooks.hand_over(host->state, &host->handover);
+        else
+            answer_for_module(engine, i, &host->handover);
+        stop->remains += host->handover.count;
+        progress += host->handover.progress;
+        is_waiting |= host->handover.is_waiting;
+        /* A job may publish and stop before its join has brought it anybody to hand over to. */
+        is_waiting |= host->handover.count > 0 && br_host_awaits_members(host);
+    }
+    is_waiting |= has_unsent_messages(engine, &progress);
+    if (have_links_moved(engine) || progress != stop->progress)
+        stop->progress_at = now;
+    stop->progress = progress;
+    bruit_time patience = stop->remains > 0 ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
+    if (!is_waiting || now >= stop->limit_at || br_time_since(stop->progress_at, now) >= patience)
+        return false;
+    if (stop->remains > 0 && br_time_since(stop->traced_at, now) >= HANDOVER_TRACE_EVERY) {
+        stop->traced_at = now;
+        BR_TRACE(&engine->core.tracer, handing_over,
+                 .what = remains_text(engine, (char[HANDOVER_TEXT_MAX]){0}));
+    }
+    stop->deadline = br_time_min(br_time_add(now, HANDOVER_LOOK_EVERY), stop->limit_at);
+    return true;
+}
+
+/* ---- the end ---- */
+
+/* We are alone only if we know that nobody stays. A member that has merely fallen silent may well run. */
+static bool is_alone_at_stop(const struct bruit_engine *engine)
+{
+    const struct bruit_host *host = &engine->hosts[0];
+    struct bruit_member member;
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;) {
+        if (bruit_member_get(engine, node, &member) != 0 || member.is_self)
+            continue;
+        bool may_run = member.state == BRUIT_DEAD && member.cause != BRUIT_CAUSE_CRASHED &&
+                       member.since >= engine->stop.began_at;
+        if (may_run || bruit_host_is_staying(host, node))
+            return false;
+    }
+    return !engine->stop.has_unreached && !br_host_awaits_members(host);
+}
+
+void br_handover_end(struct bruit_engine *engine)
+{
+    struct br_stop *stop = &engine->stop;
+    if (stop->remains > 0 && is_alone_at_stop(engine))
+        stop->remains = 0;
+    if (stop->remains > 0)
+        BR_TRACE(&engine->core.tracer, stays_behind,
+                 .what = remains_text(engine, (char[HANDOVER_TEXT_MAX]){0}),
+                 .why = engine->core.now >= stop->limit_at ? "the time for the stop is up"
+                                                           : "no member that stays has taken it");
+}
+
+uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_t size)
+{
+    struct br_text t;
+    br_text_init(&t, text, size);
+    for (size_t i = 0; i < engine->host_count && engine->stop.remains > 0; i++) {
+        const struct bruit_handover *handover = &engine->hosts[i].handover;
+        if (handover->count == 0)
+            continue;
+        br_text_string(&t, t.size > 0 ? "; " : "");
+        br_text_string(&t, handover->what != NULL ? handover->what : engine->hosts[i].module->name);
+        br_text_string(&t, ": ");
+        br_text_u64(&t, handover->count);
+    }
+    (void)br_text_end(&t); /* cut is fine: it is for people */
+    return engine->stop.remains;
+}

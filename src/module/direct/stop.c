@@ -1,0 +1,160 @@
+/*
+ * The direct module's part of an orderly stop. We refuse further calls, let the program answer the requests that it has
+ * taken, and wait until our calls and answers have reached the members that they are for.
+ *
+ * An answer has no reply of its own. So we count the pieces that we send to a member, and ask it to confirm that number
+ * with a *mark*, which travels behind them on the link.
+ */
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/time.h"
+#include "module/direct/state.h"
+
+/* What was sent so long ago on a link that is still up has arrived: a stalled link would have been replaced. */
+#define DIRECT_SETTLED (10 * BRUIT_SECOND)
+
+/* ---- requests that the program has taken ---- */
+
+static void forget_expired_requests(struct br_direct *d, struct br_direct_peer *peer, bool only_first)
+{
+    BR_LIST_EACH_SAFE(item, &peer->unanswered)
+    {
+        if (BR_PARCEL_OF(item)->deadline <= bruit_host_now(d->host))
+            br_parcel_free(d, BR_PARCEL_OF(item));
+        else if (only_first)
+            return;
+    }
+}
+
+void br_direct_note_request(struct br_direct *d, struct br_direct_peer *peer, const struct br_parcel *call)
+{
+    forget_expired_requests(d, peer, true);
+    if (peer->unanswered_added++ % 1024 ==
+        1023) /* one with a long timeout must not shield the others for ever */
+        forget_expired_requests(d, peer, false);
+    struct br_parcel *note = br_parcel_new(d, BR_DIRECT_REQUEST, call->id, 0, br_bytes(NULL, 0));
+    if (note == NULL) /* a stop does not wait for this answer */
+        return;
+    note->deadline = call->deadline;
+    br_list_push_back(&peer->unanswered, &note->link);
+}
+
+void br_direct_note_answer(struct br_direct *d, struct br_direct_peer *peer, uint32_t id)
+{
+    if (br_time_since(peer->sent_at, bruit_host_now(d->host)) >= DIRECT_SETTLED ||
+        br_time_since(peer->answers_since, bruit_host_now(d->host)) >= DIRECT_SETTLED) {
+        peer->answers = (uint32_t)peer->reply_load.count - 1;
+        peer->answers_since = bruit_host_now(d->host);
+    }
+    peer->answers++;
+    BR_LIST_EACH(item, &peer->unanswered)
+    if (BR_PARCEL_OF(item)->id == id) {
+        br_parcel_free(d, BR_PARCEL_OF(item));
+        return;
+    }
+}
+
+/* ---- marks ---- */
+
+static bool send_mark(struct br_direct *d, const struct br_direct_peer *peer, enum br_direct_frame type,
+                      uint32_t pieces)
+{
+    uint8_t frame[5] = {(uint8_t)type};
+    br_store_u32(frame + 1, pieces);
+    return bruit_host_link_send(d->host, peer->node, br_bytes(frame, sizeof frame)) == 0;
+}
+
+void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame)
+{
+    if (frame.size < 5) {
+        bruit_host_drop(d->host, BRUIT_DROP_MALFORMED);
+    } else if (frame.data[0] == BR_DIRECT_MARK) {
+        peer->their_mark = br_load_u32(frame.data + 1);
+        peer->owes_echo = true;
+    } else {
+        peer->echoes = true;
+        if (br_load_u32(frame.data + 1) == peer->marked)
+            peer->confirmed = peer->marked;
+    }
+}
+
+void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer)
+{
+    /* An unasked echo before our first call tells the member that we would answer a mark. */
+    bool is_owed = peer->owes_echo || (!peer->has_echoed && !br_list_is_empty(&peer->queued));
+    if (!is_owed || peer->is_self || !send_mark(d, peer, BR_DIRECT_ECHO, peer->their_mark))
+        return;
+    peer->owes_echo = false;
+    peer->has_echoed = true;
+}
+
+static bool is_all_confirmed(const struct br_direct *d, const struct br_direct_peer *peer)
+{
+    return peer->confirmed == peer->pieces ||
+           br_time_since(peer->sent_at, bruit_host_now(d->host)) >= DIRECT_SETTLED;
+}
+
+static uint64_t count_parcels(struct br_list *parcels)
+{
+    uint64_t count = 0;
+    BR_LIST_EACH(item, parcels)
+    count++;
+    return count;
+}
+
+static uint64_t count_answers(const struct br_direct *d, struct br_direct_peer *peer)
+{
+    /* Release 0.3 echoes no mark. For such a member, an answer that the link has taken counts as sent. */
+    uint64_t sent = peer->echoes && !is_all_confirmed(d, peer) ? peer->answers : 0;
+    return count_parcels(&peer->unanswered) + (sent > peer->reply_load.count ? sent : peer->reply_load.count);
+}
+
+void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer)
+{
+    /* A member that has left or restarts wants no answer any more. */
+    struct bruit_member member;
+    if (d->is_stopping && bruit_member_get(bruit_host_engine(d->host), peer->node, &member) == 0 &&
+        (member.state == BRUIT_DEAD || bruit_host_is_staying(d->host, peer->node)))
+        d->dropped_answers += count_answers(d, peer);
+    BR_LIST_EACH_SAFE(item, &peer->unanswered)
+    br_parcel_free(d, BR_PARCEL_OF(item));
+    peer->answers = 0;
+    peer->marked = peer->confirmed = peer->pieces;
+    peer->their_mark = 0;
+    peer->owes_echo = peer->has_echoed = peer->echoes = false;
+}
+
+/* ---- hooks ---- */
+
+void br_direct_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_direct *d = self;
+    (void)kind;
+    d->is_stopping = true;
+    br_direct_refuse_inbox(d);
+}
+
+void br_direct_hand_over(void *self, struct bruit_handover *out)
+{
+    struct br_direct *d = self;
+    out->what = "direct messages and answers";
+    out->count = d->dropped_answers;
+    BR_LIST_EACH(item, &d->peers)
+    {
+        struct br_direct_peer *peer = BR_LIST_OF(item, struct br_direct_peer, link);
+        forget_expired_requests(d, peer, false);
+        if (peer->is_self)
+            continue;
+        bool is_all_sent = peer->reply_load.count == 0 && peer->call_out == NULL;
+        if (is_all_sent && !is_all_confirmed(d, peer) && peer->marked != peer->pieces &&
+            send_mark(d, peer, BR_DIRECT_MARK, peer->pieces))
+            peer->marked = peer->pieces;
+        /* A call that has arrived is no longer ours to lose, but its sender would like to hear how it ended. */
+        bool are_calls_out = !peer->is_streaming && peer->call_out == NULL && is_all_confirmed(d, peer);
+        uint64_t count = count_answers(d, peer) + count_parcels(&peer->queued) +
+                         (are_calls_out ? 0 : count_parcels(&peer->sent));
+        out->count += count;
+        out->progress += (uint64_t)peer->pieces + peer->confirmed + peer->call_load.count;
+        out->is_waiting |= count > 0 || peer->call_load.count > 0 || !is_all_confirmed(d, peer);
+    }
+}

@@ -1,0 +1,56 @@
+/* The store's part of an orderly stop: a peer that stays must have seen all writes that we have seen. */
+#ifndef BR_MODULE_KV_HANDOVER_H
+#define BR_MODULE_KV_HANDOVER_H
+
+#include "codec/kv.h"
+#include "module/kv/store/context.h"
+
+#include <bruit/module.h>
+
+struct br_kv;
+
+struct br_kv_handover {
+    /* At all times. */
+    struct br_kv_dot written; /* the program's last write */
+    uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
+    uint64_t asked_counter;   /* our counter when the current comparison began */
+    bruit_time alert_until;   /* until then, we may hold writes that have not spread yet */
+
+    /* During a stop. */
+    bool is_on;
+    bool is_done;
+    struct br_kv_dot *owed; /* owned; the last write of each actor when the stop began */
+    uint32_t owed_count;
+    uint8_t *stops_too; /* owned; by node */
+    uint32_t stops_too_capacity;
+    uint32_t first_id; /* our questions have the numbers from here on, up to `next_id` */
+    uint32_t next_id;
+    uint64_t missing; /* the fewest writes that a peer that stays has lacked; UINT64_MAX: none answered */
+    uint64_t missing_anywhere; /* the same among all peers */
+    uint64_t progress;
+    bruit_node heir; /* the peer that fetches from us, or 0 */
+    uint64_t heir_context;
+    bruit_time heir_moved_at;
+    bruit_time ask_at;
+    bruit_time pause; /* between rounds of questions */
+};
+
+void br_kv_handover_fini(struct br_kv *kv);
+
+/* The hooks on_stop and hand_over. */
+void br_kv_on_stop(void *self, enum bruit_stop_kind kind);
+void br_kv_hand_over(void *self, struct bruit_handover *out);
+
+/* The program has written. */
+void br_kv_handover_on_write(struct br_kv *kv);
+/* A comparison has shown the context of a peer. NULL: it equals ours at the start of the comparison. */
+void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
+/* A peer that stops has asked for our context. It will rely on us for what we have. */
+void br_kv_handover_on_question(struct br_kv *kv);
+/* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
+bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
+                                bruit_node from, struct br_reader *r);
+/* May this peer fetch values from us? While the heir does, it has our uplink to itself. */
+bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
+
+#endif

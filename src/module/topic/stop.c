@@ -1,0 +1,292 @@
+/*
+ * The topics' part of an orderly stop (docs/internals/wire/topics.md, "Stopping").
+ *
+ * A member that stops *owes* every feed of which it keeps messages, also those of others: their publisher may have
+ * relied on it. It takes no further message, and says in a hello that it stops. A neighbour that answers that it stays
+ * is an *heir*, and a feed is handed over when an heir has all of it. Neighbours that stop too are stepped over like
+ * members without the module, so the rings lead on to somebody who stays.
+ *
+ * The second half of the file is the neighbours' side. They note how far an owed feed goes. If its sender is gone
+ * before anybody has that much, they report the rest as a gap.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* Our uplink is shared by all children. After this time the best child of each feed is known, and gets it alone. */
+#define STOP_TRIAL_TIME (250 * BR_TOPIC_MS)
+/* After so long without progress, each feed may have one child more. */
+#define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
+/* After so many members that stop too, we take it that all do. */
+#define STOP_ASKED_MAX 256
+/* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
+#define STOP_SETTLED (30 * BR_TOPIC_SECOND)
+
+/* How long after the end of a sender another neighbour may still announce more. Announcements take 250 ms. */
+#define LAST_PATIENCE (500 * BR_TOPIC_MS)
+/* A gap ends what our children can fetch from us, so it waits for them this long. */
+#define LAST_CHILD_PATIENCE (10 * BR_TOPIC_SECOND)
+/* A sender that has restarted may never talk to us again. */
+#define LAST_SILENCE_MAX (30 * BR_TOPIC_SECOND)
+#define LAST_REVIEW_EVERY (100 * BR_TOPIC_MS)
+
+/* ---- who has a feed ---- */
+
+void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    const struct br_topic_edge *edge = &feed->edges[peer];
+    bool is_settled = edge->mode == BR_TOPIC_PUSH && br_topic_now(t) - feed->born >= STOP_SETTLED;
+    uint64_t held = br_topic_messages_at(is_settled && edge->from > edge->offer ? edge->from : edge->offer);
+    if (!edge->has_missed && held > feed->held)
+        feed->held = held;
+}
+
+static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
+{
+    /* Release 0.3 does not say whether it stops. */
+    return peer->is_open && !peer->is_stopping && (peer->says_heir || !peer->hands_over) &&
+           bruit_host_is_staying(t->host, peer->node);
+}
+
+/* Of messages that we no longer keep, an heir need only have the gap. */
+static uint64_t messages_at_heirs(const struct br_topic *t, const struct br_topic_feed *feed,
+                                  bool must_confirm)
+{
+    uint64_t most = 0;
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        const struct br_topic_peer *peer = &t->peers[i];
+        uint64_t messages = br_topic_messages_at(feed->edges[i].offer);
+        bool counts = must_confirm ? is_heir(t, peer) : peer->is_open && !peer->is_stopping;
+        if (counts && messages > most && (!feed->edges[i].has_missed || feed->kept.count == 0))
+            most = messages;
+    }
+    return most;
+}
+
+/* ---- the member that stops ---- */
+
+/* A publisher that runs on still answers for its messages. */
+bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    return feed->owed > 0 && (feed->is_own || br_topic_feed_is_ended(t, feed));
+}
+
+static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        feed->edges[i].owes_ask |= t->peers[i].is_open;
+        br_topic_wake(t, feed, i);
+    }
+}
+
+void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_topic *t = self;
+    (void)kind;
+    t->stop = (struct br_topic_stop){.is_on = true, .began_at = br_topic_now(t), .moved_at = br_topic_now(t)};
+    br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE); /* a publisher that waits learns of the end */
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        t->peers[i].owes_hello |= t->peers[i].is_open;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        for (uint8_t peer = 0; peer < t->peer_end; peer++)
+            br_topic_note_held(t, feed, peer);
+        bool is_recent = feed->kept.count > 0 &&
+                         (br_topic_now(t) - feed->born < STOP_SETTLED || br_topic_now(t) < t->relied_until);
+        if (is_recent || (feed->held < feed->head && (feed->is_own || feed->kept.count > 0)))
+            feed->owed = feed->head;
+        if (feed->owed > messages_at_heirs(t, feed, false))
+            tell_neighbours(t, feed);
+        if (feed->parent != BR_TOPIC_NO_PARENT)
+            br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
+    }
+    t->are_rings_stale = true; /* members that restart leave them */
+    br_topic_choose_neighbours(t);
+    br_topic_flush(t);
+}
+
+static bool is_served(const struct br_topic_feed *feed, const struct br_topic_edge *edge)
+{
+    return edge->mode == BR_TOPIC_PUSH && edge->offer < br_topic_offer(feed);
+}
+
+bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    unsigned children = 0;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        children += is_served(feed, &feed->edges[i]);
+    return t->stop.children_max > 0 && feed->owed > 0 && children >= t->stop.children_max;
+}
+
+/* The other children get the feed through the one that is most ahead. */
+static void keep_best_child(struct br_topic *t, struct br_topic_feed *feed)
+{
+    const struct br_topic_edge *best = NULL;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (is_served(feed, &feed->edges[i]) && (best == NULL || feed->edges[i].from > best->from))
+            best = &feed->edges[i];
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        struct br_topic_edge *edge = &feed->edges[i];
+        if (edge == best || !is_served(feed, edge) || edge->from >= br_topic_offer(feed))
+            continue;
+        edge->mode = BR_TOPIC_NEXT;
+        edge->owes_have = edge->owes_decline = true;
+        br_topic_wake(t, feed, i);
+    }
+}
+
+static void share_uplink(struct br_topic *t, uint64_t progress)
+{
+    struct br_topic_stop *stop = &t->stop;
+    int64_t now = br_topic_now(t);
+    bool is_trial_over = stop->children_max == 0 && now - stop->began_at >= STOP_TRIAL_TIME;
+    bool is_stuck = now - stop->moved_at >= STOP_WIDEN_AFTER;
+    if (progress != stop->progress || is_stuck)
+        stop->moved_at = now;
+    stop->progress = progress;
+    stop->children_max += is_trial_over || is_stuck;
+    for (uint32_t i = 0; i < t->feeds.count && (is_trial_over || is_stuck); i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (feed->owed > 0 && is_trial_over)
+            keep_best_child(t, feed);
+        else if (feed->owed > 0)
+            br_topic_spread(t, feed);
+    }
+}
+
+/* Is there a member left that may become an heir? Those that stop have left the rings. */
+static bool may_find_heir(const struct br_topic *t)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (t->peers[i].is_open && !t->peers[i].is_stopping &&
+            bruit_host_is_staying(t->host, t->peers[i].node))
+            return true;
+    for (size_t side = 0; side < BR_TOPIC_SIDES && t->stop.passed_over < STOP_ASKED_MAX; side++)
+        if (t->near[side][0].node != 0)
+            return true;
+    return false;
+}
+
+static uint64_t sent_position(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    uint64_t most = 0;
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from > most)
+            most = feed->edges[i].from;
+    return most;
+}
+
+void br_topic_hand_over(void *self, struct bruit_handover *out)
+{
+    struct br_topic *t = self;
+    bool has_hope = may_find_heir(t);
+    out->what = "messages on topics";
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (feed->owed == 0)
+            continue;
+        if (messages_at_heirs(t, feed, true) >= feed->owed) {
+            feed->owed = 0;
+            if (feed->is_last_told)
+                tell_neighbours(t, feed);
+            continue;
+        }
+        /* What only members have that stop too is at stake while we look for an heir, and as safe as can be if none. */
+        uint64_t staying = messages_at_heirs(t, feed, false);
+        bool is_in_doubt = has_hope && t->stop.began_at < t->relied_until && feed->kept.count > 0;
+        uint64_t safe = is_in_doubt ? br_topic_messages_at(br_topic_floor(feed)) : feed->held;
+        safe = safe > feed->held ? feed->held : safe;
+        safe = safe < staying ? staying : safe;
+        out->count += safe < feed->owed ? feed->owed - safe : 0;
+        out->progress += sent_position(t, feed) + staying;
+        out->is_waiting |= has_hope;
+    }
+    share_uplink(t, out->progress);
+    out->progress += t->stop.passed_over + t->stop.refusals;
+    br_topic_flush(t);
+}
+
+void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
+                              const struct br_topic_hello *hello)
+{
+    uint8_t index = (uint8_t)(peer - t->peers);
+    bool is_news = hello->is_stopping && !peer->is_stopping;
+    peer->hands_over = hello->hands_over;
+    peer->is_stopping = hello->is_stopping;
+    peer->says_heir = hello->is_heir;
+    peer->owes_hello |= is_news && !t->stop.is_on;
+    t->stop.refusals += t->stop.is_on && hello->is_full && !hello->is_stopping;
+    if (is_news)
+        t->relied_until = br_topic_now(t) + (int64_t)BRUIT_STOP_LIMIT + STOP_SETTLED;
+    if (is_news && t->stop.is_on) {
+        t->stop.passed_over++;
+        br_topic_set_lacks(t, peer->node, true);
+    }
+    for (uint32_t i = 0; i < t->feeds.count && (is_news || hello->is_first); i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (is_news && feed->edges[index].mode == BR_TOPIC_PUSH) {
+            br_topic_note_held(t, feed, index);
+            feed->edges[index].mode = BR_TOPIC_QUIET;
+        }
+        if (!hello->is_stopping && feed->last.number > 0 && feed->last.sender == peer->node)
+            feed->last.sender = 0; /* this is its successor */
+    }
+}
+
+/* ---- its neighbours ---- */
+
+void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+                        const struct br_topic_have *have)
+{
+    bruit_node sender = t->peers[peer].node;
+    uint64_t number = br_topic_messages_at(have->offer);
+    if (!have->is_last && feed->last.sender == sender)
+        feed->last.number = 0;
+    if (!have->is_last || feed->is_own || number <= feed->head || number < feed->last.number)
+        return;
+    int64_t now = br_topic_now(t);
+    feed->last =
+        (struct br_topic_last){.number = number, .sender = sender, .heard_at = now, .quiet_since = now};
+    br_topic_set_timer(t, BR_TOPIC_TIMER_LAST, now + LAST_REVIEW_EVERY);
+}
+
+static bool is_sender_gone(const struct br_topic *t, struct br_topic_last *last)
+{
+    const struct br_topic_peer *peer = br_topic_peer_find(t, last->sender);
+    struct bruit_member member;
+    if (peer != NULL && peer->is_open)
+        last->heard_at = br_topic_now(t);
+    return bruit_member_get(bruit_host_engine(t->host), last->sender, &member) != 0 ||
+           member.state == BRUIT_DEAD || member.state == BRUIT_LEFT ||
+           br_topic_now(t) - last->heard_at >= LAST_SILENCE_MAX;
+}
+
+static bool has_hungry_child(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from < br_topic_position(feed->head, 0))
+            return true;
+    return false;
+}
+
+static void review_last(struct br_topic *t, struct br_topic_feed *feed)
+{
+    struct br_topic_last *last = &feed->last;
+    int64_t now = br_topic_now(t);
+    if (!is_sender_gone(t, last) || feed->goal != 0)
+        last->quiet_since = now;
+    int64_t quiet = now - br_topic_later(last->quiet_since, feed->progress_at);
+    if (quiet >= (has_hungry_child(t, feed) ? LAST_CHILD_PATIENCE : LAST_PATIENCE) &&
+        br_topic_skip(t, feed, last->number, feed->born, BRUIT_GAP_EXPIRED))
+        br_topic_review(t, feed);
+}
+
+void br_topic_review_lasts(struct br_topic *t)
+{
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (feed->last.number > feed->head)
+            review_last(t, feed);
+        if (feed->last.number > feed->head)
+            br_topic_set_timer(t, BR_TOPIC_TIMER_LAST, br_topic_now(t) + LAST_REVIEW_EVERY);
+    }
+}

@@ -1,0 +1,117 @@
+"""Orderly stops of real agents on slow links: nothing that was accepted is missing, unless the stop reports it."""
+import base64
+import concurrent.futures
+import os
+import signal
+import subprocess
+from typing import Any
+
+from harness import SECONDS, Node, becomes, discovery, folder, same
+from support import PATIENCE, Network, enter, step
+
+UNSENT = 69
+WAYS = ("SIGTERM", "SIGINT", "leave")
+
+
+def slow_cluster(lab: Any, mbit: int, *flags: str) -> tuple[Network, list[Node]]:
+    """Two agents on one side, and a third whose uplink has this rate. All have disks."""
+    network = Network()
+    nodes: list[Node] = []
+    for name, side in (("alpha", 1), ("beta", 1), ("slow", 2)):
+        nodes.append(Node(lab, name, ["-profile=lan", "-data-dir=" + folder(lab), *flags],
+                          address=network.add_address(side, 1 + len(nodes)), namespace=network.sides[side - 1],
+                          client_address=f"127.0.0.{1 + len(nodes)}", join=nodes[0] if nodes else None))
+    subprocess.run(f"tc qdisc add dev net root tbf rate {mbit}mbit burst 32kb latency 50ms".split(), check=True,
+                   preexec_fn=lambda: enter(network.sides[1]))
+    await_sync(lab, nodes)
+    return network, nodes
+
+
+def await_sync(lab: Any, nodes: list[Node]) -> None:
+    lab.agree()
+    for node in nodes:
+        becomes(lambda node=node: node.get("bruit/ready").status, 200)
+
+
+def begin_stop(node: Node, way: str) -> None:
+    if way == "leave":
+        node.rpc().send("leave")
+    else:
+        node.process.send_signal(getattr(signal, way))
+
+
+def exit_code(node: Node) -> int:
+    code = int(node.process.wait(2 * SECONDS * PATIENCE))
+    node.drop_rpc()
+    return code
+
+
+def received(node: Node) -> int:
+    """How many messages of the topic "t" a node has had. Gaps do not count."""
+    lines = node.get("/metrics").text.splitlines()
+    return sum(int(line.split()[1]) for line in lines if line.startswith('bruit_topic_messages_total{topic="t"}'))
+
+
+def stop_under_load(nodes: list[Node], way: str, number: int, size: int) -> None:
+    """The slow agent accepts writes, messages and the answer to a request, and is stopped at once."""
+    alpha, beta, slow = nodes
+    value, before = os.urandom(size), received(alpha)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        taking = slow.send("PUT", "bruit/direct/receive")
+        slow.get("status/leader")   # the agent listens when it answers a later request
+        asking = alpha.send("PUT", "bruit/direct/send/slow?request&timeout=60s", b"?")
+        answer = pool.submit(asking.answer)
+        handle = taking.answer().expect(200).json["Handle"]
+        for i in range(3):
+            slow.put(f"kv/load/{i}", value + b"%d" % number)
+            slow.put("bruit/topic/t", value)
+        slow.put(f"bruit/direct/respond/{handle}", value)
+        begin_stop(slow, way)
+        same(exit_code(slow), 1 if way == "SIGTERM" else 0)
+        assert base64.b64decode(answer.result().expect(200).json["Payload_base64"]) == value
+    for node in (alpha, beta):
+        becomes(lambda node=node: received(node), before + 3)
+        for i in range(3):
+            becomes(lambda node=node, i=i: node.get(f"kv/load/{i}?raw").body == value + b"%d" % number, True)
+
+
+@discovery({"3 Mbit/s": {"mbit": 3, "stops": 1}, "100 Mbit/s": {"mbit": 100, "stops": 3},
+            "3 Mbit/s, 50 stops": {"mbit": 3, "stops": 50}, "100 Mbit/s, 50 stops": {"mbit": 100, "stops": 50}},
+           long=("3 Mbit/s, 50 stops", "100 Mbit/s, 50 stops"), once=True, seconds_max=1800)
+def test_what_was_accepted_arrives(lab: Any, mbit: int, stops: int) -> None:
+    _, nodes = slow_cluster(lab, mbit)
+    for number in range(stops):
+        if number > 0:
+            nodes[2].start(join=nodes[0])
+            await_sync(lab, nodes)
+        stop_under_load(nodes, WAYS[number % 3], number, 400_000 if mbit == 100 else 100_000)
+        step(f"stop {number + 1} of {stops}, by {WAYS[number % 3]}")
+
+
+@discovery(once=True)
+def test_all_stop_at_once_and_disks_have_all_writes(lab: Any) -> None:
+    _, nodes = slow_cluster(lab, 3)
+    value = os.urandom(400_000)
+    for node in nodes:
+        node.put("kv/" + node.name, value)
+    for node in nodes:
+        begin_stop(node, "SIGTERM")
+    same([exit_code(node) for node in nodes], [1, 1, 1])
+    for node in nodes:
+        node.start()
+        assert base64.b64decode(node.read(f"kv/{node.name}?stale")[0]["Value"]) == value
+
+
+@discovery({"the limit": {"signals": 1}, "a second signal": {"signals": 2}})
+def test_a_stop_says_what_stays_behind(lab: Any, signals: int) -> None:
+    _, (alpha, _, slow) = slow_cluster(lab, 3, "-stop-timeout=" + ("2s" if signals == 1 else "1m"))
+    slow.put("bruit/topic/t", b"first")
+    becomes(lambda: received(alpha), 1)
+    slow.put("bruit/topic/t", os.urandom(8_000_000))
+    begin_stop(slow, "SIGTERM")
+    becomes(lambda: "is stopping" in slow.request("PUT", "kv/late", b"").text, True)
+    slow.request("PUT", "bruit/topic/t", b"late").expect(503, "this agent is stopping")
+    if signals == 2:
+        begin_stop(slow, "SIGTERM")
+    same(exit_code(slow), UNSENT)
+    becomes(lambda: len(slow.log_since(0, "stays behind.*messages on topics")), 1)

@@ -1,0 +1,192 @@
+/* The orderly stop: what a member has accepted reaches one that stays, or the stop says what does not. */
+#include "support/world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static const struct bruit_module *const modules[] = {
+    &bruit_status_module, &bruit_kv_module, &bruit_topic_module, &bruit_direct_module, &bruit_event_module};
+static uint8_t payload[4 << 20];
+
+#define ENGINE(node) (w->nodes[node].engine)
+
+static int setup(void **state)
+{
+    struct world *w = *state = world_new(11);
+    w->config.modules = modules;
+    w->config.module_count = sizeof modules / sizeof modules[0];
+    w->latency = MS;
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 60 * S));
+    world_run(w, 5 * S);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_free(*state);
+    return 0;
+}
+
+static void begin(struct world *w, uint32_t node, enum bruit_stop_kind kind, bruit_time limit)
+{
+    assert_int_equal(bruit_stop(ENGINE(node), kind, limit, 5 * S, w->now), 0);
+    world_settle(w, node);
+}
+
+/* Returns the error of the stop, which must end within `most`. */
+static int await_end(struct world *w, uint32_t node, bruit_time most)
+{
+    for (bruit_time end = w->now + most; world_last_event(w, node, BRUIT_EVENT_STOP_DONE) == NULL;
+         world_run(w, MS))
+        assert_true(w->now < end);
+    return world_last_event(w, node, BRUIT_EVENT_STOP_DONE)->error;
+}
+
+static int put(struct world *w, uint32_t node, const char *key, size_t size)
+{
+    return bruit_kv_put(ENGINE(node), bruit_text(key), (struct bruit_bytes){payload, size}, NULL, NULL,
+                        w->now);
+}
+
+static int publish(struct world *w, uint32_t node, size_t size)
+{
+    return bruit_topic_publish(ENGINE(node), bruit_text("t"), (struct bruit_bytes){payload, size}, w->now);
+}
+
+static struct bruit_topic_stats topics_of(const struct world *w, uint32_t node)
+{
+    struct bruit_topic_stats stats;
+    assert_int_equal(bruit_topic_stats_get(ENGINE(node), &stats), 0);
+    return stats;
+}
+
+static void test_idle_member_stops_at_once_and_accepts_nothing(void **state)
+{
+    struct world *w = *state;
+    uint32_t request;
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, BRUIT_RESTART_LEAD + MS), 0);
+    assert_int_equal(put(w, 2, "k", 1), BRUIT_ECLOSED);
+    assert_int_equal(publish(w, 2, 1), BRUIT_ECLOSED);
+    assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("e"), bruit_text(""), false, w->now),
+                     BRUIT_ECLOSED);
+    assert_int_equal(bruit_direct_send(ENGINE(2), bruit_text("n0"), bruit_text("x"), S, &request, w->now),
+                     BRUIT_ECLOSED);
+}
+
+/* While n0 stands still, n2 hands over to n1, which then stops at once itself. */
+static void test_heir_hands_over_in_its_turn(void **state)
+{
+    struct world *w = *state;
+    struct bruit_kv_entry entry;
+    world_pause(w, 0);
+    assert_int_equal(put(w, 2, "k", 60000), 0);
+    assert_int_equal(publish(w, 2, 100000), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, 2 * S), 0);
+    world_kill(w, 2);
+    begin(w, 1, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    world_run(w, 2 * S);
+    assert_null(world_last_event(w, 1, BRUIT_EVENT_STOP_DONE));
+    world_resume(w, 0);
+    assert_int_equal(await_end(w, 1, 8 * S), 0);
+    world_kill(w, 1);
+    assert_int_equal(bruit_kv_get(ENGINE(0), bruit_text("k"), 0, &entry), 0);
+    assert_int_equal(topics_of(w, 0).received, 1);
+}
+
+static void test_member_that_was_long_cut_off_says_what_stays_behind(void **state)
+{
+    struct world *w = *state;
+    char text[100];
+    world_partition(w, 2, true);
+    world_run(w, 120 * S);
+    assert_int_equal(put(w, 2, "a", 1), 0);
+    assert_int_equal(put(w, 2, "b", 1), 0);
+    assert_int_equal(publish(w, 2, 1), 0);
+    begin(w, 2, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
+    assert_int_equal(bruit_stop_remains(ENGINE(2), text, sizeof text), 3);
+    assert_string_equal(text, "writes: 2; messages on topics: 1");
+}
+
+static void test_subscribers_get_the_count_of_what_the_limit_has_cut_off(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(publish(w, 2, 1), 0);
+    world_settle(w, 2);
+    world_run(w, S);
+    w->latency = 200 * MS;
+    for (int i = 0; i < 30; i++)
+        assert_int_equal(publish(w, 2, 130000), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, 600 * MS);
+    assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
+    world_kill(w, 2);
+    w->latency = MS;
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
+    world_run(w, 3 * S);
+    for (uint32_t node = 0; node < 2; node++) {
+        assert_true(topics_of(w, node).lost > 0);
+        assert_int_equal(topics_of(w, node).received + topics_of(w, node).lost, 31);
+    }
+}
+
+static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
+{
+    struct world *w = *state;
+    for (uint32_t node = 0; node < 3; node++) {
+        assert_int_equal(put(w, node, w->nodes[node].name, 10), 0);
+        assert_int_equal(publish(w, node, 10), 0);
+        world_settle(w, node);
+    }
+    world_run(w, S);
+    for (uint32_t node = 0; node < 3; node++)
+        begin(w, node, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    for (uint32_t node = 0; node < 3; node++)
+        assert_int_equal(await_end(w, node, 300 * MS), 0);
+}
+
+static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
+{
+    struct world *w = *state;
+    struct bruit_direct_message taken;
+    uint32_t request;
+    assert_int_equal(bruit_direct_listen(ENGINE(2), true, w->now), 0);
+    assert_int_equal(
+        bruit_direct_request(ENGINE(0), bruit_text("n2"), bruit_text("?"), 60 * S, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_true(bruit_direct_next(ENGINE(2), &taken, w->now));
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    world_run(w, 3 * S);
+    assert_int_equal(bruit_stop_remains(ENGINE(2), NULL, 0), 1);
+    w->latency = 50 * MS;
+    assert_int_equal(
+        bruit_direct_respond(ENGINE(2), taken.handle, (struct bruit_bytes){payload, sizeof payload}, w->now),
+        0);
+    world_settle(w, 2);
+    assert_int_equal(await_end(w, 2, 20 * S), 0);
+    assert_non_null(world_last_event(w, 0, BRUIT_EVENT_DIRECT_DONE));
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_DIRECT_DONE)->error, 0);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(test_idle_member_stops_at_once_and_accepts_nothing),
+        TEST(test_heir_hands_over_in_its_turn),
+        TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
+        TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
+        TEST(test_members_that_all_stop_do_not_wait_for_each_other),
+        TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
