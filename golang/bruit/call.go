@@ -52,7 +52,7 @@ func (m *Member) until(ctx context.Context, state string, try func(now C.bruit_t
 		case <-changed:
 		case <-m.life.Done():
 		case <-ctx.Done():
-			return interrupted(ctx, state)
+			return interrupted(ctx, m.explain(state))
 		}
 	}
 }

@@ -31,6 +31,10 @@ type Config struct {
 	TrustSeeds    bool          // admits "file://PATH" and "exec://COMMAND"; no stranger may then choose a seed
 	RetryInterval time.Duration // between lookups of the seeds; by default 30 s. Negative: none
 
+	// StartEmpty is for the first start of a cluster. Without it, a member with an empty store stays unsynced while a
+	// seed refuses it, or the lookup of a seed gets no answer.
+	StartEmpty bool
+
 	Tags map[string]string // at most 512 bytes in all
 
 	// Memberlist joins plain memberlist programs. Such a member has membership, keys, direct messages,
@@ -173,6 +177,7 @@ func (c *Config) toC(a *arena) (*C.struct_bruit_config, error) {
 	}
 	out.name, out.meta = a.bytes([]byte(c.Name)), a.bytes(c.Meta)
 	out.label, out.datacenter = a.bytes([]byte(c.Label)), a.bytes([]byte(c.Datacenter))
+	out.start_empty = C.bool(c.StartEmpty)
 	if c.MemoryMax != 0 {
 		out.memory_max = C.size_t(c.MemoryMax)
 	}

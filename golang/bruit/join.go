@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 	"unsafe"
+
+	"bruit/golang/internal/seed"
 )
 
 const (
@@ -50,6 +52,9 @@ func (m *Member) Join(ctx context.Context, seeds ...string) error {
 	err := m.checkSeeds(seeds)
 	if err == nil {
 		err = m.join(ctx, seeds)
+		if err != nil { // a refusal shows that a cluster exists
+			m.input(func(now C.bruit_time) { C.bruit_kv_join_ended(m.engine, now) })
+		}
 	}
 	return inOp("join", err)
 }
@@ -123,7 +128,7 @@ func (m *Member) join(ctx context.Context, seeds []string) error {
 		return joinError(ctx, failures)
 	}
 	m.input(func(now C.bruit_time) {
-		C.bruit_kv_expect_join(m.engine, C.bruit_member_alive_count(m.engine) > 1, now)
+		C.bruit_kv_join_ended(m.engine, now)
 		m.keepSeeds(seeds)
 	})
 	return nil
@@ -203,11 +208,28 @@ func (m *Member) lookupSeeds(ctx context.Context, seeds []string) []lookup {
 		all.Add(1)
 		go func(i int) {
 			defer all.Done()
-			found[i].addrs, found[i].err = m.resolver.Lookup(ctx, seeds[i])
+			found[i] = m.lookupSeed(ctx, seeds[i])
 			<-running
 		}(i)
 	}
 	all.Wait()
+	return found
+}
+
+// lookupSeed also tells the engine whether the resolver has answered.
+func (m *Member) lookupSeed(ctx context.Context, name string) (found lookup) {
+	note := func(outcome C.enum_bruit_lookup) {
+		if !m.resolver.IsLiteral(name) {
+			m.input(func(now C.bruit_time) { C.bruit_seeds_note_lookup(m.engine, borrow(shown(name)), outcome, now) })
+		}
+	}
+	note(C.BRUIT_LOOKUP_BEGUN)
+	found.addrs, found.err = m.resolver.Lookup(ctx, name)
+	if seed.IsAnswer(found.err) {
+		note(C.BRUIT_LOOKUP_ANSWERED)
+	} else {
+		note(C.BRUIT_LOOKUP_UNANSWERED)
+	}
 	return found
 }
 

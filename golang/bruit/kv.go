@@ -42,8 +42,20 @@ type WriteOptions struct {
 
 const unsynced = "this member has not got the cluster's state yet"
 
+// explain adds to the state of a wait for the first sync what holds that back.
+func (m *Member) explain(state string) string {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	var why [C.BRUIT_KV_WHY_MAX]C.char
+	if state != unsynced || m.engine == nil || !C.bruit_kv_is_held_back(m.engine, &why[0], C.BRUIT_KV_WHY_MAX) {
+		return state
+	}
+	return state + ": " + C.GoString(&why[0]) + " (Config.StartEmpty)"
+}
+
 // WaitSynced returns when this member has the replicated state of the cluster that it joins. A member without seeds
-// is synced at once; one that reaches nobody, after 30 s. Reads of state, services and owners wait in the same way.
+// is synced at once; one that reaches nobody, after 30 s. One with an empty store goes on waiting while a seed
+// refuses it: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
 func (m *Member) WaitSynced(ctx context.Context) error {
 	return inOp("wait", m.until(ctx, unsynced,
 		func(C.bruit_time) (bool, error) { return bool(C.bruit_kv_is_synced(m.engine)), nil }))
@@ -82,9 +94,12 @@ func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
 
 // List returns the entries whose keys begin with prefix, in byte order.
 func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err error) {
-	err = m.whenSynced(ctx, func() error {
+	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		if err := m.needModules(); err != nil || !C.bruit_kv_can_answer(m.engine, borrow(prefix), true) {
+			return false, err
+		}
 		entries = m.entriesOf(prefix)
-		return nil
+		return true, nil
 	})
 	return entries, inOp("list", err)
 }

@@ -66,12 +66,22 @@ static int respond_to_query(struct br_py_context *c)
 
 /* ---- replicated state ---- */
 
-/* With `number`, a member that has company begins to wait for its state. */
+/* With `number`, a join has ended. Gives whether we are synced, and what holds that back. */
 static int check_synced(struct br_py_context *c)
 {
-    if (c->call->number != 0 && bruit_member_alive_count(c->engine) > 1)
-        (void)bruit_kv_expect_join(c->engine, true, c->now); /* without the module it is synced */
+    char why[BRUIT_KV_WHY_MAX] = "";
+    if (c->call->number != 0)
+        bruit_kv_join_ended(c->engine, c->now);
+    (void)bruit_kv_is_held_back(c->engine, why, sizeof why); /* else it stays empty */
     br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
+    br_pack_string(c->out, NULL, why);
+    return 0;
+}
+
+/* With `number`, the name is a prefix. */
+static int check_answerable(struct br_py_context *c)
+{
+    br_pack_bool(c->out, NULL, bruit_kv_can_answer(c->engine, c->call->name, c->call->number != 0));
     return 0;
 }
 
@@ -219,7 +229,8 @@ static const struct br_py_operation operations[] = {
     {"list", list_keys, &bruit_kv_module},            /* name: prefix, value: the last key -> entries */
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
     {"changes", list_changes, &bruit_kv_module},
-    {"synced", check_synced, NULL}, /* number: expects state -> bool */
+    {"synced", check_synced, NULL}, /* number: a join has ended -> bool, what holds it back */
+    {"can answer", check_answerable, NULL}, /* name; number: it is a prefix -> bool */
 
     {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
     {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */

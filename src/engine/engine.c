@@ -278,6 +278,8 @@ void bruit_engine_free(struct bruit_engine *engine)
     br_links_fini(&engine->links);
     br_streams_fini(engine);
     br_seeds_fini(engine);
+    br_obstacles_fini(engine);
+    br_census_fini(engine);
     br_join_fini(&engine->join);
     br_carry_fini(engine);
     br_broadcast_fini(&engine->broadcast);

@@ -14,6 +14,7 @@
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
  *      carry.c     datagram or stream for a module's message
+ *      search.h    the search for the cluster after a start
  *      verify.c    whole-structure checks               link.c      links, for modules and for watching
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
@@ -33,6 +34,7 @@
 #include "detect/swim/suspicion.h"
 #include "detect/watch/watch.h"
 #include "engine/misuse.h"
+#include "engine/search.h"
 #include "engine/seeds.h"
 #include "engine/stream.h"
 #include "link/link.h"
@@ -172,6 +174,7 @@ struct bruit_engine {
     struct br_partial partial;
     struct br_join join;
     struct br_seeds seeds;
+    struct br_search search;
     struct br_datacenter datacenter;
     struct br_name_wait name_wait;
     struct br_streams streams;

@@ -29,16 +29,19 @@ enum br_look_reason {
     BR_LOOK_RECONNECT, /* a sync follows */
     BR_LOOK_JOIN,      /* the join of a target follows */
     BR_LOOK_SEED,      /* seeds.c decides */
+    BR_LOOK_ATTEMPT,   /* search/attempts.c decides */
     BR_LOOK_RIVAL,     /* does the other member of our name live? */
 };
 
 struct br_look {
     struct br_identity expected; /* nobody: any member may answer */
     uint32_t request;            /* JOIN: the request and the target's place in it */
-    uint32_t index;
+    uint32_t index;              /* ATTEMPT: its number */
+    uint32_t flags;              /* ATTEMPT: of the join */
     uint8_t reason; /* enum br_look_reason */
     /* From the answer: */
     bool has_news; /* they know a live member that we do not, or do not know us */
+    bool lists_us; /* they list our name as live */
     struct br_identity answerer;
 };
 

@@ -106,18 +106,18 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     struct listing listing;
     struct br_identity member;
     struct bruit_bytes name;
-    bool has_expected = false, has_other = false, has_us = false;
+    bool has_expected = false, has_other = false;
     listing_begin(&listing, state);
     while (listing_next(&listing, &name, &member)) {
         uint32_t slot = br_view_find_text(&core->view, name);
-        has_us |= slot == core->self;
+        look->lists_us |= slot == core->self;
         look->has_news |= slot == 0 || !br_view_is_live(&core->view, slot);
         if (look->answerer.addr.size == 0 || br_addr_equal(&member.addr, &stream->peer))
             look->answerer = member;
         if (br_addr_equal(&member.addr, &look->expected.addr))
             *(member.name == look->expected.name ? &has_expected : &has_other) = true;
     }
-    look->has_news |= !has_us;
+    look->has_news |= !look->lists_us;
     if (look->expected.addr.size == 0 || (has_expected && !has_other))
         br_stream_end(engine, stream, 0);
     else
@@ -144,6 +144,7 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
             br_requests_joined(engine, look->request, look->index, error, text);
         break;
     case BR_LOOK_SEED: br_seeds_looked(engine, &stream->peer, look, error, text); break;
+    case BR_LOOK_ATTEMPT: br_attempts_looked(engine, stream, error); break;
     case BR_LOOK_RIVAL: br_name_rival_seen(engine, &stream->peer, error == 0); break;
     }
 }

@@ -102,6 +102,7 @@ static void write_send(struct bruit_engine *engine, const struct br_send *send, 
 {
     switch (send->kind) {
     case BR_SEND_PING:
+    case BR_SEND_CENSUS:
     case BR_SEND_WATCH_PING: write_ping(engine, send, w); break;
     case BR_SEND_WATCH_NOTE:
         br_watch_write(&engine->watch, send, w, br_packet_budget(&engine->wire, engine->path.size));
@@ -363,6 +364,8 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
     while (size == 0 && br_core_watches(&engine->core) && br_watch_next_send(&engine->watch, &send))
         size = encode_message(engine, &send, buffer, capacity, out);
     while (size == 0 && engine->links.may_invite && br_links_next_invitation(&engine->links, &send))
+        size = encode_message(engine, &send, buffer, capacity, out);
+    while (size == 0 && br_census_next(engine, &send))
         size = encode_message(engine, &send, buffer, capacity, out);
     while (size == 0 && br_path_next(&engine->path, &send))
         size = encode_path_ping(engine, &send, buffer, capacity, out);

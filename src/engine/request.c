@@ -69,11 +69,7 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node)
 
 bool br_host_awaits_members(const struct bruit_host *host)
 {
-    const struct br_join *join = &host->engine->join;
-    for (size_t i = 0; i < BR_JOIN_PLACES && !join->has_answer; i++)
-        if (join->requests[i].pending > 0)
-            return true;
-    return false;
+    return !host->engine->join.has_answer && br_host_is_asking(host);
 }
 
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)
@@ -94,6 +90,12 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
     if (request == NULL)
         return;
     tell_joined(engine, request);
+    if (request->is_attempt) {
+        uint32_t attempt = request->attempt;
+        br_join_end(&engine->join, request);
+        br_attempts_joined(engine, attempt, error);
+        return;
+    }
     if (number == engine->seeds.request) { /* the program has not asked for it */
         engine->seeds.request = 0;
         br_join_end(&engine->join, request);

@@ -40,6 +40,7 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ping_decode(&ping, body) != 0)
         return malformed(engine);
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
+    br_attempts_note_caller(engine, &ping);
     if (cares_for_peers(engine))
         learn_from_sender(engine, br_view_find_text(&engine->core.view, ping.source_node), ping.capabilities,
                           (struct br_life){ping.life, ping.more});
@@ -66,6 +67,16 @@ static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt,
     }
 }
 
+static bool take_census_ack(struct bruit_engine *engine, const struct br_ack *ack)
+{
+    uint32_t slot = br_census_target(engine, ack->seq);
+    if (slot == 0)
+        return false;
+    learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
+    br_census_answered(engine, slot);
+    return true;
+}
+
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_ack ack;
@@ -75,7 +86,8 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
         if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) &&
-            !br_watch_ack(&engine->watch, ack.seq) && !br_path_ack(&engine->path, ack.seq))
+            !br_watch_ack(&engine->watch, ack.seq) && !br_path_ack(&engine->path, ack.seq) &&
+            !take_census_ack(engine, &ack))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);
         return 0;

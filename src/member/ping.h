@@ -1,13 +1,14 @@
 /*
- * Whose ack is this? Four parts of the engine send pings, and an ack carries only the sequence number.
+ * Whose ack is this? Five parts of the engine send pings, and an ack carries only the sequence number.
  *
  *     probes             even, counted up from a random number    detect/swim/probe.h
  *     relayed pings      odd, counted up from a random number     detect/swim/answer.h
  *     watching           a random base, plus the target's slot    detect/watch/watch.h
+ *     the census         BR_SEQ_CENSUS_FIRST, plus the slot       engine/search.h
  *     tests of the path  BR_SEQ_PATH_FIRST and above              spread/path.h
  *
  * The first two pass through all numbers, as memberlist's do, but wait only for a few at a time. So the engine offers
- * each ack to them first. The ranges of the other two never meet.
+ * each ack to them first. The ranges of the others never meet.
  */
 #ifndef BR_MEMBER_PING_H
 #define BR_MEMBER_PING_H
@@ -16,6 +17,7 @@
 
 #define BR_SEQ_STRIDE 2u
 #define BR_SEQ_WATCH_BASE_MAX 0x7fffffffu
+#define BR_SEQ_CENSUS_FIRST 0xe0000000u
 #define BR_SEQ_PATH_FIRST 0xf0000000u
 /* A greeting goes over a stream, and its result is offered to the prober, which must not take it for its own. */
 #define BR_SEQ_GREETING 1u

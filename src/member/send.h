@@ -22,6 +22,7 @@ enum br_send_kind {
     BR_SEND_USER,       /* a module's message to `to` */
     BR_SEND_HEARTBEAT,  /* a round of heartbeat gossip to `slot` */
     BR_SEND_PATH,       /* a ping that tests the path to `slot` (spread/path.h) */
+    BR_SEND_CENSUS,     /* a ping that asks `slot` for its capabilities (engine/search.h) */
     BR_SEND_WATCH_PING, /* a ping to `slot` for watching (detect/watch/watch.h) */
     BR_SEND_WATCH_NOTE, /* a message of watching to `slot` */
     BR_SEND_INVITATION, /* asks `slot` to dial a data link (link/link.h) */

@@ -23,6 +23,8 @@ struct br_join_request {
     uint32_t count;
     uint32_t pending;
     uint32_t contacted;
+    uint32_t attempt; /* with is_attempt: its number */
+    bool is_attempt;  /* the engine has made it for itself (engine/search.h) */
     bool is_untold; /* decided, but the event that says so found no memory */
 };
 

@@ -69,6 +69,17 @@ func (r Resolver) Lookup(ctx context.Context, seed string) ([]netip.AddrPort, er
 	return LookupHost(ctx, host, port)
 }
 
+var errNoAddress = errors.New("it lists no address")
+
+// IsAnswer reports whether a lookup that ended with err has told which addresses there are, be it that there are none.
+func IsAnswer(err error) bool {
+	var dns *net.DNSError
+	if errors.As(err, &dns) {
+		return dns.IsNotFound
+	}
+	return err == nil || errors.Is(err, errNoAddress) || errors.Is(err, os.ErrNotExist)
+}
+
 // split takes "host" or "host:port" apart, and drops a "NAME/" before them.
 func (r Resolver) split(seed string) (string, uint16, error) {
 	host, port, err := SplitHost(seed[strings.LastIndexByte(seed, '/')+1:], r.Port)
@@ -145,10 +156,10 @@ func (r Resolver) lookupList(ctx context.Context, read func(context.Context, str
 // lookupAll fails only if no name has an address.
 func (r Resolver) lookupAll(ctx context.Context, names []string) ([]netip.AddrPort, error) {
 	var addrs []netip.AddrPort
-	failure := errors.New("it lists no address")
+	failure := errNoAddress
 	for _, name := range names {
 		found, err := r.Lookup(ctx, name)
-		if err != nil {
+		if err != nil && IsAnswer(failure) { // a name without an answer may hide a cluster, so it is the one to report
 			failure = fmt.Errorf("%q: %w", name, err)
 		}
 		addrs = append(addrs, found...)

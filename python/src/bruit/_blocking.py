@@ -150,11 +150,11 @@ class BlockingMember(LocalMember):
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
-                 memberlist: bool = False, meta: Data | None = None) -> None:
+                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False) -> None:
         self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout, tags=tags,
                               key=key, label=label, profile=profile, config=config, backlog=backlog,
                               datacenter=datacenter, watch=watch, data_dir=data_dir, service_grace=service_grace,
-                              memberlist=memberlist, meta=meta)
+                              memberlist=memberlist, meta=meta, start_empty=start_empty)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)

@@ -50,6 +50,7 @@ class Member(LocalMember):
     service_grace  how long the services of a crashed member keep their health here; by default a suspicion
     memberlist  joins plain memberlist programs, which have no events, queries, state or services
     meta        our metadata as bytes instead of `tags`, for such a cluster
+    start_empty for the first start of a cluster: an empty store becomes synced even if a seed refuses us
     """
 
     _engine: EngineThread
@@ -59,7 +60,7 @@ class Member(LocalMember):
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
-                 memberlist: bool = False, meta: Data | None = None) -> None:
+                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False) -> None:
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
@@ -67,7 +68,7 @@ class Member(LocalMember):
         self._seeds, self._join_timeout = to_list(join), join_timeout
         self._arena = arena = Arena()
         self._config = ffi.new("struct bruit_config *")
-        configure(self._config, profile, {"watch": watch, **(config or {})})
+        configure(self._config, profile, {"watch": watch, "start_empty": start_empty, **(config or {})})
         if memberlist:
             if data_dir is not None or service_grace is not None:
                 raise Invalid("a plain memberlist cluster has no state or services: omit data_dir and service_grace")
@@ -199,7 +200,8 @@ class Member(LocalMember):
 
         An address is "host", "host:port" or "srv://NAME"; if `trusted`, also "file://PATH" or "exec://COMMAND". After a
         success all stay seeds, and are looked up again until we leave. A join that reaches only ourselves succeeds,
-        and logs a warning. Within `timeout` it also waits for the replicated state; see `kv.synced`.
+        and logs a warning. Within `timeout` it also waits for the replicated state; see `kv.synced`. While a seed
+        refuses us or its name gets no answer, an empty store stays unsynced, unless the member has `start_empty`.
 
         With `replay`, we also receive the recent user events of the cluster.
         """
@@ -213,6 +215,7 @@ class Member(LocalMember):
         try:
             done, _ = await asyncio.wait(attempts, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
             if not done:
+                self._engine.call("synced", number=1)  # a refusal shows that a cluster exists
                 raise Timeout(f"could not join in {timeout} s: " + "; ".join(reasons.values()))
             for attempt in done:
                 attempt.result()

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
-from ._errors import Error, Invalid, Timeout, check
+from ._errors import Error, Invalid, Timeout, Unsynced, check
 from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 
@@ -40,20 +40,36 @@ class LocalStore:
         return bool(self._engine.call("synced")[0])
 
     def get(self, key: Data, default: bytes | None = None) -> bytes | None:
-        """The value; of concurrent values, the one that wins on all members."""
+        """The value; of concurrent values, the one that wins on all members. Raises Unsynced as entries() does."""
         entries = self.entries(key)
         return entries[0].value if entries else default
 
     def entries(self, key: Data) -> list[Entry]:
-        """All concurrent values of the key, the winner first."""
-        return [Entry(*fields) for fields in self._engine.call("get", key)]
+        """All concurrent values of the key, the winner first. Raises Unsynced if we lack it, and are not synced."""
+        was_synced = self.synced
+        entries = self._held_entries(key)
+        if not entries and not was_synced:
+            raise self._unsynced(f"the key {key!r} may well exist")
+        return entries
 
     def items(self, prefix: Data = "") -> Iterator[tuple[str, bytes]]:
-        """The keys that begin with `prefix`, in byte order, with their values."""
+        """The keys that begin with `prefix`, in byte order, with their values. Raises Unsynced if some may be missing."""
+        if not self._engine.call("can answer", prefix, number=1)[0]:
+            raise self._unsynced("any key may be missing")
+        return self._held_items(prefix)
+
+    def _held_entries(self, key: Data) -> list[Entry]:
+        return [Entry(*fields) for fields in self._engine.call("get", key)]
+
+    def _held_items(self, prefix: Data) -> Iterator[tuple[str, bytes]]:
         last = ""
         while page := self._engine.call("list", prefix, last):
             for last, value, *_ in page:
                 yield last, value
+
+    def _unsynced(self, consequence: str) -> Unsynced:
+        advice = self._engine.call("synced")[1] or "try again, or use watch()"
+        return Unsynced(f"this member has not got the cluster's state yet, so {consequence}: {advice}")
 
     def __getitem__(self, key: Data) -> bytes:
         value = self.get(key)
@@ -131,7 +147,8 @@ class Store(LocalStore):
 
     async def _write(self, operation: str, key: Data, value: Data, how: Any) -> None:
         self._inbox.require_open()
-        if (how.mode == lib.BRUIT_KV_COMPARE or (operation == "delete" and key not in self)) and not self.synced:
+        is_missing = operation == "delete" and not self._held_entries(key)
+        if (how.mode == lib.BRUIT_KV_COMPARE or is_missing) and not self.synced:
             await within(how.ack_timeout / 1e9, self._until_synced,
                          lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
         is_awaited = how.ack > 1 or self._has_disk
@@ -164,7 +181,7 @@ class Watch(AsyncIterator[Change]):
     def _next_change(self) -> Change | None:
         while self._pending or self._fetch_keys():
             key = self._pending.pop()
-            entries = self._store.entries(key)
+            entries = self._store._held_entries(key)
             if not entries and self._versions.pop(key, 0):
                 return key, None
             if entries and self._versions.get(key) != entries[0].version:
@@ -175,6 +192,6 @@ class Watch(AsyncIterator[Change]):
     def _fetch_keys(self) -> bool:
         *keys, self._cursor = self._inbox.engine.call("changes", self._prefix, number=self._cursor)
         if None in keys:  # the engine no longer has all changes, so any key may differ
-            keys = [*self._versions, *(key for key, _ in self._store.items(self._prefix))]
+            keys = [*self._versions, *(key for key, _ in self._store._held_items(self._prefix))]
         self._pending = list(reversed(dict.fromkeys(keys)))
         return bool(keys)

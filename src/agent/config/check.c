@@ -488,6 +488,7 @@ void br_options_config(const struct br_options *options, struct bruit_config *co
     config->compression = !options->disable_compression;
     config->retry_interval =
         options->retry_interval < RETRY_INTERVAL_MAX ? options->retry_interval : RETRY_INTERVAL_MAX;
+    config->start_empty = options->start_empty;
     if (options->has_datacenter)
         config->datacenter = br_bytes_string(options->datacenter);
     if (options->label != NULL)

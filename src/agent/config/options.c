@@ -191,6 +191,9 @@ static const struct br_option table[] = {
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
          "restart."),
+    FLAG("start-empty", BR_FLAG_SWITCH, start_empty, NULL, NULL, "start_empty",
+         "For the first start of a cluster: become ready with an empty store even though a seed refuses this agent, "
+         "or the lookup of a seed gets no answer."),
     FLAG("stop-timeout", BR_FLAG_DURATION, stop_timeout, "30s", "30s", "stop_timeout",
          "How long a leave or a restart may take to hand the last writes, messages and answers to another "
          "member. If some stay behind, the exit code is 69."),

@@ -63,7 +63,7 @@ struct br_options {
     bruit_time retry_interval, broadcast_timeout, reconnect_interval, reconnect_timeout, tombstone_timeout,
         handler_timeout, cut_off_timeout, stop_timeout;
     bool disable_compression, rejoin, replay, leave_on_terminate, skip_leave_on_interrupt, syslog,
-        disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once;
+        disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once, start_empty;
     bool has_datacenter; /* it was given, and is not the default */
 
     /* Service discovery. */

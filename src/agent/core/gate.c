@@ -3,9 +3,20 @@
 
 #include <bruit/service.h>
 
+#include <stdio.h>
+
 bool br_agent_is_synced(const struct br_agent *agent)
 {
     return bruit_service_is_synced(agent->engine);
+}
+
+const char *br_gate_why_unsynced(const struct br_agent *agent, char why[BR_WHY_MAX])
+{
+    char obstacle[BRUIT_KV_WHY_MAX];
+    if (!bruit_kv_is_held_back(agent->engine, obstacle, sizeof obstacle))
+        return BR_GATE_UNSYNCED;
+    (void)snprintf(why, BR_WHY_MAX, "this agent has not got the state of the cluster yet: %s", obstacle); /* fits */
+    return why;
 }
 
 const char *br_gate_command(struct br_request *request, bruit_time patience)
@@ -13,7 +24,7 @@ const char *br_gate_command(struct br_request *request, bruit_time patience)
     if (br_agent_is_synced(request->agent))
         return NULL;
     br_request_postpone(request, patience);
-    return BR_GATE_UNSYNCED;
+    return br_gate_why_unsynced(request->agent, request->why);
 }
 
 bool br_gate_has_answer_here(const struct br_agent *agent, struct bruit_bytes key, bool is_listing)

@@ -293,10 +293,13 @@ static void retry_later(struct br_agent *agent, struct retry *retry, const struc
 
 /*
  * Whether a list of addresses needs no further attempt. A list that names only this agent is tried as long as the
- * agent is alone, because a host name may get more addresses.
+ * agent is alone, because a host name may get more addresses. Other newcomers do not end the attempts while a seed
+ * holds the sync back.
  */
 static bool is_join_complete(const struct br_agent *agent, const struct br_join_result *result)
 {
+    if (bruit_kv_is_held_back(agent->engine, NULL, 0))
+        return false;
     return result->has_joined || (!result->has_failures && bruit_member_alive_count(agent->engine) > 1);
 }
 

@@ -1,7 +1,7 @@
 /*
  * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
  *
- *     readiness               -> {CutOff: bool, Synced: bool}
+ *     readiness               -> {CutOff: bool, Synced: bool}, and Why: text if a seed holds the sync back
  *     GET /v1/bruit/ready     the same; status 503 until the agent is synced
  */
 #include "agent/features/list.h"
@@ -84,18 +84,25 @@ static void start_readiness(struct br_agent *agent)
 
 static const char *execute_readiness(struct br_request *request)
 {
-    br_pack_map(request->out, NULL, 2);
+    char why[BRUIT_KV_WHY_MAX];
+    bool is_held_back = bruit_kv_is_held_back(request->agent->engine, why, sizeof why);
+    br_pack_map(request->out, NULL, 2u + is_held_back);
     br_pack_bool(request->out, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
+    if (is_held_back)
+        br_pack_string(request->out, "Why", why);
     return NULL;
 }
 
 static void serve_readiness(struct br_http_request *request)
 {
+    char why[BRUIT_KV_WHY_MAX];
     request->status = br_agent_is_synced(request->agent) ? 200 : 503;
     br_json_object(&request->json, NULL);
     br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
+    if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
+        br_json_string(&request->json, "Why", why);
 }
 
 static const struct br_rpc_command commands[] = {{"readiness", execute_readiness, BR_RPC_NO_BODY}, {0}};

@@ -91,7 +91,9 @@ bool br_gate_http(struct br_http_request *request)
         return true;
     if (br_http_postpone(request, BR_GATE_PATIENCE))
         return false;
-    br_http_fail(request, 500, "No cluster leader: " BR_GATE_UNSYNCED); /* clients know Consul's words */
+    char why[BR_WHY_MAX];
+    /* Clients know Consul's words. */
+    br_http_fail(request, 500, "No cluster leader: %s", br_gate_why_unsynced(request->agent, why));
     br_http_add_header(request, "X-Consul-KnownLeader", "false");
     return false;
 }

@@ -193,6 +193,9 @@ static bool check_synced(struct waiter *w)
         br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
     } else {
         br_blob_text(&w->seen, is_synced ? "; the agent is synced" : "; the agent is not synced yet");
+        struct bruit_bytes why = br_reply_text(reply, "Why");
+        if (why.size > 0)
+            br_blob_printf(&w->seen, ": %.*s", BR_PRINT_BYTES(why));
     }
     return is_synced;
 }

@@ -16,8 +16,10 @@ struct join {
     struct br_thread_call call;
     const char *address;
     struct attempt *attempt;
-    char reason[384];
+    char reason[BRUIT_KV_WHY_MAX];
     bool is_alone;
+    bool has_failed;
+    bool is_held_back; /* `reason` says why */
 };
 
 /* The driver cannot cancel an attempt, so an attempt may outlive its call. `join` is NULL then. */
@@ -82,8 +84,7 @@ static int check_synced(void *context, struct bruit_engine *engine, const struct
 
 static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_time now)
 {
-    if (bruit_member_alive_count(engine) > 1)
-        (void)bruit_kv_expect_join(engine, true, now); /* without the module there is nothing to wait for */
+    bruit_kv_join_ended(engine, now);
     return check_synced(context, engine, NULL);
 }
 
@@ -93,6 +94,16 @@ static void await_sync(struct bruit_thread *thread, bruit_time timeout)
     struct br_thread_call call = {
         .start = start_sync_wait, .on_event = check_synced, .may_wait = true, .timeout = timeout};
     (void)br_thread_call_run(thread, &call);
+}
+
+/* Also a join that has failed may have shown that a cluster exists. */
+static int conclude_join(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct join *join = context;
+    if (join->has_failed)
+        bruit_kv_join_ended(engine, now);
+    join->is_held_back = bruit_kv_is_held_back(engine, join->reason, sizeof join->reason);
+    return 0;
 }
 
 int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_time timeout, char *why,
@@ -117,9 +128,14 @@ int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_ti
     }
     if (error == 0)
         await_sync(thread, br_time_since(uv_hrtime(), deadline));
+    join.has_failed = error != 0;
+    if (error == 0 || error == BRUIT_ETIMEOUT)
+        (void)bruit_thread_call(thread, conclude_join, &join); /* it fails only if the member has stopped */
     if (error == 0 && why != NULL)
         (void)snprintf(why, why_size, "%s",
-                       join.is_alone ? "this member is alone: it reached only itself" : "");
+                       join.is_held_back ? join.reason
+                       : join.is_alone   ? "this member is alone: it reached only itself"
+                                         : "");
     if (error != 0 && why != NULL)
         (void)snprintf(why, why_size, "%s",
                        error == BRUIT_ETIMEOUT || error == BRUIT_EINVAL ? join.reason

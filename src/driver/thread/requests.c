@@ -190,6 +190,8 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
     const struct read *read = context;
     struct bruit_kv_entry entry;
     (void)now;
+    if (!bruit_kv_can_answer(engine, read->key, false))
+        return BRUIT_EBUSY;
     int error = bruit_kv_get(engine, read->key, 0, &entry);
     if (error != 0)
         return error;

@@ -59,6 +59,7 @@ static int complete_config(struct setup *setup)
     size_t size = sizeof setup->host_name;
     if (setup->options.config == NULL)
         config->watch = BRUIT_WATCH_ON;
+    config->start_empty |= setup->options.start_empty != 0;
     if (setup->options.name != NULL)
         config->name = bruit_text(setup->options.name);
     else if (config->name.size == 0 && uv_os_gethostname(setup->host_name, &size) == 0)

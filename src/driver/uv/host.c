@@ -98,14 +98,20 @@ bool br_uv_host_needs_resolver(const char *text)
     return br_uv_target_parse(&target, text) == NULL && !is_literal(&addr, &target, host);
 }
 
+/* Has the resolver reported that the name has no address? */
+static bool is_absent(int status)
+{
+#ifdef EAI_NODATA
+    if (status == EAI_NODATA)
+        return true;
+#endif
+    return status == EAI_NONAME;
+}
+
 /* In the words that Go has for it. */
 static const char *describe_status(int status)
 {
-    bool is_absent = status == EAI_NONAME;
-#ifdef EAI_NODATA
-    is_absent |= status == EAI_NODATA;
-#endif
-    return is_absent ? "no such host" : status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
+    return is_absent(status) ? "no such host" : status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
 }
 
 /* 512 bytes hold more addresses than this, even behind a long name. A name server may also leave a cut answer empty. */
@@ -133,6 +139,7 @@ void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *
     bool is_done =
         own != NULL && may_be_cut(status, found) && br_uv_dns_add_addresses(lookup, own, host, target->port);
     if (status != 0) {
+        lookup->is_unanswered |= !is_done && !is_absent(status);
         if (!is_done)
             br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, describe_status(status));
         return;

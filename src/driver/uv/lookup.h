@@ -35,6 +35,7 @@ struct br_uv_lookup {
     bool is_trusted; /* it may be a file or a command; the caller sets it before the start */
     bool is_literal;
     bool needs_thread;
+    bool is_unanswered; /* a resolver, file or command has not said which addresses there are, or that there are none */
     int error; /* the first; never 0 without addresses */
     char reason[320];
 };

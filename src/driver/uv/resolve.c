@@ -86,6 +86,8 @@ static void on_resolved(void *context)
 {
     struct br_uv_join *join = context;
     join->phase = READY;
+    if (!join->uv->closing)
+        br_uv_seeds_note_lookups(join->uv, join->lookups, true);
     br_uv_turn(join->uv);
 }
 
@@ -112,6 +114,7 @@ int bruit_uv_join_names(struct bruit_uv *uv, const char *const *names, size_t co
                                 .lookups = lookups};
     uv->joins.first = join;
     join->phase = br_uv_lookups_start(lookups, uv->loop, on_resolved, join) ? RESOLVING : READY;
+    br_uv_seeds_note_lookups(uv, lookups, false);
     br_uv_post_wake(uv); /* Not now: `done` must not be called before we have returned. */
     return 0;
 }

@@ -15,6 +15,19 @@ static void cancel_lookups(struct br_uv_seeds *seeds)
     seeds->lookups = NULL;
 }
 
+void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *lookups, bool have_ended)
+{
+    for (size_t i = 0; i < lookups->count; i++) {
+        const struct br_uv_lookup *lookup = &lookups->items[i];
+        if (!lookup->needs_thread)
+            continue;
+        enum bruit_lookup outcome = !have_ended             ? BRUIT_LOOKUP_BEGUN
+                                    : lookup->is_unanswered ? BRUIT_LOOKUP_UNANSWERED
+                                                            : BRUIT_LOOKUP_ANSWERED;
+        bruit_seeds_note_lookup(uv->engine, br_uv_seed_shown(lookup->text), outcome, bruit_uv_now(uv));
+    }
+}
+
 static void report_failures(struct bruit_uv *uv)
 {
     struct br_uv_seeds *seeds = &uv->seeds;
@@ -46,6 +59,7 @@ static void end_lookups(struct bruit_uv *uv)
         room += seeds->lookups->items[i].count;
     room = room < BRUIT_SEEDS_MAX ? room : BRUIT_SEEDS_MAX;
     struct bruit_seed *found = calloc(room + 1, sizeof *found);
+    br_uv_seeds_note_lookups(uv, seeds->lookups, true);
     report_failures(uv);
     if (found != NULL)
         (void)bruit_seeds_set(uv->engine, found, collect_addresses(seeds->lookups, found, room), seeds->flags,

@@ -22,4 +22,7 @@ struct br_uv_seeds {
 bool br_uv_seeds_look_up(struct bruit_uv *uv);
 void br_uv_seeds_close(struct bruit_uv *uv);
 
+/* Tells the engine that these lookups have begun, or how they have ended. */
+void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *lookups, bool have_ended);
+
 #endif

@@ -35,6 +35,7 @@ extern char **environ;
 
 static void fail_source(struct br_uv_lookup *lookup, const char *prefix, const char *why)
 {
+    lookup->is_unanswered = true;
     br_uv_lookup_fail(lookup, BRUIT_ENOENT, prefix, br_bytes(NULL, 0), why);
 }
 
@@ -90,7 +91,9 @@ void br_uv_source_read_file(struct br_uv_lookup *lookup, const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a FIFO must not block the open */
     if (fd < 0) {
-        fail_with_errno(lookup, "cannot open it: ", errno);
+        int number = errno;
+        fail_with_errno(lookup, "cannot open it: ", number);
+        lookup->is_unanswered = number != ENOENT; /* a file that does not exist is like such a name */
         return;
     }
     char *list = read_list(lookup, fd, uv_hrtime() + PATIENCE);

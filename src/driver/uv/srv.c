@@ -100,11 +100,12 @@ void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name)
         size = res_search(name, CLASS_INTERNET, TYPE_SRV, message, BR_DNS_ANSWER_SIZE_MAX);
     if (size > BR_DNS_ANSWER_SIZE_MAX)
         size = BR_DNS_ANSWER_SIZE_MAX;
+    bool is_absent = h_errno == HOST_NOT_FOUND || h_errno == NO_DATA;
+    lookup->is_unanswered |= size < 0 && !is_absent;
     if (size >= 0)
         read_dns_answer(lookup, br_bytes(message, (size_t)size), TYPE_SRV, 0);
     else
         br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", br_bytes_string(name),
-                          h_errno == HOST_NOT_FOUND || h_errno == NO_DATA ? "no SRV record"
-                                                                          : "temporary failure");
+                          is_absent ? "no SRV record" : "temporary failure");
     free(message);
 }

@@ -287,6 +287,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_waits_init(kv);
     br_kv_lives_init(kv);
     br_kv_sync_init(kv);
+    br_kv_catchup_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);

@@ -365,6 +365,10 @@ struct br_kv_catchup {
     bool is_active;
     bool is_awaited;      /* the program is told that the store is not synced */
     bool is_done;         /* we have caught up in this life */
+    bool is_expected;     /* the program still has seeds to ask */
+    bool is_searching;    /* the engine still has members to ask (module/search.h) */
+    bool is_unanswered;   /* and has asked each of them once */
+    bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
     bool seeds_go_first;
@@ -376,8 +380,11 @@ struct br_kv_catchup {
     size_t contact_count;
     bruit_time round_at;
     bruit_time give_up_at;
+    bruit_time released_at; /* when is_expected became false */
+    bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
 };
 
+void br_kv_catchup_init(struct br_kv *kv);
 void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);

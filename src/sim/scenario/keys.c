@@ -79,6 +79,7 @@ static const struct key keys[] = {
     BEAT_KEY(window, NUMBER32),
     BEAT_KEY(rounds, NUMBER32),
     KEY(retry_interval, TIME),
+    KEY(start_empty, FLAG),
     KEY(watch, WATCH),
     KEY(watch_window, TIME),
 };

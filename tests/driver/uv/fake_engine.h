@@ -300,6 +300,12 @@ int bruit_seeds_set(struct bruit_engine *engine, const struct bruit_seed *seeds,
     return 0;
 }
 
+void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes seed, enum bruit_lookup outcome,
+                             bruit_time now)
+{
+    (void)engine, (void)seed, (void)outcome, (void)now;
+}
+
 void bruit_seeds_lookup_failed(struct bruit_engine *engine, struct bruit_bytes seed, struct bruit_bytes why)
 {
     (void)engine, (void)seed, (void)why;

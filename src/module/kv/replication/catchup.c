@@ -5,8 +5,12 @@
  *
  *     it has compared with a peer that was not catching up itself; members of 0.1 and 0.2 never say that they are
  *     it has compared with every peer that answers, and all of them are catching up, and know of no better peer
- *     it has joined members of which none carries the module
+ *     it has joined members, and each has answered that it lacks the module
+ *     it is alone, and neither the program nor the engine has anybody left to ask
  *     GIVE_UP has passed without progress, not counting the time for which its name was held at another address
+ *
+ * An empty store is *held back* while there is an obstacle (module/search.h). Neither time nor other newcomers end its
+ * wait then: if it were ready, a rolling update would go on and end the members that have the state.
  *
  * *Progress* is keys that arrive, the first answer of a peer, or a peer that is fetching from a synced one.
  *
@@ -14,14 +18,22 @@
  * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
  * the others may be newcomers like us.
  *
- * The program sees "not synced" only after bruit_kv_expect_join(). An agent that has served for a week must not stop
- * because somebody joins it to another one.
+ * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
+ * stop because somebody joins it to another one.
  */
 #include "base/check.h"
+#include "base/text.h"
 #include "module/kv/core.h"
+#include "module/kv/reserved.h"
+#include "module/search.h"
 
 #define GIVE_UP (30 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
+/* A store may be held back for hours. */
+#define HELD_ROUND BRUIT_SECOND
+#define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
+/* The first answer to a list of seeds is often our own. A seed that answers at all does so within this time. */
+#define LAST_JOINS_TIME (3 * BRUIT_SECOND)
 #define PINGS_A_ROUND 64
 /* A peer counts as out of reach after so many pings. Gossip needs about that long to tell it that we exist. */
 #define PINGS_MAX 5
@@ -66,6 +78,23 @@ void br_kv_catchup_fini(struct br_kv *kv)
     c->contact_count = 0;
 }
 
+/* A member writes its own services at each start, so they are no state of a cluster. */
+static bool is_store_empty(const struct br_kv *kv)
+{
+    struct bruit_kv_entry entry;
+    struct bruit_bytes none = br_bytes_text(""), own = bruit_host_config(kv->host)->name;
+    for (struct bruit_bytes key = br_bytes_text(BR_KV_RESERVED); br_kv_reserved_exists(kv);) {
+        struct br_reader r;
+        if ((key = br_kv_reserved_next(kv, key, false)).size == 0)
+            break;
+        br_reader_init(&r, key);
+        (void)br_read_bytes(&r, BR_KV_RESERVED_SIZE);
+        if (!br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), own))
+            return false;
+    }
+    return !bruit_kv_list(bruit_host_engine(kv->host), none, none, &entry);
+}
+
 static void begin_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -73,14 +102,31 @@ static void begin_catchup(struct br_kv *kv)
         return;
     *c = (struct br_kv_catchup){.has_met_current = c->has_met_current,
                                 .is_active = true,
+                                .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
                                 .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
                                 .round_at = BRUIT_NEVER};
+}
+
+static bool knows_others(const struct br_kv *kv)
+{
+    return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1;
+}
+
+/* From now on the program is told that the store is not synced, unless it has caught up before. */
+static void await_catchup(struct br_kv *kv)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    begin_catchup(kv);
+    c->is_awaited = c->is_active;
+    if (knows_others(kv) || kv->has_joined)
+        c->round_at = br_kv_now(kv);
 }
 
 static void end_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     br_kv_catchup_fini(kv);
+    br_host_census_end(kv->host);
     if (c->is_awaited) /* without memory the program finds it when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
     c->is_active = c->is_awaited = false;
@@ -94,9 +140,31 @@ static void complete_catchup(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ what we learn */
 
+static void on_search_news(void *self, enum br_search_news news)
+{
+    struct br_kv *kv = self;
+    struct br_kv_catchup *c = &kv->catchup;
+    switch (news) {
+    case BR_SEARCH_BEGUN:
+        await_catchup(kv);
+        c->is_searching = true;
+        break;
+    case BR_SEARCH_SILENT: c->is_unanswered = true; break;
+    case BR_SEARCH_FUTILE: c->is_searching = false; break;
+    case BR_SEARCH_ANSWERED: c->wants_next = true; break;
+    }
+}
+
+void br_kv_catchup_init(struct br_kv *kv)
+{
+    br_host_follow_search(kv->host, on_search_news);
+}
+
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     struct br_kv_catchup *c = &kv->catchup;
+    if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
+        c->round_at = br_kv_now(kv); /* for the census */
     if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
         !bruit_host_is_peer(kv->host, node))
         return;
@@ -114,12 +182,12 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
 
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
 {
-    if (contacted == 0 || bruit_member_alive_count(bruit_host_engine(kv->host)) <= 1)
+    if (contacted == 0 || !knows_others(kv))
         return;
     kv->has_joined = true;
     if (br_kv_next_peer(kv, 0) != 0)
         begin_catchup(kv);
-    if (kv->catchup.is_active && kv->catchup.round_at == BRUIT_NEVER)
+    if (kv->catchup.is_active && (kv->catchup.round_at == BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0))
         kv->catchup.round_at = br_kv_now(kv);
 }
 
@@ -207,6 +275,95 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
                                                                      : BR_KV_UNSYNCED;
 }
 
+/* ------------------------------------------------------------------ obstacles */
+
+/* The obstacle as far as it concerns this store. */
+static struct br_obstacle obstacle_of(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_awaited && c->is_ignorant ? br_host_obstacle(kv->host) : (struct br_obstacle){.until = 0};
+}
+
+static bool is_held_back(const struct br_kv *kv)
+{
+    return obstacle_of(kv).until > br_kv_now(kv);
+}
+
+/* A lookup that is under way is worth a word only when the usual wait is over. */
+static bruit_time obstacle_told_from(const struct br_kv *kv)
+{
+    return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup.give_up_at;
+}
+
+bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    struct br_text text;
+    if (kv == NULL || obstacle_told_from(kv) > br_kv_now(kv))
+        return false;
+    struct bruit_bytes clause = obstacle_of(kv).why;
+    br_text_init(&text, why, why_size);
+    br_text_string(&text, "the store of this member is empty, and ");
+    for (size_t i = 0; i < clause.size; i++)
+        br_text_char(&text, (char)clause.data[i]);
+    br_text_string(&text, ". A cluster may exist, so it waits for a seed that syncs it. For the first start of a "
+                          "cluster, give the agent -start-empty, or set start_empty in a library");
+    (void)br_text_end(&text); /* may be cut */
+    return true;
+}
+
+static bruit_time next_obstacle_warning(const struct br_kv *kv)
+{
+    return br_time_max(obstacle_told_from(kv), kv->catchup.warn_at);
+}
+
+static void warn_of_obstacle(struct br_kv *kv)
+{
+    char why[BRUIT_KV_WHY_MAX];
+    if (next_obstacle_warning(kv) > br_kv_now(kv) ||
+        !bruit_kv_is_held_back(bruit_host_engine(kv->host), why, sizeof why))
+        return;
+    kv->catchup.warn_at = br_time_add(br_kv_now(kv), HELD_WARNING_INTERVAL);
+    BR_TRACE(kv->tracer, kv_waiting, .why = why);
+}
+
+/* ------------------------------------------------------------------ the end of the wait */
+
+static bool has_nobody_to_ask(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_awaited && !c->is_expected && !c->is_searching && !kv->has_joined;
+}
+
+/* When a store that has nobody to ask, and no peer, counts as synced. */
+static bruit_time alone_synced_at(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    bool awaits_joins = c->is_ignorant && br_host_is_asking(kv->host);
+    return br_time_max(obstacle_of(kv).until, awaits_joins ? br_time_add(c->released_at, LAST_JOINS_TIME) : 0);
+}
+
+/* The seeds get their whole time after an obstacle, because they could not answer before. */
+static bruit_time given_up_at(const struct br_kv *kv)
+{
+    bruit_time until = obstacle_of(kv).until;
+    return br_time_max(kv->catchup.give_up_at, until == 0 ? 0 : br_time_add(until, GIVE_UP));
+}
+
+/* Could a member that seems to lack the module still turn out to have it? */
+static bool awaits_census(const struct br_kv *kv)
+{
+    return kv->catchup.is_awaited && !br_host_census_is_complete(kv->host);
+}
+
+/* Do we know that no other member has a store? */
+static bool is_only_store(const struct br_kv *kv)
+{
+    if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv))
+        return false;
+    return (kv->has_joined && knows_others(kv)) || (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
+}
+
 /* ------------------------------------------------------------------ rounds */
 
 static bool is_settled_contact(const struct br_kv_contact *contact)
@@ -243,6 +400,8 @@ static void ping_round(struct br_kv *kv)
     struct br_kv_catchup *c = &kv->catchup;
     uint32_t left = c->seeds_go_first ? 0 : PINGS_A_ROUND;
     bruit_node from = c->cursor;
+    if (!c->seeds_go_first && c->source == 0 && awaits_census(kv))
+        br_host_census_round(kv->host);
     c->seeds_go_first = false;
     c->cursor = 0;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
@@ -272,7 +431,11 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_active || is_fetching(kv)) /* the comparison has time limits of its own */
         return BRUIT_NEVER;
-    return c->wants_next ? 0 : br_time_min(c->round_at, c->give_up_at);
+    bruit_time end = br_time_min(given_up_at(kv), next_obstacle_warning(kv));
+    if (has_nobody_to_ask(kv) && !knows_others(kv))
+        end = br_time_min(end, alone_synced_at(kv));
+    /* These times move with the engine's search, so one that has passed does not show a stall. */
+    return c->wants_next || end <= br_kv_now(kv) ? 0 : br_time_min(c->round_at, end);
 }
 
 void br_kv_catchup_tick(struct br_kv *kv)
@@ -284,24 +447,31 @@ void br_kv_catchup_tick(struct br_kv *kv)
     c->wants_next = false;
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
         c->give_up_at = br_time_add(now, GIVE_UP);
-    if (c->give_up_at <= now) {
+    warn_of_obstacle(kv);
+    if (is_only_store(kv)) {
+        end_catchup(kv);
+    } else if (given_up_at(kv) <= now) {
         if (c->is_awaited)
             BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
         kv->has_joined = false;
         end_catchup(kv);
-    } else if (br_kv_next_peer(kv, 0) == 0) {
+    } else if (!knows_others(kv)) {
         c->round_at = BRUIT_NEVER;
-        if (kv->has_joined && bruit_member_alive_count(bruit_host_engine(kv->host)) > 1)
-            end_catchup(kv);
-    } else if (compare_with_next(kv)) {
+    } else if (compare_with_next(kv) && !awaits_census(kv) && !is_held_back(kv)) {
         complete_catchup(kv);
     } else if (c->round_at <= now) {
-        c->round_at = br_time_add(now, ROUND);
+        c->round_at = br_time_add(now, obstacle_told_from(kv) <= now ? HELD_ROUND : ROUND);
         ping_round(kv);
     }
 }
 
 /* ------------------------------------------------------------------ the program */
+
+static void release_catchup(struct br_kv *kv)
+{
+    kv->catchup.is_expected = false;
+    kv->catchup.released_at = br_kv_now(kv);
+}
 
 int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_time now)
 {
@@ -309,20 +479,46 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
     if (kv == NULL)
         return BRUIT_ENOENT;
     bruit_host_input(kv->host, now);
-    struct br_kv_catchup *c = &kv->catchup;
-    bool has_peer = br_kv_next_peer(kv, 0) != 0;
     if (is_expected) {
-        begin_catchup(kv);
-        c->is_awaited = c->is_active;
-        c->round_at = has_peer || kv->has_joined ? br_kv_now(kv) : c->round_at;
-    } else if (c->is_active && !has_peer) {
-        end_catchup(kv);
+        await_catchup(kv);
+        kv->catchup.is_expected = true;
+        return 0;
     }
+    release_catchup(kv);
+    if (kv->catchup.is_active && is_only_store(kv))
+        end_catchup(kv);
     return 0;
+}
+
+void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL)
+        return;
+    bruit_host_input(kv->host, now);
+    bool was_awaited = kv->catchup.is_awaited;
+    await_catchup(kv);
+    release_catchup(kv);
+    if (!kv->catchup.is_active || !is_only_store(kv))
+        return;
+    kv->catchup.is_awaited = was_awaited; /* else the program has not seen it unsynced, and needs no event */
+    end_catchup(kv);
 }
 
 bool bruit_kv_is_synced(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
     return kv == NULL || !kv->catchup.is_awaited;
+}
+
+bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes name, bool is_prefix)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    struct bruit_kv_entry entry;
+    if (bruit_kv_is_synced(engine))
+        return true;
+    if (!is_prefix)
+        return bruit_kv_get(engine, name, 0, &entry) == 0;
+    bool has_only_disk = kv->is_loaded && kv->catchup.is_unanswered && !kv->catchup.is_expected && !knows_others(kv);
+    return has_only_disk && bruit_kv_list(engine, name, br_bytes_text(""), &entry);
 }

@@ -1,0 +1,77 @@
+/*
+ * The search for the cluster after a start. module/search.h has its services for modules.
+ *
+ *     search/attempts.c   joins that the program has not asked for: of remembered members, and of one that pings us
+ *     search/obstacles.c  seeds that refuse us, and lookups without an answer
+ *     search/census.c     finds the bruit members among those that a Serf agent has listed
+ */
+#ifndef BR_ENGINE_SEARCH_H
+#define BR_ENGINE_SEARCH_H
+
+#include "base/buf.h"
+#include "engine/stream.h"
+#include "member/send.h"
+#include "module/search.h"
+
+/* One obstacle is enough to wait. The others matter only when it ends, and are then found again by the next round. */
+#define BR_OBSTACLES_MAX 8
+
+struct br_noted_obstacle {
+    uint64_t subject; /* a hash of the address or the seed */
+    bruit_time until;
+    struct br_buf *why; /* owned; NULL without memory */
+    bool is_certain;
+};
+
+struct br_census {
+    bool *has_answered; /* owned; by slot */
+    uint32_t size;
+    uint32_t cursor;     /* the slot that was pinged last */
+    uint32_t slots_left; /* these two: of this round */
+    uint32_t pings_left;
+    uint32_t unanswered;
+    bool has_found_peer;
+};
+
+struct br_search {
+    const struct bruit_host *follower;
+    br_search_fn listener;
+
+    const struct bruit_host *asker; /* the module that makes attempts */
+    br_attempt_fn attempt_done;
+    uint32_t attempt_looks; /* under way */
+    bruit_time caller_quiet_until;
+
+    struct br_noted_obstacle *obstacles; /* owned; BR_OBSTACLES_MAX of them, or NULL before the first */
+    bool has_looked_up;                  /* some lookup has ended */
+
+    struct br_census census;
+};
+
+/* ---- search/attempts.c ---- */
+
+void br_search_tell(struct bruit_engine *engine, enum br_search_news news);
+/* A ping has come. A member that has been alone so far may join its sender. */
+void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping);
+/* The look of an attempt has ended. */
+void br_attempts_looked(struct bruit_engine *engine, const struct br_stream *stream, int error);
+/* The join that followed has ended. */
+void br_attempts_joined(struct bruit_engine *engine, uint32_t number, int error);
+
+/* ---- search/obstacles.c ---- */
+
+/* A join or a look has ended. */
+void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error,
+                               struct bruit_bytes text);
+void br_obstacles_fini(struct bruit_engine *engine);
+
+/* ---- search/census.c ---- */
+
+bool br_census_next(struct bruit_engine *engine, struct br_send *send);
+/* The member whose ping of the census has this sequence number; 0 if there is none. */
+uint32_t br_census_target(const struct bruit_engine *engine, uint32_t seq);
+/* That member has answered, and the view has its capabilities. */
+void br_census_answered(struct bruit_engine *engine, uint32_t slot);
+void br_census_fini(struct bruit_engine *engine);
+
+#endif

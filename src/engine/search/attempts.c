@@ -1,0 +1,133 @@
+/*
+ * Joins that the program has not asked for; see engine/search.h.
+ *
+ * An attempt begins with a look, because the address may have gone to another cluster. A look takes none of the few
+ * places for joins, so silent hosts do not keep the program from joining its seeds.
+ */
+#include "base/check.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+
+#include <bruit/event.h>
+
+/* The number of the attempt to join a member that pings us. */
+#define ATTEMPT_OF_CALLER UINT32_MAX
+
+/* A ping is easy to forge, so it may cause a connection only this often. */
+#define CALLER_PAUSE (500 * BRUIT_MILLISECOND)
+
+void br_host_follow_search(struct bruit_host *host, br_search_fn listener)
+{
+    host->engine->search.follower = host;
+    host->engine->search.listener = listener;
+}
+
+void br_search_tell(struct bruit_engine *engine, enum br_search_news news)
+{
+    if (engine->search.listener != NULL)
+        engine->search.listener(engine->search.follower->state, news);
+}
+
+void br_host_tell_search(struct bruit_host *host, enum br_search_news news)
+{
+    br_search_tell(host->engine, news);
+}
+
+static bool is_asking(const struct bruit_engine *engine)
+{
+    for (size_t i = 0; i < BR_JOIN_PLACES; i++)
+        if (engine->join.requests[i].pending > 0)
+            return true;
+    return engine->search.attempt_looks > 0;
+}
+
+bool br_host_is_asking(const struct bruit_host *host)
+{
+    return is_asking(host->engine);
+}
+
+static int begin_attempt(struct bruit_engine *engine, const struct bruit_join_target *target, uint32_t flags,
+                         uint32_t number)
+{
+    struct br_look look = {.expected = br_identity_of(target->name, &target->addr),
+                           .flags = flags,
+                           .index = number,
+                           .reason = BR_LOOK_ATTEMPT};
+    int status = br_stream_look(engine, &target->addr, &look);
+    engine->search.attempt_looks += status == 0;
+    return status;
+}
+
+int br_host_attempt_join(struct bruit_host *host, const struct bruit_join_target *target, uint32_t flags,
+                         br_attempt_fn done, uint32_t number)
+{
+    struct br_search *search = &host->engine->search;
+    BR_ASSERT(number != ATTEMPT_OF_CALLER);
+    BR_ASSERT(search->asker == NULL || search->asker == host);
+    search->asker = host;
+    search->attempt_done = done;
+    return begin_attempt(host->engine, target, flags, number);
+}
+
+/*
+ * Others ping only the members that they list. So a member that has been alone so far, and is pinged by its name, is the
+ * successor of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
+ */
+void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping)
+{
+    const struct br_core *core = &engine->core;
+    struct br_search *search = &engine->search;
+    struct bruit_join_target caller = {.name = ping->source_node};
+    if (engine->seeds.had_company || core->view.count > 1 || core->config.retry_interval == 0 ||
+        engine->leave_stage != BR_LEAVE_NOT || core->now < search->caller_quiet_until || is_asking(engine))
+        return;
+    if (caller.name.size == 0 || !br_bytes_equal(ping->node, core->config.name) ||
+        br_addr_make(&caller.addr, ping->source_addr, ping->source_port) != 0 || caller.addr.port == 0)
+        return;
+    search->caller_quiet_until = br_time_add(core->now, CALLER_PAUSE);
+    (void)begin_attempt(engine, &caller, BRUIT_JOIN_IGNORE_OLD, ATTEMPT_OF_CALLER); /* or at the next ping */
+}
+
+/* Returns 0 if br_attempts_joined() follows. */
+static int join_after_look(struct bruit_engine *engine, const struct br_stream *stream)
+{
+    int status;
+    struct bruit_join_target target = {.addr = stream->peer};
+    uint32_t number = br_join_begin(&engine->join, &target, 1, stream->look.flags, &status);
+    if (number == 0)
+        return status;
+    struct br_join_request *request = br_join_find(&engine->join, number);
+    request->is_attempt = true;
+    request->attempt = stream->look.index;
+    status = br_stream_join(engine, &stream->peer, number, 0);
+    if (status != 0)
+        br_join_end(&engine->join, request);
+    return status;
+}
+
+void br_attempts_looked(struct bruit_engine *engine, const struct br_stream *stream, int error)
+{
+    const struct br_look *look = &stream->look;
+    bool is_caller = look->index == ATTEMPT_OF_CALLER;
+    BR_ASSERT(engine->search.attempt_looks > 0);
+    engine->search.attempt_looks--;
+    if (error == 0 && engine->leave_stage != BR_LEAVE_NOT)
+        error = BRUIT_ECLOSED;
+    if (error == 0 && is_caller && !look->lists_us)
+        error = BRUIT_EREFUSED;
+    if (error == 0)
+        error = join_after_look(engine, stream);
+    if (error != 0) {
+        br_attempts_joined(engine, look->index, error);
+    } else if (is_caller) {
+        BR_TRACE(&engine->core.tracer, caller_joining, .addr = stream->peer);
+        br_search_tell(engine, BR_SEARCH_BEGUN);
+    }
+}
+
+void br_attempts_joined(struct bruit_engine *engine, uint32_t number, int error)
+{
+    const struct br_search *search = &engine->search;
+    if (number != ATTEMPT_OF_CALLER)
+        search->attempt_done(search->asker->state, number, error);
+}

@@ -1,0 +1,155 @@
+/*
+ * Obstacles: signs that a cluster may exist which we cannot ask; see engine/search.h.
+ *
+ * A silent seed is no obstacle, because the first member of every cluster has silent seeds. An obstacle ends when its
+ * address or name gives another result, or when it is not asked any more. There is no timer: readers compare `until`.
+ */
+#include "base/check.h"
+#include "base/siphash.h"
+#include "base/text.h"
+#include "engine/engine.h"
+
+/* A refusal stands until the next round has had its result, with this much to spare. */
+#define REFUSAL_SLACK (30 * BRUIT_SECOND)
+/* A resolver tries each of its servers and search domains in turn, which can take minutes. */
+#define LOOKUP_TIME_MAX (300 * BRUIT_SECOND)
+/* The addresses that a lookup has found are contacted within this time. Until then we have not asked them. */
+#define CONTACT_DELAY (250 * BRUIT_MILLISECOND)
+
+#define OBSTACLE_WHY_MAX 400
+
+static uint64_t hash_subject(struct bruit_bytes subject)
+{
+    static const uint8_t key[16] = {0};
+    return br_siphash13(key, subject);
+}
+
+static struct br_noted_obstacle *find_obstacle(const struct bruit_engine *engine, uint64_t subject)
+{
+    struct br_noted_obstacle *all = engine->search.obstacles;
+    for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++)
+        if (all[i].subject == subject && all[i].until > engine->core.now)
+            return &all[i];
+    return NULL;
+}
+
+/* The place of the obstacle that ends first; NULL without memory. */
+static struct br_noted_obstacle *make_obstacle_room(struct bruit_engine *engine)
+{
+    struct br_search *search = &engine->search;
+    if (search->obstacles == NULL)
+        search->obstacles = br_alloc_array(&engine->core.alloc, BR_OBSTACLES_MAX, sizeof *search->obstacles);
+    struct br_noted_obstacle *first = search->obstacles;
+    for (size_t i = 1; first != NULL && i < BR_OBSTACLES_MAX; i++)
+        if (search->obstacles[i].until < first->until)
+            first = &search->obstacles[i];
+    return first;
+}
+
+static void raise_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_time duration, bool is_certain,
+                           struct br_text *why)
+{
+    struct br_core *core = &engine->core;
+    struct br_noted_obstacle *obstacle = find_obstacle(engine, subject);
+    if (obstacle == NULL && (obstacle = make_obstacle_room(engine)) == NULL)
+        return; /* the next round finds it again */
+    (void)br_text_end(why); /* may be cut */
+    br_buf_drop(&core->alloc, obstacle->why);
+    *obstacle = (struct br_noted_obstacle){
+        .subject = subject,
+        .until = br_time_add(core->now, br_time_add(duration, br_time_mul(core->config.retry_interval, 2))),
+        .why = br_buf_new(&core->alloc, br_bytes_string(why->buffer)),
+        .is_certain = is_certain};
+}
+
+static void end_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_time delay)
+{
+    struct br_noted_obstacle *obstacle = find_obstacle(engine, subject);
+    if (obstacle == NULL)
+        return;
+    obstacle->until = br_time_min(obstacle->until, br_time_add(engine->core.now, delay));
+    obstacle->is_certain = false;
+}
+
+/* A member with another label closes the connection without a word, so that counts too. */
+static bool is_refusal(const struct br_stream *stream, int error)
+{
+    bool has_listed_members = stream->look.answerer.addr.size != 0;
+    return stream->has_opened && !has_listed_members &&
+           (error == BRUIT_EKEY || error == BRUIT_EREMOTE || error == BRUIT_EVERSION ||
+            error == BRUIT_EFORMAT || error == BRUIT_EREFUSED || error == BRUIT_ERESET);
+}
+
+void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error,
+                               struct bruit_bytes text)
+{
+    const struct bruit_config *config = &engine->core.config;
+    char buffer[OBSTACLE_WHY_MAX];
+    struct br_text why;
+    BR_ASSERT(stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK);
+    bool is_refused = is_refusal(stream, error);
+    if (!is_refused && engine->search.obstacles == NULL)
+        return;
+    uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;
+    if (!is_refused) { /* a seed that has fallen silent may only be restarting, so it gets another round */
+        end_obstacle(engine, subject, error == 0 ? 0 : config->retry_interval);
+        return;
+    }
+    br_text_init(&why, buffer, sizeof buffer);
+    br_text_string(&why, "the seed ");
+    br_text_addr(&why, &stream->peer);
+    br_text_string(&why, " refuses it (");
+    if (text.size > 0)
+        br_text_escaped(&why, text);
+    else
+        br_text_string(&why, error == BRUIT_ERESET ? "it closes the connection: check the label and the key"
+                                                   : bruit_strerror(error));
+    br_text_char(&why, ')');
+    raise_obstacle(engine, subject, br_time_add(config->stream_timeout, REFUSAL_SLACK), true, &why);
+}
+
+void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes seed, enum bruit_lookup outcome,
+                             bruit_time now)
+{
+    char buffer[OBSTACLE_WHY_MAX];
+    struct br_text why;
+    br_engine_input(engine, now);
+    /* Later lookups would put the end of the wait off for ever, although the first has had its answer. */
+    if (outcome == BRUIT_LOOKUP_BEGUN && engine->search.has_looked_up)
+        return;
+    engine->search.has_looked_up = outcome != BRUIT_LOOKUP_BEGUN;
+    if (outcome == BRUIT_LOOKUP_ANSWERED) {
+        end_obstacle(engine, hash_subject(seed), CONTACT_DELAY);
+        return;
+    }
+    br_text_init(&why, buffer, sizeof buffer);
+    br_text_string(&why, "the lookup of the seed ");
+    br_text_escaped(&why, seed);
+    br_text_string(&why, " gets no answer");
+    raise_obstacle(engine, hash_subject(seed), LOOKUP_TIME_MAX, outcome == BRUIT_LOOKUP_UNANSWERED, &why);
+}
+
+struct br_obstacle br_host_obstacle(const struct bruit_host *host)
+{
+    const struct bruit_engine *engine = host->engine;
+    const struct br_noted_obstacle *all = engine->search.obstacles;
+    struct br_obstacle result = {.until = 0};
+    for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++) {
+        result.until = br_time_max(result.until, all[i].until);
+        if (all[i].until > engine->core.now && !result.is_certain) {
+            result.why = br_buf_bytes(all[i].why);
+            result.is_certain = all[i].is_certain;
+        }
+    }
+    return result;
+}
+
+void br_obstacles_fini(struct bruit_engine *engine)
+{
+    struct br_noted_obstacle *all = engine->search.obstacles;
+    if (all == NULL)
+        return;
+    for (size_t i = 0; i < BR_OBSTACLES_MAX; i++)
+        br_buf_drop(&engine->core.alloc, all[i].why);
+    br_alloc_free(&engine->core.alloc, all, BR_OBSTACLES_MAX * sizeof *all);
+}

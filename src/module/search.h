@@ -1,0 +1,62 @@
+/*
+ * The search for the cluster after a start, as modules see it. engine/search/ has the functions.
+ *
+ * The engine knows whom it has asked and what came of it. The status module asks the remembered members, and the kv
+ * module decides from all this when an empty answer may be believed (docs/internals/decisions/0080-below-the-driver.md).
+ */
+#ifndef BR_MODULE_SEARCH_H
+#define BR_MODULE_SEARCH_H
+
+#include <bruit/module.h>
+
+enum br_search_news {
+    BR_SEARCH_BEGUN,    /* the engine goes to join members that the program has not named */
+    BR_SEARCH_SILENT,   /* each of them was asked once, and none has answered; it goes on asking */
+    BR_SEARCH_FUTILE,   /* the same, but all had failed before our restart, so that no answer is to be expected */
+    BR_SEARCH_ANSWERED, /* all pings of a round of the census were answered */
+};
+
+typedef void (*br_search_fn)(void *self, enum br_search_news news);
+/* Sets the one listener, which gets the module's state. It must not change members. */
+void br_host_follow_search(struct bruit_host *host, br_search_fn listener);
+void br_host_tell_search(struct bruit_host *host, enum br_search_news news);
+
+/* Is a join under way, or the look that precedes one? */
+bool br_host_is_asking(const struct bruit_host *host);
+
+/* ---- attempts ---- */
+
+/* `error` is 0 after the join, or says why there was none. */
+typedef void (*br_attempt_fn)(void *self, uint32_t number, int error);
+
+/*
+ * Joins the member at `addr` if it has this name, with the `flags` of bruit_join() and without an event. All attempts
+ * of an engine must come from one module, with the same `done`. That follows a result of 0, never within this call.
+ * Returns 0, or BRUIT_ENOMEM.
+ */
+int br_host_attempt_join(struct bruit_host *host, const struct bruit_join_target *target, uint32_t flags,
+                         br_attempt_fn done, uint32_t number);
+
+/* ---- obstacles ---- */
+
+/* A sign that a cluster may exist which we cannot ask: a seed refuses us, or the lookup of a seed gets no answer. */
+struct br_obstacle {
+    bruit_time until;       /* when the last one has ended, or ends unless it is seen again; 0: there was never one */
+    struct bruit_bytes why; /* a clause for people; valid until the next input */
+    bool is_certain;        /* else it is only a lookup that has not ended yet */
+};
+struct br_obstacle br_host_obstacle(const struct bruit_host *host);
+
+/* ---- the census ---- */
+
+/*
+ * Serf agents drop the capabilities from the members that they list, so a member without any may well be a bruit
+ * member. Only its own ack tells. A round pings some of those that have not answered yet.
+ */
+void br_host_census_round(struct bruit_host *host);
+/* Have all of them answered? Cost: a pass over the members. */
+bool br_host_census_is_complete(const struct bruit_host *host);
+/* Forgets the answers. */
+void br_host_census_end(struct bruit_host *host);
+
+#endif
