@@ -53,6 +53,8 @@ type Config struct {
 
 	// DataDir keeps the replicated state in the file state.db of this folder, as the agent does. It needs the system's
 	// libsqlite3 at run time. "": the state is in memory, and comes from the other members after a restart.
+	//
+	// It also keeps the members. Unless this member has left, it joins them again after a restart, also without seeds.
 	DataDir string
 
 	// Logger is by default slog.Default(). Records below the level that it has at the start are never made.

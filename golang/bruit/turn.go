@@ -100,7 +100,9 @@ func (m *Member) tick(now C.bruit_time) {
 }
 
 func (m *Member) setWallTime(now C.bruit_time) {
-	C.bruit_kv_wall_time(m.engine, C.uint64_t(max(time.Now().UnixNano(), 0)), now)
+	wall := C.uint64_t(max(time.Now().UnixNano(), 0))
+	C.bruit_kv_wall_time(m.engine, wall, now)
+	C.bruit_status_keep(m.engine, wall, now) // it has no effect without Config.DataDir
 }
 
 func (m *Member) keepWallTime() {

@@ -27,6 +27,8 @@ JOIN_PAUSE_MAX = 1.0
 # A seed that answers at all does so within this time.
 JOIN_GRACE = 0.5
 GOODBYE_NANOSECONDS = 5_000_000_000  # for each stage of a leave's goodbye, as the agent's -broadcast-timeout
+# A start waits this long for the state of remembered members. They may all be gone, so it is no error if none answers.
+REJOIN_GRACE = 2.0
 
 # Gossip takes a window of events in some tens of milliseconds.
 SEND_PAUSE = 0.005
@@ -46,7 +48,7 @@ class Member(LocalMember):
     config      single fields of <bruit/config.h>, with durations in seconds
     backlog     the number of events kept for events()
     watch       keeps idle connections, which show a crash in milliseconds; "fast" also finds dead hosts sooner
-    data_dir    keeps replicated state in this directory
+    data_dir    keeps replicated state and the members in this directory; unless we have left, we join them again
     service_grace  how long the services of a crashed member keep their health here; by default a suspicion
     memberlist  joins plain memberlist programs, which have no events, queries, state or services
     meta        our metadata as bytes instead of `tags`, for such a cluster
@@ -131,6 +133,9 @@ class Member(LocalMember):
             self._inbox.run_prepared()
             if self._seeds:
                 await self.join(self._seeds, timeout=self._join_timeout, trusted=True)
+            elif self._data_dir is not None:
+                with contextlib.suppress(Timeout):
+                    await within(REJOIN_GRACE, self.kv._until_synced, str)
         except BaseException as error:
             await self._abandon_start(JOIN_GRACE if isinstance(error, asyncio.CancelledError) else 0)
             raise

@@ -72,7 +72,7 @@ static bool needs_sync(const struct br_http_request *request)
     unsigned variant = request->route->variant;
     const char *key = variant == KEYS ? br_http_param(request, "prefix") : request->rest;
     if (variant == KEYS || variant == KEY)
-        return !br_gate_has_answer_here(request->agent, br_bytes_string(key == NULL ? "" : key), variant == KEYS);
+        return !bruit_kv_can_answer(request->agent->engine, br_bytes_string(key == NULL ? "" : key), variant == KEYS);
     return variant == OWNERS || variant == SHARES;
 }
 

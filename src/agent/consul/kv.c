@@ -197,7 +197,7 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
 
 static bool has_answer_here(const struct br_http_request *request)
 {
-    return br_gate_has_answer_here(request->agent, br_bytes_string(request->rest), is_listing(request));
+    return bruit_kv_can_answer(request->agent->engine, br_bytes_string(request->rest), is_listing(request));
 }
 
 void br_consul_get_kv(struct br_http_request *request)

@@ -65,9 +65,7 @@ enum br_agent_state {
 struct br_agent {
     enum br_agent_state state;
     int exit_code;
-    bool
-        has_only_disk; /* it has no seeds, and no remembered member answers: -data-dir is all that it can know */
-    int argc;          /* a reload parses the command line again */
+    int argc; /* a reload parses the command line again */
     char **argv;
     br_options_parse_fn *parse_options;
     char shell_prelude[64]; /* shell commands that give a child the settings which the agent inherited */

@@ -26,11 +26,3 @@ const char *br_gate_command(struct br_request *request, bruit_time patience)
     br_request_postpone(request, patience);
     return br_gate_why_unsynced(request->agent, request->why);
 }
-
-bool br_gate_has_answer_here(const struct br_agent *agent, struct bruit_bytes key, bool is_listing)
-{
-    struct bruit_kv_entry entry;
-    if (!is_listing)
-        return bruit_kv_get(agent->engine, key, 0, &entry) == 0;
-    return agent->has_only_disk && bruit_kv_list(agent->engine, key, br_bytes_text(""), &entry);
-}

@@ -21,9 +21,6 @@ bool br_agent_is_synced(const struct br_agent *agent);
 /* Why the agent is not synced: BR_GATE_UNSYNCED, or `why` with what holds it back. */
 const char *br_gate_why_unsynced(const struct br_agent *agent, char why[BR_WHY_MAX]);
 
-/* Whether a read needs no other member: it is of one key that we hold, or a listing that only our disk can give. */
-bool br_gate_has_answer_here(const struct br_agent *agent, struct bruit_bytes key, bool is_listing);
-
 /* Returns NULL if the command may go on. Otherwise the command returns this error, and may be executed again. */
 const char *br_gate_command(struct br_request *request, bruit_time patience);
 

@@ -29,6 +29,7 @@
 struct node {
     char addr[BRUIT_ADDR_TEXT_MAX > 280 ? BRUIT_ADDR_TEXT_MAX : 280]; /* a host name may stand there, too */
     uint64_t failed_at_s;                                             /* 0: it is alive */
+    struct br_fate fate;
     uint32_t index;
     size_t name_size;
     uint8_t name[];
@@ -193,6 +194,12 @@ uint64_t br_snapshot_failed_at(const struct br_snapshot *s, size_t index)
     return s->nodes[index]->failed_at_s;
 }
 
+struct br_fate br_snapshot_fate(const struct br_snapshot *s, size_t index)
+{
+    BR_ASSERT(index < s->count);
+    return s->nodes[index]->fate;
+}
+
 /* Never 0, which would mean alive. */
 static uint64_t wall_seconds(void)
 {
@@ -319,6 +326,35 @@ static void take_failed(struct br_snapshot *s, struct bruit_bytes line, struct b
         take_member(s, line, whole, seconds);
 }
 
+/* A decimal up to 255, and the space after it. */
+static bool take_byte(struct bruit_bytes *line, uint8_t *out)
+{
+    unsigned value = 0;
+    size_t size = 0;
+    for (; size < line->size && size < 3 && line->data[size] >= '0' && line->data[size] <= '9'; size++)
+        value = value * 10 + (unsigned)(line->data[size] - '0');
+    *line = br_bytes(line->data + size, line->size - size);
+    *out = (uint8_t)value;
+    return size > 0 && value <= UINT8_MAX && take_prefix(line, " ");
+}
+
+static struct node *find_failed(const struct br_snapshot *s, struct bruit_bytes name)
+{
+    uint32_t index = find(s, name);
+    return index == BR_TABLE_NONE || s->nodes[index]->failed_at_s == 0 ? NULL : s->nodes[index];
+}
+
+/* Anything else than three numbers and the name of a failed member is somebody's comment. */
+static void take_fate(struct br_snapshot *s, struct bruit_bytes line)
+{
+    uint8_t cause, evidence, is_discounted;
+    if (!take_byte(&line, &cause) || !take_byte(&line, &evidence) || !take_byte(&line, &is_discounted))
+        return;
+    struct node *node = find_failed(s, line);
+    if (node != NULL)
+        node->fate = (struct br_fate){cause, evidence, is_discounted != 0};
+}
+
 static void take_line(struct br_snapshot *s, struct bruit_bytes line)
 {
     struct bruit_bytes whole = line;
@@ -327,6 +363,8 @@ static void take_line(struct br_snapshot *s, struct bruit_bytes line)
         take_member(s, line, whole, 0);
     } else if (take_prefix(&line, "#failed: ")) {
         take_failed(s, line, whole);
+    } else if (take_prefix(&line, "#fate: ")) {
+        take_fate(s, line);
     } else if (take_prefix(&line, "not-alive: ")) {
         forget(s, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -364,10 +402,25 @@ static void add_member(struct br_blob *line, struct bruit_bytes name, const char
     br_blob_printf(line, " %s\n", addr);
 }
 
+static bool is_same_fate(struct br_fate a, struct br_fate b)
+{
+    return a.cause == b.cause && a.evidence == b.evidence && a.is_discounted == b.is_discounted;
+}
+
+static void add_fate(struct br_blob *line, const struct node *node)
+{
+    br_blob_printf(line, "#fate: %u %u %u ", node->fate.cause, node->fate.evidence, node->fate.is_discounted);
+    br_blob_add(line, br_bytes(node->name, node->name_size));
+    br_blob_text(line, "\n");
+}
+
 static void write_everything(const struct br_snapshot *s, struct br_blob *out)
 {
-    for (uint32_t i = 0; i < s->count; i++)
+    for (uint32_t i = 0; i < s->count; i++) {
         add_member(out, br_snapshot_name(s, i), s->nodes[i]->addr, s->nodes[i]->failed_at_s);
+        if (!is_same_fate(s->nodes[i]->fate, (struct br_fate){0}))
+            add_fate(out, s->nodes[i]);
+    }
     if (s->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */
     br_blob_printf(out, "clock: %llu\nevent-clock: %llu\nquery-clock: %llu\n",
@@ -503,6 +556,17 @@ void br_snapshot_failed(struct br_snapshot *s, struct bruit_bytes name, const st
     append_member(s, name, addr, wall_seconds(), now);
 }
 
+void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct br_fate fate, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct node *node = s->has_left ? NULL : find_failed(s, name);
+    if (node == NULL || is_same_fate(node->fate, fate))
+        return;
+    node->fate = fate;
+    add_fate(&line, node);
+    append(s, &line, now);
+}
+
 void br_snapshot_forget(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)
 {
     if (find(s, name) != BR_TABLE_NONE)
@@ -607,6 +671,7 @@ static void remember(struct br_snapshot *s, struct bruit_bytes name, const char 
         return;
     (void)snprintf(s->nodes[index]->addr, sizeof s->nodes[index]->addr, "%s", addr);
     s->nodes[index]->failed_at_s = failed_at_s;
+    s->nodes[index]->fate = (struct br_fate){0};
 }
 
 /* The last one takes its place. */

@@ -137,8 +137,8 @@ static const char *execute_kv_list(struct br_request *request)
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false;
-    bool is_from_disk = br_gate_has_answer_here(request->agent, args->prefix, true);
-    const char *unsynced = is_from_disk ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
+    bool can_answer = bruit_kv_can_answer(request->agent->engine, args->prefix, true);
+    const char *unsynced = can_answer ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
         return unsynced;
     entry.key = args->after;

@@ -38,8 +38,8 @@ const struct br_feature *const br_features[] = {
     &br_feature_queue_depth,
     &br_feature_heartbeat,
     &br_feature_snapshot,
-    &br_feature_readiness, /* expects the joins before they start */
     &br_feature_rejoin,
+    &br_feature_readiness, /* expects the joins before they start */
     &br_feature_aggregate,
     &br_feature_kv,
     &br_feature_store,

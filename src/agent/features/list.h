@@ -61,16 +61,10 @@ void br_stop_at_once(struct br_agent *agent);
 extern const struct br_feature br_feature_rejoin;
 struct br_snapshot *br_agent_snapshot(const struct br_agent *agent);
 
-/* rejoin.c: whether the snapshot has other members. */
-bool br_rejoin_has_members(const struct br_agent *agent);
-
-/* readiness.c: the ways in which a starting agent may find its cluster. Once all are dropped, it is synced alone. */
+/* readiness.c: the options through which an agent may find its cluster. Once all are dropped, it expects no join. */
 extern const struct br_feature br_feature_readiness;
-enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4, BR_LEAD_REJOIN = 8 };
+enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4 };
 void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead);
-
-/* readiness.c: no remembered member has answered. Without other leads, keys are then listed from -data-dir. */
-void br_readiness_note_silence(struct br_agent *agent);
 
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;

@@ -38,6 +38,8 @@ static void on_retry_timer(uv_timer_t *timer)
 static void on_readiness_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    if (!br_agent_is_synced(agent)) /* also later than the start, if a member that still lists us is joined */
+        br_agent_ensure_timer(agent, &readiness->retry_timer, on_retry_timer, RETRY_INTERVAL);
     if (event->type != BRUIT_EVENT_KV_SYNCED)
         return;
     BR_LOG(agent, INFO, "Synced: reads are answered now");
@@ -55,12 +57,6 @@ void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead)
     br_agent_kick(agent);
 }
 
-void br_readiness_note_silence(struct br_agent *agent)
-{
-    const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    agent->has_only_disk = readiness->leads == BR_LEAD_REJOIN && br_options_has_data(&agent->options);
-}
-
 static void on_discovery_timer(uv_timer_t *timer)
 {
     br_readiness_drop_lead(timer->data, BR_LEAD_DISCOVER);
@@ -72,8 +68,7 @@ static void start_readiness(struct br_agent *agent)
     const struct br_options *options = &agent->options;
     readiness->leads = (options->join.count > 0 ? BR_LEAD_JOIN : 0) |
                        (options->retry_join.count > 0 ? BR_LEAD_RETRY_JOIN : 0) |
-                       (options->discover != NULL ? BR_LEAD_DISCOVER : 0) |
-                       (br_rejoin_has_members(agent) ? BR_LEAD_REJOIN : 0);
+                       (options->discover != NULL ? BR_LEAD_DISCOVER : 0);
     if (readiness->leads != 0)
         (void)bruit_kv_expect_join(agent->engine, true, br_agent_now(agent)); /* the agent has the module */
     if (options->discover != NULL)

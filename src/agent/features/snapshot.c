@@ -1,11 +1,12 @@
 /*
  * Keeps members and clocks in the file of -snapshot, or else in DATA-DIR/members.state (docs/internals/wire/serf.md
- * section 12.5). rejoin.c joins those members after a restart.
+ * section 12.5). rejoin.c hands those members to the engine after a restart.
  */
 #include "agent/features/list.h"
 
 #include "agent/disk/snapshot.h"
 #include "agent/metrics/feature.h"
+#include "module/remembered.h"
 
 /*
  * The member clock also moves without events. Serf saves it every 500 ms; at rest we do so ten times less often. A
@@ -66,12 +67,48 @@ static void save_member_clock(struct br_agent *agent)
         br_snapshot_member_clock(snapshot->file, counts.member_time - 1, br_agent_now(agent));
 }
 
+static void save_fate(struct br_agent *agent, struct bruit_bytes name)
+{
+    struct br_remembered member;
+    if (br_remembered_find(agent->engine, name, &member) && member.has_failed)
+        br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
+}
+
+/* The cause of a failure may come later than the failure, and it stops counting without an event. */
+static void save_fates(struct br_agent *agent)
+{
+    const struct br_snapshot *file = br_agent_snapshot(agent);
+    for (size_t i = 0; file != NULL && i < br_snapshot_count(file); i++)
+        if (br_snapshot_failed_at(file, i) != 0)
+            save_fate(agent, br_snapshot_name(file, i));
+}
+
+/* The engine has found out which of the remembered members have failed or left while we were down. */
+static void save_listing(struct br_agent *agent, struct br_snapshot *file)
+{
+    uint8_t copy[BRUIT_NAME_MAX];
+    struct br_remembered member;
+    for (size_t i = br_snapshot_count(file); i-- > 0;) { /* backwards, because the last one fills a gap */
+        struct bruit_bytes name = br_snapshot_name(file, i);
+        memcpy(copy, name.data, name.size);
+        name.data = copy;
+        if (br_bytes_equal(name, br_agent_self(agent).name))
+            continue;
+        if (!br_remembered_find(agent->engine, name, &member))
+            br_snapshot_forget(file, name, br_agent_now(agent));
+        else if (member.has_failed && br_snapshot_failed_at(file, i) == 0)
+            br_snapshot_failed(file, name, &member.addr, br_agent_now(agent));
+    }
+    save_fates(agent);
+}
+
 /* Writes the buffered lines. The timer slows down when there are none. */
 static void on_snapshot_timer(uv_timer_t *timer)
 {
     struct snapshot *snapshot = br_feature_state(timer->data, &br_feature_snapshot);
     BR_ASSERT(snapshot->file != NULL);
     save_member_clock(timer->data);
+    save_fates(timer->data);
     bruit_time compaction = br_snapshot_take_compaction_time(snapshot->file);
     if (compaction > 0)
         br_measure(timer->data, BR_COUNTED_SNAPSHOT_COMPACT, br_bytes_text(""), compaction);
@@ -98,7 +135,10 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
             br_snapshot_not_alive(snapshot->file, member.name, now);
         else if (event->changes == BRUIT_MEMBER_REAP)
             br_snapshot_forget(snapshot->file, member.name, now);
+        save_fate(agent, member.name);
         save_member_clock(agent);
+    } else if (event->type == BRUIT_EVENT_STATUS_LISTED) {
+        save_listing(agent, snapshot->file);
     } else if (agent->options.snapshot == NULL) {
         return;
     } else if (bruit_event_read(event, &user) == 0) {
@@ -133,6 +173,7 @@ static void stop_snapshot(struct br_agent *agent)
 {
     struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
     save_member_clock(agent);
+    save_fates(agent);
     if (snapshot->file != NULL)
         br_snapshot_finish(snapshot->file);
 }

@@ -5,6 +5,7 @@
 
 #include <bruit/error.h>
 #include <bruit/kv.h>
+#include <bruit/status.h>
 
 #include <stdio.h>
 
@@ -33,6 +34,11 @@ static int load_record(void *context, struct bruit_bytes space, struct bruit_byt
                        struct bruit_bytes value)
 {
     const struct disk_load *load = context;
+    /* Remembered members only help to find the cluster, so one that cannot be read must not prevent the start. */
+    if (br_bytes_equal(space, br_bytes_text("status")) && bruit_status_load(load->engine, key, value) == 0) {
+        load->counts->loaded++;
+        return 0;
+    }
     if (!br_bytes_equal(space, br_bytes_text("kv"))) {
         load->counts->unknown++;
         return 0;

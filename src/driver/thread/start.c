@@ -164,9 +164,11 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
 static void set_wall_time(struct bruit_uv *uv)
 {
     struct timespec wall;
-    if (timespec_get(&wall, TIME_UTC) != 0 && wall.tv_sec > 0)
-        bruit_kv_wall_time(bruit_uv_engine(uv), (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec,
-                           bruit_uv_now(uv));
+    if (timespec_get(&wall, TIME_UTC) == 0 || wall.tv_sec <= 0)
+        return;
+    uint64_t unix_ns = (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
+    bruit_kv_wall_time(bruit_uv_engine(uv), unix_ns, bruit_uv_now(uv));
+    (void)bruit_status_keep(bruit_uv_engine(uv), unix_ns, bruit_uv_now(uv)); /* it fails without a data_dir */
 }
 
 static void on_wall_timer(uv_timer_t *timer)

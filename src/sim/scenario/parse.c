@@ -10,10 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "module/remembered.h"
 #include "sim/scenario/check.h"
 
 const struct br_scenario_module br_scenario_modules[] = {
-    {"status", &bruit_status_module, NULL},  {"event", &bruit_event_module, NULL},
+    {"status", &bruit_status_module, br_remembered_load},
+    {"event", &bruit_event_module, NULL},
     {"query", &bruit_query_module, NULL},    {"coord", &bruit_coord_module, NULL},
     {"kv", &bruit_kv_module, bruit_kv_load}, {"service", &bruit_service_module, NULL},
     {"topic", &bruit_topic_module, NULL},    {"conflict", &bruit_conflict_module, NULL},

@@ -102,6 +102,8 @@ struct br_sim_line {
 
 /* What an agent's snapshot would tell it. */
 struct br_sim_disk {
+    uint8_t *remembered; /* owned; with the status module: for each member a key and a value, each after its size */
+    size_t remembered_size;
     struct bruit_addr members[BR_SIM_DISK_MAX];
     uint32_t nodes[BR_SIM_DISK_MAX]; /* for their names; BRUIT_SIM_NOBODY: a name that no node has */
     uint32_t count;
@@ -451,6 +453,7 @@ void br_sim_stop(struct br_sim_node *node);
 /* Who has this address: BRUIT_SIM_NOBODY when nobody has. */
 uint32_t br_sim_whose(const struct bruit_sim *sim, const struct bruit_addr *addr);
 void br_sim_disk_write(struct br_sim_node *node);
+void br_sim_disk_free(struct br_sim_node *node);
 
 /* ---- store.c ---- */
 

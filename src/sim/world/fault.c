@@ -1,5 +1,6 @@
 /* Faults of nodes: crash and restart, pause, slow CPU, clock, memory. */
 #include "base/time.h"
+#include "module/remembered.h"
 #include "sim/world/clock.h"
 
 #include <bruit/event.h>
@@ -10,7 +11,66 @@
 
 /* ---- the disk ---- */
 
-/* What an agent's snapshot would hold by now: the members alive, and the clocks of what modules there are. */
+#define REMEMBERED_SIZE_MAX (4 + BR_REMEMBERED_KEY_MAX + BR_REMEMBERED_VALUE_MAX)
+
+static void append_remembered(struct br_sim_disk *disk, const struct br_remembered *member, uint64_t wall_ms)
+{
+    uint8_t bytes[REMEMBERED_SIZE_MAX], value_bytes[BR_REMEMBERED_VALUE_MAX];
+    struct br_writer w, value;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_writer_init(&value, value_bytes, sizeof value_bytes);
+    br_remembered_write_value(&value, member, wall_ms);
+    br_write_u16(&w, (uint16_t)(1 + member->name.size));
+    br_remembered_write_key(&w, member->name);
+    br_write_u16(&w, (uint16_t)br_writer_size(&value));
+    br_write_bytes(&w, br_writer_bytes(&value));
+    uint8_t *more = realloc(disk->remembered, disk->remembered_size + br_writer_size(&w));
+    if (more == NULL)
+        return; /* as if the line had not reached the disk */
+    memcpy(more + disk->remembered_size, bytes, br_writer_size(&w));
+    disk->remembered = more;
+    disk->remembered_size += br_writer_size(&w);
+}
+
+static uint64_t wall_ms_at(const struct br_sim_node *node)
+{
+    return bruit_sim_wall_clock(node->sim, node->index) / BRUIT_MILLISECOND;
+}
+
+/* Gives the engine the members of the disk, as an agent does. A record of the inputs gets them without a wall clock. */
+static int recall_members(struct br_sim_node *node)
+{
+    struct br_reader r;
+    br_reader_init(&r, br_bytes(node->disk->remembered, node->disk->remembered_size));
+    while (br_reader_left(&r) > 0) {
+        uint8_t bytes[BR_REMEMBERED_VALUE_MAX];
+        struct br_remembered member;
+        struct br_writer w;
+        struct bruit_bytes key = br_read_bytes(&r, br_read_u16(&r));
+        if (!br_remembered_read(&member, key, br_read_bytes(&r, br_read_u16(&r)), wall_ms_at(node)))
+            return BRUIT_EFORMAT;
+        br_writer_init(&w, bytes, sizeof bytes);
+        br_remembered_write_value(&w, &member, BR_REMEMBERED_NO_WALL);
+        struct bruit_sim_input input = {
+            .type = BRUIT_SIM_IN_LOADED, .space = br_bytes_text("status"), .key = key, .bytes = br_writer_bytes(&w)};
+        br_sim_input(node, input);
+        int status = br_remembered_load(node->engine, key, input.bytes);
+        if (status != 0)
+            return status;
+    }
+    bruit_sim_kick(node->sim, node->index);
+    return 0;
+}
+
+void br_sim_disk_free(struct br_sim_node *node)
+{
+    if (node->disk != NULL)
+        free(node->disk->remembered);
+    free(node->disk);
+    node->disk = NULL;
+}
+
+/* What an agent's snapshot would hold by now: the members, and the clocks of what modules there are. */
 void br_sim_disk_write(struct br_sim_node *node)
 {
     const struct bruit_engine *engine = node->engine;
@@ -18,7 +78,11 @@ void br_sim_disk_write(struct br_sim_node *node)
     if (engine == NULL || (node->disk == NULL && (node->disk = calloc(1, sizeof *node->disk)) == NULL))
         return;
     struct br_sim_disk *disk = node->disk;
+    struct br_remembered remembered;
+    free(disk->remembered);
     *disk = (struct br_sim_disk){0};
+    for (size_t position = 0; br_remembered_next(engine, &position, &remembered);)
+        append_remembered(disk, &remembered, wall_ms_at(node));
     for (bruit_node n = 0; (n = bruit_member_next(engine, n)) != 0 && disk->count < BR_SIM_DISK_MAX;)
         if (bruit_member_get(engine, n, &member) == 0 && member.state == BRUIT_ALIVE && !member.is_self) {
             disk->nodes[disk->count] = bruit_sim_named(node->sim, member.name);
@@ -36,12 +100,11 @@ void br_sim_disk_write(struct br_sim_node *node)
 void bruit_sim_lose_disk(struct bruit_sim *sim, uint32_t index)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
-    free(node->disk);
-    node->disk = NULL;
+    br_sim_disk_free(node);
     br_sim_store_wipe(node);
 }
 
-/* An agent that comes back goes on from its clocks, and joins whom it knew. */
+/* An agent that comes back goes on from its clocks, and joins whom it knew. Without the status module, one join does. */
 static int rejoin(struct br_sim_node *node)
 {
     const struct br_sim_disk *disk = node->disk;
@@ -51,6 +114,8 @@ static int rejoin(struct br_sim_node *node)
         bruit_status_witness(node->engine, disk->member_time);
     if (bruit_engine_module(node->engine, &bruit_event_module) != NULL)
         bruit_event_witness(node->engine, disk->event_time);
+    if (bruit_engine_module(node->engine, &bruit_status_module) != NULL)
+        return recall_members(node);
     if (disk->count == 0)
         return 0;
     for (uint32_t i = 0; i < disk->count; i++) {
@@ -116,8 +181,14 @@ int bruit_sim_clone(struct bruit_sim *sim, uint32_t index, uint32_t *clone)
         return status;
     br_sim_disk_write(node);
     struct br_sim_node *copy = br_sim_node(sim, made);
-    if (node->disk != NULL && (copy->disk = malloc(sizeof *copy->disk)) != NULL)
+    if (node->disk != NULL && (copy->disk = malloc(sizeof *copy->disk)) != NULL) {
         *copy->disk = *node->disk;
+        copy->disk->remembered = malloc(node->disk->remembered_size + 1);
+        if (copy->disk->remembered == NULL)
+            copy->disk->remembered_size = 0;
+        else if (node->disk->remembered_size > 0)
+            memcpy(copy->disk->remembered, node->disk->remembered, node->disk->remembered_size);
+    }
     status = br_sim_store_copy(copy, node);
     if (clone != NULL)
         *clone = made;

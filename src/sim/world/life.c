@@ -230,7 +230,7 @@ static void free_nodes(struct bruit_sim *sim)
         free(node->flows);
         free(node->lines);
         free(node->name);
-        free(node->disk);
+        br_sim_disk_free(node);
         br_sim_store_free(node);
     }
     for (uint32_t i = 0; i < sim->block_count; i++)

@@ -5,12 +5,14 @@
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
+ *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
  *     verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
 #define BR_MODULE_SERF_STATUS_CORE_H
 
 #include "module/host.h"
+#include "module/remembered.h"
 #include "module/serf/status/recent_intents.h"
 #include "module/serf/lamport.h"
 #include "module/serf/status/namelist.h"
@@ -41,6 +43,13 @@ struct br_reach {
     bool may_have_absent; /* some live member may be absent from a roll call */
 };
 
+struct br_stored {
+    bruit_time save_at;
+    uint64_t wall_ms; /* the time since 1970 at `wall_at` */
+    bruit_time wall_at;
+    bool is_on; /* the program has called bruit_status_keep() */
+};
+
 struct br_status {
     struct bruit_host *host;
     const struct br_tracer *tracer;
@@ -48,6 +57,8 @@ struct br_status {
     struct br_lamport clock;
     struct br_roll roll;
     struct br_reach reach;
+    struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
+    struct br_stored stored;
     struct br_intents intents;
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
@@ -96,6 +107,34 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry);
 void br_reach_member_answered(struct br_status *s, uint32_t entry);
 /* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */
 void br_reach_settle(struct br_status *s);
+
+/* ---- remember.c ---- */
+
+/* Puts a member that the engine does not know onto the roll as failed. Returns as bruit_status_remember(). */
+int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered);
+/* False if this entry is not worth remembering. */
+bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
+
+/* ---- rejoin.c ---- */
+
+/* The state of another member has been merged. */
+void br_rejoin_note_sync(struct br_status *s);
+/* One of the remembered members, as long as they wait for their listing; false after the last. */
+bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
+bruit_time br_rejoin_deadline(const struct br_status *s);
+void br_rejoin_tick(struct br_status *s);
+void br_rejoin_fini(struct br_status *s);
+
+/* ---- stored.c; all but br_stored_save() do nothing without bruit_status_keep() ---- */
+
+/* The status, the address or the cause of this entry may have changed. */
+void br_stored_note(struct br_status *s, uint32_t entry);
+/* Some failure may have stopped counting. */
+void br_stored_review_soon(struct br_status *s);
+void br_stored_forget(struct br_status *s, struct bruit_bytes name);
+/* We leave, so the next start must join nobody. Nothing is stored afterwards. */
+void br_stored_forget_all(struct br_status *s);
+void br_stored_save(struct br_status *s);
 
 /* ---- verify.c ---- */
 

@@ -377,4 +377,5 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
+    br_rejoin_note_sync(s);
 }

@@ -82,6 +82,7 @@ static void emit_status(struct br_status *s, uint32_t entry, uint8_t change)
     if (change == BRUIT_MEMBER_FAILED)
         e->untold &= (uint8_t)~BRUIT_MEMBER_LEAVE; /* of an earlier life; it would be told last */
     e->untold |= change;
+    br_stored_note(s, entry);
     br_reach_review_soon(s);
     emit_untold(s, entry);
     if (e->untold != 0)
@@ -167,6 +168,7 @@ static void erase(struct br_status *s, uint32_t entry, bool forced)
         BR_TRACE(s->tracer, member_reap, .name = member.name);
     emit_status(s, entry, BRUIT_MEMBER_REAP);
     set_prune(s, entry, BRUIT_NEVER);
+    br_stored_forget(s, member.name);
     br_roll_erase(&s->roll, entry);
 }
 
@@ -331,6 +333,8 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
     s->reach.may_have_absent |= (changes & BRUIT_CHANGE_EVIDENCE) && !br_status_is_self(s, entry);
     if (!br_status_is_self(s, entry))
         br_reach_review_soon(s);
+    if (changes & BRUIT_CHANGE_EVIDENCE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED)
+        br_stored_note(s, entry);
     if (changes & BRUIT_CHANGE_FORGOTTEN)
         keep_on_roll(s, entry);
     else if (changes & (BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_UPDATED))
@@ -380,6 +384,7 @@ static bool status_on_leave(void *self)
 {
     struct br_status *s = self;
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    br_stored_forget_all(s);
     s->leaving = true;
     struct bruit_bytes message = br_status_make_leave(s, buffer, br_host_self(s->host).name, false);
     if (!is_anybody_else_alive(s))
@@ -476,6 +481,7 @@ static bruit_time status_deadline(const void *self)
     const struct br_status *s = self;
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
     next = br_time_min(next, s->reach.review_at);
+    next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
@@ -571,8 +577,13 @@ static void status_on_time(void *self)
         reap(s);
     if (is_due(&s->reconnect_at, now))
         reconnect(s);
-    if (s->reach.review_at <= now)
+    br_rejoin_tick(s);
+    if (s->reach.review_at <= now) {
         br_reach_review(s);
+        br_stored_review_soon(s);
+    }
+    if (s->stored.save_at <= now)
+        br_stored_save(s);
     br_status_arm_timers(s);
 }
 
@@ -609,6 +620,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_intents_init(&s->intents, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
+    s->stored.save_at = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(
@@ -618,6 +630,7 @@ static int status_init(void *self, struct bruit_host *host)
 static void status_fini(void *self)
 {
     struct br_status *s = self;
+    br_rejoin_fini(s);
     br_roll_fini(&s->roll);
     br_intents_fini(&s->intents);
     br_namelist_fini(&s->left);

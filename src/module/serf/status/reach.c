@@ -60,6 +60,7 @@ static bool settle_failures(struct br_status *s, bruit_time until)
             continue;
         e->is_settled = e->leave_time <= until;
         has_later |= !e->is_settled;
+        br_stored_review_soon(s);
     }
     return has_later;
 }

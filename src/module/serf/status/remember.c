@@ -1,7 +1,37 @@
-/* Puts members of an earlier life on the roll as failed: the engine never hears of those that died before it. */
+/*
+ * Moves members between the roll and what is remembered across a restart (module/remembered.h). The engine never hears
+ * of members that died before it started, so they come onto the roll as failed.
+ */
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/time.h"
 #include "module/serf/status/core.h"
+
+int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered)
+{
+    BR_ASSERT(remembered->has_failed);
+    const struct br_intent *intent = br_intents_find(&s->intents, remembered->name);
+    if (br_roll_find(&s->roll, remembered->name) != BR_ROLL_NONE ||
+        bruit_member_find(s->roll.engine, remembered->name) != 0 || (intent != NULL && intent->is_leave))
+        return BRUIT_ECHANGED;
+    if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
+        return BRUIT_EFULL;
+    struct bruit_member member = br_host_self(s->host); /* for the versions */
+    member.name = remembered->name;
+    member.addr = remembered->addr;
+    member.meta = br_bytes_text("\xff\x80"); /* no tags */
+    member.cause = (enum bruit_cause)remembered->fate.cause;
+    member.evidence = remembered->fate.evidence;
+    uint32_t entry = br_roll_add_forgotten(&s->roll, &member);
+    if (entry == BR_ROLL_NONE)
+        return BRUIT_ENOMEM;
+    br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
+    s->roll.entries[entry].leave_time = br_time_max(br_time_since(remembered->age, bruit_host_now(s->host)), 1);
+    s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
+    br_reach_review_soon(s);
+    br_status_arm_timers(s);
+    return 0;
+}
 
 int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_addr *addr,
                           bruit_time age, bruit_time now)
@@ -12,22 +42,46 @@ int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, 
     bruit_host_input(s->host, now);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX || (addr->size != 4 && addr->size != 16))
         return BRUIT_EINVAL;
-    const struct br_intent *intent = br_intents_find(&s->intents, name);
-    if (br_roll_find(&s->roll, name) != BR_ROLL_NONE || bruit_member_find(engine, name) != 0 ||
-        (intent != NULL && intent->is_leave))
-        return BRUIT_ECHANGED;
-    if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
-        return BRUIT_EFULL;
-    struct bruit_member member = br_host_self(s->host); /* for the versions */
-    member.name = name;
-    member.addr = *addr;
-    member.meta = br_bytes_text("\xff\x80"); /* no tags */
-    uint32_t entry = br_roll_add_forgotten(&s->roll, &member);
-    if (entry == BR_ROLL_NONE)
-        return BRUIT_ENOMEM;
-    br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
-    s->roll.entries[entry].leave_time = br_time_max(br_time_since(age, bruit_host_now(s->host)), 1);
-    br_reach_review_soon(s);
-    br_status_arm_timers(s);
-    return 0;
+    return br_status_list_failed(
+        s, &(struct br_remembered){.name = name, .addr = *addr, .has_failed = true, .age = age});
+}
+
+bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    struct bruit_status_member member;
+    if (!e->used || e->status == BRUIT_STATUS_LEFT || br_status_is_self(s, entry))
+        return false;
+    br_roll_describe(&s->roll, entry, &member);
+    *out = (struct br_remembered){.name = member.name, .addr = member.addr};
+    if (e->status != BRUIT_STATUS_FAILED)
+        return true;
+    out->has_failed = true;
+    out->age = br_time_since(member.leave_time, bruit_host_now(s->host));
+    out->fate = (struct br_fate){.cause = (uint8_t)member.cause,
+                                 .evidence = (uint8_t)member.evidence,
+                                 .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
+    return true;
+}
+
+bool br_remembered_find(const struct bruit_engine *engine, struct bruit_bytes name, struct br_remembered *out)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && br_status_describe_remembered(s, entry, out);
+}
+
+/* The members that wait for their listing follow the roll, so that a second restart does not lose them. */
+bool br_remembered_next(const struct bruit_engine *engine, size_t *position, struct br_remembered *out)
+{
+    const struct br_status *s = br_status_of(engine);
+    if (s == NULL)
+        return false;
+    while (*position < s->roll.used)
+        if (br_status_describe_remembered(s, (uint32_t)(*position)++, out))
+            return true;
+    while (br_rejoin_describe_unlisted(s, (*position)++ - s->roll.used, out))
+        if (br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
+            return true;
+    return false;
 }

@@ -1,0 +1,63 @@
+/*
+ * Remembered members: what a member knew of the others before its restart. module/serf/status/ has the functions.
+ *
+ * The status module decides what is worth remembering, joins these members again, and lists those that stay away as
+ * failed. Only the place of storage differs: the libraries use the engine's store (bruit_status_keep()), the agent its
+ * file in Serf's format, and the simulator the memory of a node. The last two use this header.
+ */
+#ifndef BR_MODULE_REMEMBERED_H
+#define BR_MODULE_REMEMBERED_H
+
+#include "base/bytes.h"
+
+#include <bruit/status.h>
+
+/* How a member has failed. Whether we are cut off depends on this, so a restart must not lose it. */
+struct br_fate {
+    uint8_t cause;      /* enum bruit_cause; 0: it was not recorded */
+    uint8_t evidence;   /* enum bruit_evidence */
+    bool is_discounted; /* it did not count as out of reach */
+};
+
+struct br_remembered {
+    struct bruit_bytes name;
+    struct bruit_addr addr;
+    bool has_failed; /* else it was alive, and the rest is zero */
+    bruit_time age;  /* of the failure */
+    struct br_fate fate;
+};
+
+/* ---- before a restart; names are valid until the next input ---- */
+
+/* Iterates over all that is worth remembering: start with *position 0, stop at false. */
+bool br_remembered_next(const struct bruit_engine *engine, size_t *position, struct br_remembered *out);
+/* Finds one. Members of br_remembered_add() are found only after BRUIT_EVENT_STATUS_LISTED. */
+bool br_remembered_find(const struct bruit_engine *engine, struct bruit_bytes name, struct br_remembered *out);
+
+/* ---- after a restart ---- */
+
+/* An input that sets the flags of the joins, which are BRUIT_JOIN_IGNORE_OLD without it. 0, or BRUIT_ENOMEM. */
+int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_time now);
+/*
+ * Adds a member, which is copied. Call it after the kv module has loaded its records, and before the next tick. Returns
+ * 0, BRUIT_ENOMEM, BRUIT_EBUSY after that tick, or BRUIT_ECHANGED if the member is our former self, or too old or
+ * too many to keep.
+ */
+int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member);
+
+/* ---- records; `wall_ms` is the present time since 1970 ---- */
+
+#define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)
+#define BR_REMEMBERED_VALUE_MAX 32
+
+void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name);
+void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms);
+/* False if the record is no member's, or damaged. The name points into `key`. */
+bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value,
+                        uint64_t wall_ms);
+
+/* For the simulator's records of inputs, whose times count back from BR_REMEMBERED_NO_WALL. 0, or an error. */
+#define BR_REMEMBERED_NO_WALL (UINT64_C(1) << 48)
+int br_remembered_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value);
+
+#endif

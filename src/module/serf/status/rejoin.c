@@ -1,0 +1,325 @@
+/*
+ * Finds the cluster again after a restart, through the remembered members (module/remembered.h, and
+ * docs/internals/wire/serf.md section 12.5).
+ *
+ * A *round* tries each member that we do not know as alive or left. It goes on after a success, because members that
+ * restart together would otherwise form islands. Rounds are repeated while we are alone.
+ *
+ * Members that the first answer does not know are *listed* as failed, with the fate that they had. That must come
+ * before the first sync: a minority would otherwise take itself for the whole cluster, and deny the services of the
+ * others. Reconnects then go on trying them.
+ *
+ * Timers:
+ *   attempt   the next attempt, or the next round
+ *   listing   lists the unknown members if no answer has come
+ */
+#include "base/buf.h"
+#include "base/check.h"
+#include "base/time.h"
+#include "codec/addr.h"
+#include "module/search.h"
+#include "module/serf/status/core.h"
+
+#include <bruit/event.h>
+
+/* The next attempt starts after this time, even if the previous one has not ended: a dead host answers nothing. */
+#define REJOIN_PAUSE (100 * BRUIT_MILLISECOND)
+/* Each attempt holds a descriptor. */
+#define REJOIN_ATTEMPTS_MAX 32
+/* A silent host has had its whole stream_timeout by then. */
+#define LISTING_DELAY (10 * BRUIT_SECOND)
+
+struct br_previous {
+    struct br_buf *name;
+    struct br_remembered member; /* its name points into `name`; its age is that at our start */
+};
+
+struct br_rejoin {
+    struct br_previous *members; /* owned; in the order in which we try them */
+    uint32_t count, capacity;
+    uint32_t tried_count;   /* in this round */
+    uint32_t attempt_count; /* under way */
+    uint32_t flags;
+    bruit_time started_at;
+    bruit_time attempt_at;
+    bruit_time listing_at; /* BRUIT_NEVER: it is done */
+    bruit_time waited;     /* between the rounds so far */
+    bool has_begun, has_joined;
+};
+
+/* ------------------------------------------------------------------ the list */
+
+static struct br_rejoin *open_rejoin(struct br_status *s)
+{
+    if (s->rejoin == NULL && (s->rejoin = br_alloc_new(br_host_alloc(s->host), sizeof *s->rejoin)) != NULL)
+        *s->rejoin = (struct br_rejoin){.flags = BRUIT_JOIN_IGNORE_OLD, .started_at = bruit_host_now(s->host)};
+    return s->rejoin;
+}
+
+void br_rejoin_fini(struct br_status *s)
+{
+    struct br_alloc *alloc = br_host_alloc(s->host);
+    struct br_rejoin *rejoin = s->rejoin;
+    if (rejoin == NULL)
+        return;
+    for (uint32_t i = 0; i < rejoin->count; i++)
+        br_buf_drop(alloc, rejoin->members[i].name);
+    br_alloc_free(alloc, rejoin->members, rejoin->capacity * sizeof *rejoin->members);
+    br_alloc_free(alloc, rejoin, sizeof *rejoin);
+    s->rejoin = NULL;
+}
+
+int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_time now)
+{
+    struct br_status *s = br_status_of(engine);
+    BR_ASSERT(s != NULL);
+    bruit_host_input(s->host, now);
+    if (open_rejoin(s) == NULL)
+        return BRUIT_ENOMEM;
+    s->rejoin->flags = join_flags;
+    return 0;
+}
+
+/* Another name at our address is our own former one. */
+static bool is_former_self(const struct br_status *s, const struct br_remembered *member)
+{
+    struct bruit_member self = br_host_self(s->host);
+    struct bruit_addr ours = br_addr_unmapped(&self.addr), theirs = br_addr_unmapped(&member->addr);
+    return br_bytes_equal(member->name, self.name) || br_addr_equal(&ours, &theirs);
+}
+
+static bool reserve_previous(struct br_alloc *alloc, struct br_rejoin *rejoin)
+{
+    const size_t item = sizeof *rejoin->members;
+    uint32_t capacity = 2 * rejoin->capacity + 8;
+    if (rejoin->count < rejoin->capacity)
+        return true;
+    struct br_previous *more = br_alloc_resize(alloc, rejoin->members, rejoin->capacity * item, capacity * item);
+    if (more == NULL)
+        return false;
+    rejoin->members = more;
+    rejoin->capacity = capacity;
+    return true;
+}
+
+int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member)
+{
+    struct br_status *s = br_status_of(engine);
+    BR_ASSERT(s != NULL);
+    BR_ASSERT(member->name.size > 0 && member->name.size <= BRUIT_NAME_MAX);
+    struct br_alloc *alloc = br_host_alloc(s->host);
+    struct br_rejoin *rejoin = open_rejoin(s);
+    if (rejoin == NULL)
+        return BRUIT_ENOMEM;
+    if (rejoin->has_begun)
+        return BRUIT_EBUSY;
+    if (is_former_self(s, member) || member->age > s->options.reconnect_timeout ||
+        rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
+        return BRUIT_ECHANGED;
+    struct br_buf *name = reserve_previous(alloc, rejoin) ? br_buf_new(alloc, member->name) : NULL;
+    if (name == NULL)
+        return BRUIT_ENOMEM;
+    struct br_previous *previous = &rejoin->members[rejoin->count++];
+    *previous = (struct br_previous){name, *member};
+    previous->member.name = br_buf_bytes(name);
+    br_host_tell_search(s->host, BR_SEARCH_BEGUN);
+    return 0;
+}
+
+static struct br_remembered describe_previous(const struct br_status *s, size_t index)
+{
+    struct br_remembered member = s->rejoin->members[index].member;
+    if (member.has_failed)
+        member.age = br_time_add(member.age, br_time_since(s->rejoin->started_at, bruit_host_now(s->host)));
+    return member;
+}
+
+bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out)
+{
+    if (s->rejoin == NULL || s->rejoin->listing_at == BRUIT_NEVER || index >= s->rejoin->count)
+        return false;
+    *out = describe_previous(s, index);
+    return true;
+}
+
+/* Those that were alive go first. The order within both parts is random, so a restarted cluster spreads its joins. */
+static void order_previous(struct br_status *s, struct br_rejoin *rejoin)
+{
+    struct br_previous *members = rejoin->members;
+    uint32_t placed = 0;
+    for (int has_failed = 0; has_failed <= 1; has_failed++)
+        for (uint32_t first = placed, i = placed; i < rejoin->count; i++) {
+            if (members[i].member.has_failed != (has_failed != 0))
+                continue;
+            struct br_previous next = members[i];
+            uint32_t place = first + (uint32_t)bruit_host_random_below(s->host, placed - first + 1);
+            members[i] = members[placed];
+            members[placed++] = members[place];
+            members[place] = next;
+        }
+    BR_ASSERT(placed == rejoin->count);
+}
+
+/* ------------------------------------------------------------------ the listing */
+
+static void announce_listing(struct br_status *s)
+{
+    if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
+        BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
+    br_host_tell_modules(s->host, bruit_member_self(s->roll.engine), BRUIT_CHANGE_EVIDENCE);
+}
+
+static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
+{
+    if (rejoin->listing_at == BRUIT_NEVER)
+        return;
+    rejoin->listing_at = BRUIT_NEVER;
+    for (uint32_t i = 0; i < rejoin->count; i++) {
+        struct br_remembered member = describe_previous(s, i);
+        bool was_alive = !member.has_failed;
+        member.has_failed = true;
+        if (was_alive && member.fate.cause == BRUIT_CAUSE_NONE)
+            member.fate.cause = BRUIT_CAUSE_SILENT;
+        int status = br_status_list_failed(s, &member);
+        uint32_t entry = br_roll_find(&s->roll, member.name);
+        if (entry == BR_ROLL_NONE && status == BRUIT_ECHANGED) /* it has left meanwhile */
+            br_stored_forget(s, member.name);
+        else if (status == 0 && was_alive)
+            br_stored_note(s, entry);
+    }
+    br_reach_review(s);
+    announce_listing(s);
+}
+
+static bool is_in_company(const struct br_status *s)
+{
+    return bruit_member_alive_count(s->roll.engine) > 1;
+}
+
+void br_rejoin_note_sync(struct br_status *s)
+{
+    if (s->rejoin != NULL && s->rejoin->listing_at != BRUIT_NEVER && s->rejoin->has_begun && is_in_company(s))
+        s->rejoin->listing_at = 0; /* not at once, because a hook must not call the other modules */
+}
+
+/* A member that went away while we were down has no fate yet. Its host, or its successor there, has just given one. */
+static void note_refusal(struct br_status *s, struct br_remembered *member)
+{
+    if (member->has_failed || member->fate.evidence != 0)
+        return;
+    member->fate = (struct br_fate){.cause = BRUIT_CAUSE_UNREACHABLE, .evidence = BRUIT_EVIDENCE_REFUSED};
+    uint32_t entry = br_roll_find(&s->roll, member->name);
+    struct br_roll_copy *copy = entry == BR_ROLL_NONE ? NULL : s->roll.entries[entry].copy;
+    if (copy == NULL || s->roll.entries[entry].status != BRUIT_STATUS_FAILED)
+        return;
+    copy->cause = member->fate.cause;
+    copy->evidence = member->fate.evidence;
+    br_stored_note(s, entry);
+    br_reach_review_soon(s);
+}
+
+/* ------------------------------------------------------------------ rounds */
+
+static void on_attempt_ended(void *self, uint32_t number, int error)
+{
+    struct br_status *s = self;
+    struct br_rejoin *rejoin = s->rejoin;
+    BR_ASSERT(rejoin != NULL);
+    BR_ASSERT(number < rejoin->count);
+    BR_ASSERT(rejoin->attempt_count > 0);
+    struct br_remembered *member = &rejoin->members[number].member;
+    rejoin->attempt_count--;
+    rejoin->attempt_at = 0;
+    if (error == BRUIT_EREFUSED)
+        note_refusal(s, member);
+    if (error != 0 || !is_in_company(s))
+        return;
+    rejoin->has_joined = true;
+    BR_TRACE(s->tracer, rejoined, .name = member->name, .addr = member->addr);
+}
+
+/* Once we have joined, reconnects are enough for the members that had failed, which may be many. */
+static bool is_worth_an_attempt(const struct br_status *s, const struct br_remembered *member)
+{
+    uint32_t entry = br_roll_find(&s->roll, member->name);
+    enum bruit_status status =
+        entry == BR_ROLL_NONE ? BRUIT_STATUS_NONE : (enum bruit_status)s->roll.entries[entry].status;
+    if (entry == BR_ROLL_NONE && s->rejoin->listing_at == BRUIT_NEVER) /* it has left, or was removed */
+        return false;
+    if (!s->rejoin->has_joined)
+        return status != BRUIT_STATUS_LEFT;
+    return !member->has_failed && (status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
+}
+
+static void attempt_rejoin(struct br_status *s, struct br_rejoin *rejoin, uint32_t index)
+{
+    const struct br_remembered *member = &rejoin->members[index].member;
+    struct bruit_join_target target = {.addr = member->addr, .name = member->name};
+    BR_TRACE(s->tracer, rejoining, .name = member->name, .addr = member->addr);
+    rejoin->attempt_count += br_host_attempt_join(s->host, &target, rejoin->flags, on_attempt_ended, index) == 0;
+    rejoin->attempt_at = br_time_add(bruit_host_now(s->host), REJOIN_PAUSE);
+}
+
+/*
+ * Another round may follow, because the network may come up later: after 1, 2, 4, ... seconds, and then once in each
+ * retry_interval. Members are given up as late as failed ones are.
+ */
+static void end_rejoin_round(struct br_status *s, struct br_rejoin *rejoin)
+{
+    bruit_time interval = bruit_host_config(s->host)->retry_interval;
+    list_unknown_members(s, rejoin);
+    if (!rejoin->has_joined) {
+        BR_TRACE(s->tracer, rejoin_failed, .count = rejoin->count);
+        br_host_tell_search(s->host, rejoin->members[0].member.has_failed ? BR_SEARCH_FUTILE : BR_SEARCH_SILENT);
+    }
+    if (rejoin->has_joined || is_in_company(s) || interval == 0 ||
+        rejoin->waited >= s->options.reconnect_timeout) {
+        br_rejoin_fini(s);
+        return;
+    }
+    bruit_time delay = br_time_min(br_time_max(rejoin->waited, BRUIT_SECOND), interval);
+    rejoin->waited = br_time_add(rejoin->waited, delay);
+    rejoin->tried_count = 0;
+    rejoin->attempt_at = br_time_add(bruit_host_now(s->host), delay);
+}
+
+static void continue_rejoin_round(struct br_status *s, struct br_rejoin *rejoin)
+{
+    rejoin->attempt_at = BRUIT_NEVER;
+    if (rejoin->attempt_count == REJOIN_ATTEMPTS_MAX)
+        return;
+    while (rejoin->tried_count < rejoin->count &&
+           !is_worth_an_attempt(s, &rejoin->members[rejoin->tried_count].member))
+        rejoin->tried_count++;
+    if (rejoin->tried_count < rejoin->count)
+        attempt_rejoin(s, rejoin, rejoin->tried_count++);
+    else if (rejoin->attempt_count == 0)
+        end_rejoin_round(s, rejoin);
+}
+
+bruit_time br_rejoin_deadline(const struct br_status *s)
+{
+    return s->rejoin == NULL || s->leaving ? BRUIT_NEVER
+                                           : br_time_min(s->rejoin->attempt_at, s->rejoin->listing_at);
+}
+
+void br_rejoin_tick(struct br_status *s)
+{
+    struct br_rejoin *rejoin = s->rejoin;
+    bruit_time now = bruit_host_now(s->host);
+    if (br_rejoin_deadline(s) > now)
+        return;
+    if (rejoin->count == 0) {
+        br_rejoin_fini(s);
+        return;
+    }
+    if (!rejoin->has_begun) {
+        rejoin->has_begun = true;
+        rejoin->listing_at = br_time_add(now, LISTING_DELAY);
+        order_previous(s, rejoin);
+    }
+    if (rejoin->listing_at <= now)
+        list_unknown_members(s, rejoin);
+    if (rejoin->attempt_at <= now)
+        continue_rejoin_round(s, rejoin);
+}
