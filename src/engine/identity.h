@@ -69,6 +69,7 @@ struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
     uint8_t free_answers; /* in a row */
+    bool has_live_holder; /* in the latest answer */
     bool is_logged;
     bool is_looking; /* at a rival */
 };
@@ -118,6 +119,8 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
 /* Another address claims our name. Modules are told once the member there has answered. */
 void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival);
 void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives);
+/* Does the cluster know another, live member by our name? Our goodbye would then remove that one. */
+bool br_name_is_anothers(const struct bruit_engine *engine);
 void br_name_tick(struct bruit_engine *engine);
 
 #endif

@@ -107,9 +107,11 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     struct br_identity member;
     struct bruit_bytes name;
     bool has_expected = false, has_other = false;
+    uint32_t live_count = 0;
     listing_begin(&listing, state);
     while (listing_next(&listing, &name, &member)) {
         uint32_t slot = br_view_find_text(&core->view, name);
+        live_count++;
         look->lists_us |= slot == core->self;
         look->has_news |= slot == 0 || !br_view_is_live(&core->view, slot);
         if (look->answerer.addr.size == 0 || br_addr_equal(&member.addr, &stream->peer))
@@ -118,7 +120,10 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
             *(member.name == look->expected.name ? &has_expected : &has_other) = true;
     }
     look->has_news |= !look->lists_us;
-    if (look->expected.addr.size == 0 || (has_expected && !has_other))
+    /* A member that knows nobody belongs to no other cluster, and only those whose seed it is can find it. */
+    bool is_lone_seed = look->reason == BR_LOOK_SEED && live_count == 1 &&
+                        (state->heartbeats != NULL || stream->pushpull.header.nodes == 1);
+    if (look->expected.addr.size == 0 || (has_expected && !has_other) || is_lone_seed)
         br_stream_end(engine, stream, 0);
     else
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, br_bytes_string(ANOTHER_MEMBER));

@@ -60,6 +60,7 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     const struct br_core *core = &engine->core;
     if (is_home(core, peer))
         return;
+    wait->has_live_holder = own->holder.size != 0 && own->state <= BR_ENTRY_SUSPECT;
     if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
         if (wait->is_logged)
             BR_TRACE(&core->tracer, name_free, .name = core->config.name);
@@ -107,6 +108,11 @@ void br_name_tick(struct bruit_engine *engine)
 bool br_host_is_name_held(const struct bruit_host *host)
 {
     return host->engine->name_wait.since != BRUIT_NEVER;
+}
+
+bool br_name_is_anothers(const struct bruit_engine *engine)
+{
+    return engine->name_wait.has_live_holder;
 }
 
 void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival)

@@ -60,6 +60,13 @@ static void begin_goodbye(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
     bruit_time now = engine->core.now;
+    if (br_name_is_anothers(engine)) { /* a leave names only the member, so it would remove the holder of the name */
+        engine->core.leaving = true;
+        engine->leave_stage = BR_LEAVE_MEMBER;
+        br_watch_stop(&engine->watch, false);
+        end_leave(engine, 0);
+        return;
+    }
     engine->leave_stage = BR_LEAVE_MODULES;
     stop->deadline = br_time_add(now, br_time_min(stop->timeout, br_time_since(now, stop->end_at) / 2));
     for (size_t i = 0; i < engine->host_count; i++)
