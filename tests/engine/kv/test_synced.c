@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -314,9 +315,104 @@ static void test_a_newcomer_asks_another_peer_if_its_source_falls_silent(void **
     }
 }
 
+/* The members from here on have another label than n0, which therefore refuses them. */
+static uint32_t start_refused(struct world *w)
+{
+    w->config.label = world_bytes("other");
+    uint32_t node = start_expecting(w);
+    assert_int_equal(world_join(w, node, 0), 0);
+    return node;
+}
+
+static void retry_joins(struct world *w, uint32_t first, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end; world_run(w, 20 * S))
+        for (uint32_t i = first; i < w->count; i++)
+            assert_int_equal(world_join(w, i, 0), 0);
+}
+
+/* Two refused newcomers reach each other, which proves nothing. A seed that has the state ends their wait. */
+static void test_an_empty_store_waits_while_a_seed_refuses_it(void **state)
+{
+    (void)state;
+    char why[BRUIT_KV_WHY_MAX];
+    struct world *w = kv_cluster(11, 1);
+    uint32_t a = start_refused(w), b = start_refused(w);
+    world_run(w, S);
+    assert_int_equal(world_join(w, b, a), 0);
+    retry_joins(w, a, 200 * S);
+    assert_false(is_synced(w, a) || is_synced(w, b));
+    assert_false(bruit_kv_can_answer(w->nodes[a].engine, world_bytes("db"), false));
+    assert_true(bruit_kv_is_held_back(w->nodes[a].engine, why, sizeof why));
+    assert_non_null(strstr(why, "refuses it"));
+    assert_true(world_traced(w, a, "-start-empty") > 0);
+    uint32_t seed = world_add(w);
+    assert_int_equal(world_start(w, seed), 0);
+    kv_put(w, seed, "db", "up");
+    assert_int_equal(world_join(w, a, seed), 0);
+    run_without_empty_answer(w, a, 5 * S);
+    assert_true(is_synced(w, a) && is_synced(w, b));
+    world_free(w);
+}
+
+static void test_start_empty_overrides_a_refusal(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(12, 1);
+    w->config.start_empty = true;
+    uint32_t node = start_refused(w);
+    retry_joins(w, node, 40 * S);
+    assert_true(is_synced(w, node));
+    world_free(w);
+}
+
+static void note_lookup(struct world *w, uint32_t node, enum bruit_lookup outcome)
+{
+    bruit_seeds_note_lookup(w->nodes[node].engine, world_bytes("seeds.example"), outcome, w->now);
+    world_settle(w, node);
+}
+
+/* The first lookup hangs, and then fails. Only the report that there is no such name lets the member start. */
+static void test_an_empty_store_waits_for_the_resolver(void **state)
+{
+    (void)state;
+    struct world *w = kv_world(13);
+    uint32_t node = start_expecting(w);
+    note_lookup(w, node, BRUIT_LOOKUP_BEGUN);
+    world_run(w, 60 * S);
+    note_lookup(w, node, BRUIT_LOOKUP_UNANSWERED);
+    world_run(w, 60 * S);
+    assert_false(is_synced(w, node));
+    assert_true(world_traced(w, node, "seeds.example gets no answer") > 0);
+    note_lookup(w, node, BRUIT_LOOKUP_ANSWERED);
+    world_run(w, 29 * S);
+    assert_false(is_synced(w, node));
+    world_run(w, 2 * S);
+    assert_true(is_synced(w, node));
+    world_free(w);
+}
+
+static void test_a_restarted_member_without_seeds_joins_those_who_ping_it(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(14, 2);
+    kv_put(w, 1, "db", "up");
+    world_run(w, 20 * S);
+    world_kill(w, 0);
+    assert_int_equal(world_start(w, 0), 0);
+    world_run(w, 2 * S);
+    assert_int_equal(world_traced(w, 0, "still lists this one"), 1);
+    assert_true(is_synced(w, 0) && kv_has(w, 0, "db", "up"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
+        cmocka_unit_test(test_start_empty_overrides_a_refusal),
+        cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
+        cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),
         cmocka_unit_test(test_newcomers_sync_among_dead_members),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
         cmocka_unit_test(test_members_that_start_together_compare_with_each_other),

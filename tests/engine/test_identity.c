@@ -1,0 +1,146 @@
+/* What a member remembers across a restart, and what it does when a name or an address has changed hands. */
+#include "support/world.h"
+
+#include <bruit/seeds.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+
+static struct world *world_with_status(uint64_t seed)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module};
+    struct world *w = world_new(seed);
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    return w;
+}
+
+static enum bruit_status status_at(const struct world *w, uint32_t node, const char *name)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(w->nodes[node].engine, world_bytes(name), &member) == 0 ? member.status
+                                                                                     : BRUIT_STATUS_NONE;
+}
+
+static void keep_members(struct world *w, uint32_t node)
+{
+    assert_int_equal(bruit_status_keep(w->nodes[node].engine, 1700000000 * S + w->now, w->now), 0);
+}
+
+static void restart_from_disk(struct world *w, uint32_t index)
+{
+    const struct world_node *node = &w->nodes[index];
+    world_kill(w, index);
+    assert_int_equal(world_start(w, index), 0);
+    keep_members(w, index);
+    for (size_t i = 0; i < node->record_count; i++) {
+        const struct world_record *record = &node->records[i];
+        struct bruit_bytes key = {record->bytes, record->key_size};
+        struct bruit_bytes value = {record->bytes + record->key_size, record->value_size};
+        assert_int_equal(bruit_status_load(node->engine, key, (struct bruit_bytes){value.data, 3}), BRUIT_EFORMAT);
+        assert_int_equal(bruit_status_load(node->engine, key, value), 0);
+    }
+    world_settle(w, index);
+}
+
+/* Five members, of which n0 keeps the others on its disk. */
+static struct world *cluster_with_memory(uint64_t seed)
+{
+    struct world *w = world_with_status(seed);
+    w->has_disks = w->config.has_store = true;
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(world_start(w, world_add(w)), 0);
+        if (i == 0)
+            keep_members(w, 0);
+        else
+            assert_int_equal(world_join(w, i, 0), 0);
+    }
+    assert_true(world_wait_all_alive(w, 30 * S));
+    world_run(w, S);
+    return w;
+}
+
+/* n0 and n1 are cut off. The first answer after the restart of n0 must not make it forget the majority. */
+static void test_a_restart_does_not_end_a_cut(void **state)
+{
+    (void)state;
+    struct world *w = cluster_with_memory(1);
+    world_partition(w, 2, true);
+    world_run(w, 120 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    restart_from_disk(w, 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(world_traced(w, 0, "Re-joined to previously known node: n1"), 1);
+    assert_int_equal(status_at(w, 0, "n4"), BRUIT_STATUS_FAILED);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    world_free(w);
+}
+
+static void test_a_leave_forgets_all_members(void **state)
+{
+    (void)state;
+    struct world *w = cluster_with_memory(2);
+    assert_int_equal(w->nodes[0].record_count, 4);
+    world_leave(w, 4, 5 * S);
+    world_run(w, 10 * S);
+    assert_int_equal(w->nodes[0].record_count, 3);
+    world_leave(w, 0, 5 * S);
+    world_run(w, 10 * S);
+    assert_int_equal(w->nodes[0].record_count, 0);
+    world_free(w);
+}
+
+static void test_the_leave_of_a_twin_does_not_remove_the_holder(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(3);
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    uint32_t twin = world_add(w);
+    strcpy(w->nodes[twin].name, "n0");
+    assert_int_equal(world_start(w, twin), 0);
+    assert_int_equal(world_join(w, twin, 1), 0);
+    world_run(w, 3 * S);
+    world_leave(w, twin, 5 * S);
+    world_run(w, 15 * S);
+    assert_int_equal(world_events(w, twin, BRUIT_EVENT_LEAVE_DONE, NULL, 0), 1);
+    for (uint32_t i = 1; i < 3; i++) {
+        assert_int_equal(world_traced(w, i, "EventMemberLeave"), 0);
+        assert_int_equal(status_at(w, i, "n0"), BRUIT_STATUS_ALIVE);
+    }
+    world_free(w);
+}
+
+static void test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(4);
+    world_cluster(w, 2);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    struct bruit_seed seed = {.addr = w->nodes[0].addr, .is_literal = true};
+    assert_int_equal(bruit_seeds_set(w->nodes[1].engine, &seed, 1, 0, w->now), 0);
+    world_leave(w, 0, 5 * S);
+    world_run(w, 10 * S);
+    world_kill(w, 0);
+    strcpy(w->nodes[0].name, "n9");
+    assert_int_equal(world_start(w, 0), 0);
+    world_run(w, 35 * S);
+    assert_int_equal(status_at(w, 1, "n9"), BRUIT_STATUS_ALIVE);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_restart_does_not_end_a_cut),
+        cmocka_unit_test(test_a_leave_forgets_all_members),
+        cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
+        cmocka_unit_test(test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
