@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -21,7 +22,8 @@ import (
 type Member struct {
 	name       string
 	bound      netip.AddrPort
-	advertised netip.AddrPort
+	advertised atomic.Value // netip.AddrPort
+	address    *core.AddressWatch
 	isPlain    bool // Config.Memberlist
 	hasInbox   bool
 	eventSize  int
@@ -75,6 +77,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		m.spawn(m.sendDatagrams)
 		m.spawn(m.acceptStreams)
 		m.spawn(m.keepWallTime)
+		m.spawn(m.followAddress)
 		if m.disk.file != nil {
 			m.spawn(m.writeDisk)
 		}
@@ -105,10 +108,12 @@ func (m *Member) open(ctx context.Context, config *Config) error {
 	if err := m.listen(bind); err != nil {
 		return err
 	}
+	wanted := advertise
 	if advertise, err = core.Advertise(m.bound, advertise, len(config.Keys) > 0); err != nil {
 		return err
 	}
-	m.advertised = unmapped(advertise)
+	m.advertised.Store(unmapped(advertise))
+	m.address = core.WatchAddress(m.bound, wanted, advertise, len(config.Keys) > 0)
 	return m.openEngine(config, advertise)
 }
 
@@ -243,8 +248,16 @@ func (m *Member) Close() {
 // Name returns the name of this member.
 func (m *Member) Name() string { return m.name }
 
-// Addr returns the address at which the others reach this member.
-func (m *Member) Addr() netip.AddrPort { return m.advertised }
+// Addr returns the address at which the others reach this member. It follows the host's address, unless
+// [Config] has given one.
+func (m *Member) Addr() netip.AddrPort { return m.advertised.Load().(netip.AddrPort) }
+
+func (m *Member) followAddress() {
+	const interval = 5 * time.Second
+	for m.sleep(m.life, interval) {
+		m.input(func(now C.bruit_time) { m.advertised.Store(m.address.Check(unsafe.Pointer(m.engine), uint64(now))) })
+	}
+}
 
 // Bound returns the address of this member's sockets.
 func (m *Member) Bound() netip.AddrPort { return m.bound }

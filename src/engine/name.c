@@ -105,6 +105,41 @@ void br_name_tick(struct bruit_engine *engine)
     arm_retry(wait, core->now);
 }
 
+/* To the others this is a restart at a new address, so we wait for our name in the same way. */
+int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr, bruit_time now)
+{
+    struct br_core *core = &engine->core;
+    br_engine_input(engine, now);
+    if ((addr->size != 4 && addr->size != 16) || addr->port == 0)
+        return BRUIT_EINVAL;
+    if (engine->leave_stage != BR_LEAVE_NOT)
+        return BRUIT_ECLOSED;
+    struct bruit_addr old = br_core_addr(core, core->self), plain = br_addr_unmapped(addr);
+    if (is_home(core, &plain))
+        return 0;
+    struct br_alive self = br_fragment_alive(br_core_fragment(core, core->self), 0);
+    self.addr = br_addr_ip(addr);
+    self.port = addr->port;
+    int status = br_claim_self(engine, &self);
+    if (status != 0)
+        return status;
+    core->config.advertise = *addr;
+    BR_TRACE(&core->tracer, address_changed, .old = old, .addr = plain);
+    engine->name_wait.since = engine->name_wait.retry_at = core->now;
+    engine->name_wait.free_answers = 0;
+    br_hosts_changed(engine, core->self, BRUIT_CHANGE_UPDATED);
+    return 0;
+}
+
+void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
+{
+    const struct br_core *core = &engine->core;
+    br_engine_input(engine, now);
+    BR_TRACE(&core->tracer, address_lost, .old = br_core_addr(core, core->self), .addr = *replacement);
+    /* Without memory, the trace has said it. */
+    (void)br_event_conclude(engine, &(struct bruit_event){.type = BRUIT_EVENT_ADDRESS_LOST, .addr = *replacement});
+}
+
 bool br_host_is_name_held(const struct bruit_host *host)
 {
     return host->engine->name_wait.since != BRUIT_NEVER;

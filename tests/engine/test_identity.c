@@ -134,10 +134,29 @@ static void test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone(void *
     world_free(w);
 }
 
+static void test_a_member_follows_its_address(void **state)
+{
+    (void)state;
+    struct bruit_status_member member;
+    struct world *w = world_with_status(5);
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    w->nodes[2].addr = world_addr(9, 9, 7946);
+    world_run(w, 2 * S);
+    assert_int_equal(bruit_set_address(w->nodes[2].engine, &w->nodes[2].addr, w->now), 0);
+    world_settle(w, 2);
+    world_run(w, 40 * S);
+    assert_int_equal(bruit_status_find(w->nodes[0].engine, world_bytes("n2"), &member), 0);
+    assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
+    assert_memory_equal(member.addr.ip, w->nodes[2].addr.ip, 4);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_restart_does_not_end_a_cut),
+        cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
         cmocka_unit_test(test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone),

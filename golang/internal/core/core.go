@@ -84,6 +84,25 @@ func Advertise(bound, wanted netip.AddrPort, isEncrypted bool) (netip.AddrPort, 
 	return netip.AddrPortFrom(ip, uint16(out.port)), why.failure(code)
 }
 
+// AddressWatch follows the advertised address, which DHCP or another network may replace.
+type AddressWatch struct{ state C.struct_br_address_watch }
+
+// WatchAddress takes the arguments of Advertise and its result.
+func WatchAddress(bound, wanted, advertised netip.AddrPort, isEncrypted bool) *AddressWatch {
+	watch := new(AddressWatch)
+	bind, own := addrOf(bound), addrOf(advertised)
+	C.br_address_watch_init(&watch.state, &bind, &own, C.bool(wanted.Addr().IsValid()), C.bool(isEncrypted))
+	return watch
+}
+
+// Check tells the engine of a change, and returns the address that is advertised now.
+func (w *AddressWatch) Check(engine unsafe.Pointer, now uint64) netip.AddrPort {
+	C.br_address_watch_check(&w.state, (*C.struct_bruit_engine)(engine), C.bruit_time(now))
+	own := &w.state.advertised
+	ip, _ := netip.AddrFromSlice(C.GoBytes(unsafe.Pointer(&own.ip), C.int(own.size)))
+	return netip.AddrPortFrom(ip.Unmap(), uint16(own.port))
+}
+
 func addrOf(addr netip.AddrPort) C.struct_bruit_addr {
 	out := C.struct_bruit_addr{port: C.uint16_t(addr.Port())}
 	out.size = C.uint8_t(copy((*[16]byte)(unsafe.Pointer(&out.ip))[:], addr.Addr().AsSlice()))

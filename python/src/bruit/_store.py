@@ -53,7 +53,7 @@ class LocalStore:
         return entries
 
     def items(self, prefix: Data = "") -> Iterator[tuple[str, bytes]]:
-        """The keys that begin with `prefix`, in byte order, with their values. Raises Unsynced if some may be missing."""
+        """The keys that begin with `prefix`, in byte order, with their values. Raises Unsynced in doubt."""
         if not self._engine.call("can answer", prefix, number=1)[0]:
             raise self._unsynced("any key may be missing")
         return self._held_items(prefix)

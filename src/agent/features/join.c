@@ -167,6 +167,16 @@ static void forget_failures(struct br_agent *agent, const struct bruit_event *ev
         joins->failure_count = 0;
 }
 
+static void on_join_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    forget_failures(agent, event);
+    if (event->type != BRUIT_EVENT_ADDRESS_LOST)
+        return;
+    br_log_note(&agent->log, "This host no longer has the advertised address: start the agent with the new one, or "
+                             "without -bind and -advertise, and it follows such changes");
+    br_agent_stop(agent, 1);
+}
+
 void br_join_write_stats(const struct br_agent *agent, struct br_blob *out)
 {
     const struct joins *joins = br_feature_state(agent, &br_feature_join);
@@ -441,5 +451,5 @@ const struct br_feature br_feature_join = {
     .state_size = sizeof(struct joins),
     .commands = commands,
     .start = join_at_startup,
-    .engine_event = forget_failures,
+    .engine_event = on_join_event,
 };

@@ -1,11 +1,13 @@
 /* Choosing the address to advertise; see advertise.h. */
 #include "driver/uv/advertise.h"
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
+#include <bruit/seeds.h>
 #include <bruit/uv.h>
 
 #include <ifaddrs.h>
@@ -171,10 +173,9 @@ static size_t list_candidates(struct br_candidate *out, size_t max)
     return count;
 }
 
-static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed)
+static bool choose_among(struct bruit_addr *out, const struct br_candidate *candidates, size_t count, bool ipv6,
+                         bool is_sealed)
 {
-    struct br_candidate candidates[CANDIDATES_MAX];
-    size_t count = list_candidates(candidates, CANDIDATES_MAX);
     const struct br_candidate *best = br_advertise_choose(candidates, count, ipv6);
     if (best == NULL) /* the host may have IPv6 only */
         best = br_advertise_choose(candidates, count, true);
@@ -184,6 +185,12 @@ static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed)
         return false;
     *out = best->addr;
     return true;
+}
+
+static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed)
+{
+    struct br_candidate candidates[CANDIDATES_MAX];
+    return choose_among(out, candidates, list_candidates(candidates, CANDIDATES_MAX), ipv6, is_sealed);
 }
 
 /* ------------------------------------------------------------------ the rule */
@@ -238,4 +245,90 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
     result.scope = 0;
     *out = result;
     return 0;
+}
+
+/* ------------------------------------------------------------------ while the member runs */
+
+/* An address that the program chose may come back, as after the renewal of a lease. */
+#define LOSS_PATIENCE (10 * BRUIT_SECOND)
+
+static const struct br_candidate *find_candidate(const struct br_candidate *candidates, size_t count,
+                                                 const struct bruit_addr *addr)
+{
+    struct bruit_addr plain = br_addr_unmapped(addr);
+    for (size_t i = 0; i < count; i++)
+        if (br_bytes_equal(br_addr_ip(&candidates[i].addr), br_addr_ip(&plain)))
+            return &candidates[i];
+    return NULL;
+}
+
+void br_address_watch_init(struct br_address_watch *watch, const struct bruit_addr *bind,
+                           const struct bruit_addr *advertised, bool is_given, bool is_sealed)
+{
+    struct br_candidate candidates[CANDIDATES_MAX];
+    const struct br_candidate *own =
+        find_candidate(candidates, list_candidates(candidates, CANDIDATES_MAX), advertised);
+    bool is_routed = own != NULL && br_advertise_choose_public(own, 1) != NULL;
+    *watch = (struct br_address_watch){.bind = *bind,
+                                       .advertised = *advertised,
+                                       .interface = is_routed ? own->interface : 0,
+                                       .is_chosen = !is_given && br_addr_is_unspecified(bind),
+                                       .is_sealed = is_sealed};
+}
+
+/*
+ * After a move we keep to what a start would choose. The first choice may have been a bridge of containers, while the
+ * real interface had no address.
+ */
+static enum br_address_news choose_again(struct br_address_watch *watch, const struct br_candidate *candidates,
+                                         size_t count, bool is_present, struct bruit_addr *out)
+{
+    struct bruit_addr old = br_addr_unmapped(&watch->advertised);
+    if ((is_present && !watch->has_moved) ||
+        !choose_among(out, candidates, count, watch->bind.size == 16, watch->is_sealed) ||
+        (out->size == 16 && watch->bind.size == 4) || br_bytes_equal(br_addr_ip(out), br_addr_ip(&old)))
+        return BR_ADDRESS_SAME;
+    map(out);
+    out->port = old.port;
+    watch->advertised = *out;
+    watch->has_moved = true;
+    return BR_ADDRESS_MOVED;
+}
+
+enum br_address_news br_address_watch_compare(struct br_address_watch *watch, const struct br_candidate *candidates,
+                                              size_t count, bruit_time now, struct bruit_addr *out)
+{
+    BR_ASSERT(watch->interface != 0);
+    bool is_present = find_candidate(candidates, count, &watch->advertised) != NULL;
+    if (watch->is_chosen)
+        return choose_again(watch, candidates, count, is_present, out);
+    watch->gone_since = is_present ? 0 : watch->gone_since == 0 ? now : watch->gone_since;
+    if (is_present || now - watch->gone_since < LOSS_PATIENCE)
+        return BR_ADDRESS_SAME;
+    /* An interface without any address is only down, and a restart would not help. */
+    for (size_t i = 0; i < count; i++) {
+        const struct br_candidate *other = &candidates[i];
+        if (other->interface != watch->interface || br_advertise_choose_public(other, 1) == NULL ||
+            other->addr.size != br_addr_unmapped(&watch->advertised).size)
+            continue;
+        *out = other->addr;
+        out->port = watch->advertised.port;
+        watch->interface = 0; /* it is told once */
+        return BR_ADDRESS_LOST;
+    }
+    return BR_ADDRESS_SAME;
+}
+
+void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine *engine, bruit_time now)
+{
+    struct br_candidate candidates[CANDIDATES_MAX];
+    struct bruit_addr old = watch->advertised, addr;
+    if (watch->interface == 0)
+        return;
+    size_t count = list_candidates(candidates, CANDIDATES_MAX);
+    enum br_address_news news = br_address_watch_compare(watch, candidates, count, now, &addr);
+    if (news == BR_ADDRESS_LOST)
+        bruit_address_lost(engine, &addr, now);
+    if (news == BR_ADDRESS_MOVED && bruit_set_address(engine, &addr, now) != 0)
+        watch->advertised = old; /* the next check tries again */
 }

@@ -36,4 +36,28 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
 /* The interface of the first default route in a table as in /proc/net/route; false: there is none. */
 bool br_default_interface(FILE *routes, char *out, size_t size);
 
+/* Follows the advertised address while the member runs, because DHCP or another network may replace it. */
+struct br_address_watch {
+    struct bruit_addr bind, advertised;
+    bruit_time gone_since; /* 0: the host has the address */
+    unsigned interface;    /* which had it at the start; 0: none, as behind a NAT, and there is nothing to follow */
+    bool is_chosen;        /* by us, so that we may choose again */
+    bool is_sealed;
+    bool has_moved;
+};
+
+enum br_address_news { BR_ADDRESS_SAME, BR_ADDRESS_MOVED, BR_ADDRESS_LOST };
+
+/* `advertised` is the result of br_advertise_find(), and `is_given` says whether its `advertise` had an address. */
+void br_address_watch_init(struct br_address_watch *watch, const struct bruit_addr *bind,
+                           const struct bruit_addr *advertised, bool is_given, bool is_sealed);
+
+/* Compares with these addresses of the host. With any other result than BR_ADDRESS_SAME, `out` is the new address. */
+enum br_address_news br_address_watch_compare(struct br_address_watch *watch, const struct br_candidate *candidates,
+                                              size_t count, bruit_time now, struct bruit_addr *out);
+
+/* Compares with the host's present addresses, and tells the engine. Cost: a few system calls. */
+struct bruit_engine;
+void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine *engine, bruit_time now);
+
 #endif

@@ -39,6 +39,10 @@
  * merely busy is some milliseconds late; the engine's own threshold is far above. */
 #define LATE (10 * BRUIT_MILLISECOND)
 
+/* Acks go to the advertised address, so silence is the first sign of its loss. Heartbeats give no such sign. */
+#define ADDRESS_SILENCE (2 * BRUIT_SECOND)
+#define ADDRESS_CHECK_INTERVAL (30 * BRUIT_SECOND)
+
 static void on_socket(uv_poll_t *poll, int status, int events);
 static void on_timer(uv_timer_t *timer);
 static void on_wake(uv_async_t *async);
@@ -114,14 +118,16 @@ static int system_entropy(void *context, uint8_t *out, size_t size)
 }
 
 /* The copies in which what the caller left empty is filled in. */
-static int complete(struct bruit_config *config, struct bruit_env *env, const struct bruit_uv *uv, char *why,
+static int complete(struct bruit_config *config, struct bruit_env *env, struct bruit_uv *uv, char *why,
                     size_t why_size)
 {
     bool is_sealed = config->key_count > 0 && config->verify_incoming;
+    bool is_given = config->advertise.size != 0;
     int error =
         br_advertise_find(&uv->bound, &config->advertise, is_sealed, &config->advertise, why, why_size);
     if (error != 0)
         return error;
+    br_address_watch_init(&uv->address, &uv->bound, &config->advertise, is_given, is_sealed);
     if (config->bind_port == 0)
         config->bind_port = uv->bound.port;
     config->has_store = uv->store.write != NULL;
@@ -430,6 +436,7 @@ static bool receive_batch(struct bruit_uv *uv)
     if (count == 0)
         return false;
     bruit_time now = bruit_uv_now(uv);
+    uv->received_at = now;
     for (unsigned i = 0; i < count; i++) {
         if (br_udp_received(&uv->udp, i, &from, &packet)) {
             (void)bruit_recv_datagram(uv->engine, &from, packet, now); /* The engine counts what it drops. */
@@ -561,6 +568,15 @@ static void on_socket(uv_poll_t *poll, int status, int events)
     br_uv_turn(uv);
 }
 
+static void check_address(struct bruit_uv *uv, bruit_time now)
+{
+    bool is_silent = now - uv->received_at >= ADDRESS_SILENCE;
+    if (now - uv->address_checked_at < (is_silent ? ADDRESS_SILENCE : ADDRESS_CHECK_INTERVAL))
+        return;
+    uv->address_checked_at = now;
+    br_address_watch_check(&uv->address, uv->engine, now);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct bruit_uv *uv = timer->data;
@@ -568,6 +584,7 @@ static void on_timer(uv_timer_t *timer)
     uv->stats.wakeups++;
     drain(uv);
     bruit_time now = bruit_uv_now(uv);
+    check_address(uv, now);
     br_uv_streams_expire(uv, now);
     bruit_time deadline = bruit_deadline(uv->engine);
     bool is_late = deadline < now && now - deadline > LATE;

@@ -17,6 +17,7 @@
 
 #include <bruit/uv.h>
 
+#include "driver/uv/advertise.h"
 #include "driver/uv/post.h"
 #include "driver/uv/refusal.h"
 #include "driver/uv/resolve.h"
@@ -43,6 +44,9 @@ struct bruit_uv {
     struct bruit_addr bound;
     uint16_t seed_port; /* for seeds without a port */
     struct br_udp udp;
+    struct br_address_watch address;
+    bruit_time address_checked_at;
+    bruit_time received_at; /* of the latest datagram */
     struct br_uv_streams streams;
     struct br_uv_refusals refusals;
     struct br_uv_post post;

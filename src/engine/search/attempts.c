@@ -70,8 +70,8 @@ int br_host_attempt_join(struct bruit_host *host, const struct bruit_join_target
 }
 
 /*
- * Others ping only the members that they list. So a member that has been alone so far, and is pinged by its name, is the
- * successor of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
+ * Others ping only the members that they list. So a member that has been alone so far, and is pinged by its name, is
+ * the successor of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
  */
 void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping)
 {

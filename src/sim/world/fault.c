@@ -104,7 +104,7 @@ void bruit_sim_lose_disk(struct bruit_sim *sim, uint32_t index)
     br_sim_store_wipe(node);
 }
 
-/* An agent that comes back goes on from its clocks, and joins whom it knew. Without the status module, one join does. */
+/* An agent that comes back goes on from its clocks, and joins whom it knew: at once, without the status module. */
 static int rejoin(struct br_sim_node *node)
 {
     const struct br_sim_disk *disk = node->disk;

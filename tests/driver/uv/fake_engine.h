@@ -306,6 +306,17 @@ void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes see
     (void)engine, (void)seed, (void)outcome, (void)now;
 }
 
+int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr, bruit_time now)
+{
+    (void)engine, (void)addr, (void)now;
+    return 0;
+}
+
+void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
+{
+    (void)engine, (void)replacement, (void)now;
+}
+
 void bruit_seeds_lookup_failed(struct bruit_engine *engine, struct bruit_bytes seed, struct bruit_bytes why)
 {
     (void)engine, (void)seed, (void)why;

@@ -315,7 +315,7 @@ void br_rejoin_tick(struct br_status *s)
     }
     if (!rejoin->has_begun) {
         rejoin->has_begun = true;
-        rejoin->listing_at = br_time_add(now, LISTING_DELAY);
+        rejoin->listing_at = is_in_company(s) ? now : br_time_add(now, LISTING_DELAY); /* a seed may have been faster */
         order_previous(s, rejoin);
     }
     if (rejoin->listing_at <= now)

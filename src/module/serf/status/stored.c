@@ -7,8 +7,8 @@
  *             u64 time of the failure in milliseconds since 1970 (0: it is alive),
  *             u8 cause, u8 evidence, u8 flags (1: the failure did not count as out of reach)
  *
- * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts costs
- * one pass over the roll.
+ * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts
+ * costs one pass over the roll.
  */
 #include "base/check.h"
 #include "base/time.h"
