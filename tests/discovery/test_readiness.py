@@ -91,3 +91,13 @@ def test_a_sole_survivor_lists_the_keys_of_its_disk(lab: Any) -> None:
     same((node.read("kv/?keys"), node.get("bruit/ready").status), (["color"], 503))
     same(run(node, "kv list"), (0, "color\n"))
     becomes(lambda: node.members()["other"].status, "failed")
+
+
+@discovery()
+def test_an_empty_agent_says_which_seed_refuses_it(lab: Any) -> None:
+    seed = Node(lab, "seed", flags=["-label=shop"])
+    node = Node(lab, flags=["-retry-join=" + seed.gossip_address])
+    until(lambda: node.log_since(0, "-start-empty"), 30, "the warning")
+    ready = node.get("bruit/ready")
+    same((ready.status, f"the seed {seed.address}:7946 refuses it" in ready.json["Why"]), (503, True))
+    fails(run(node, "wait", "-synced", "-timeout=0s"), "-start-empty")
