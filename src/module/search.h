@@ -3,7 +3,7 @@
  *
  * The engine knows whom it has asked and what came of it. The status module asks the remembered members, and the kv
  * module decides from all this when an empty answer may be believed. The reasons are in
- * docs/internals/decisions/0080-below-the-driver.md.
+ * docs/internals/decisions/0085-below-the-driver.md.
  */
 #ifndef BR_MODULE_SEARCH_H
 #define BR_MODULE_SEARCH_H
