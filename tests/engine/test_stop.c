@@ -102,6 +102,19 @@ static void test_heir_hands_over_in_its_turn(void **state)
     assert_int_equal(topics_of(w, 0).received, 1);
 }
 
+static void test_heir_that_is_cut_off_says_what_stays_behind(void **state)
+{
+    struct world *w = *state;
+    world_pause(w, 0);
+    assert_int_equal(put(w, 2, "k", 60000), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, 2 * S), 0);
+    world_kill(w, 2);
+    world_partition(w, 1, true);
+    begin(w, 1, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 1, 10 * S), BRUIT_EUNSENT);
+}
+
 static void test_member_that_was_long_cut_off_says_what_stays_behind(void **state)
 {
     struct world *w = *state;
@@ -183,6 +196,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_idle_member_stops_at_once_and_accepts_nothing),
         TEST(test_heir_hands_over_in_its_turn),
+        TEST(test_heir_that_is_cut_off_says_what_stays_behind),
         TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),

@@ -53,7 +53,7 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 
 void br_kv_handover_on_question(struct br_kv *kv)
 {
-    kv->handover.alert_until = br_time_add(br_kv_now(kv), HANDOVER_ALERT_TIME);
+    kv->handover.relied_until = br_time_add(br_kv_now(kv), HANDOVER_ALERT_TIME);
     br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
 }
 
@@ -64,9 +64,12 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     struct br_kv *kv = self;
     struct br_kv_handover *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
-    (void)kind;
+    /* After a restart, the disk still has what no peer has seen. After a leave, nobody reads it again. */
+    bool has_unspread_disk = kind == BRUIT_STOP_LEAVE && kv->is_loaded && kv->sync.equal_at == 0;
     kv->is_leaving = h->is_on = true;
-    h->is_done = context->actor_count == 0 || (h->unconfirmed == 0 && br_kv_now(kv) >= h->alert_until);
+    h->may_be_last_holder = has_unspread_disk || br_kv_now(kv) < h->relied_until;
+    h->is_done = context->actor_count == 0 ||
+                 (h->unconfirmed == 0 && br_kv_now(kv) >= h->alert_until && !h->may_be_last_holder);
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
     h->pause = HANDOVER_PAUSE_MIN;
@@ -177,8 +180,11 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     /* When all peers stop too, our disk is as good as theirs, and so is their memory. */
     bool do_all_stop = peer == 0 && br_kv_next_peer(kv, 0) != 0;
     uint64_t missing = h->missing != UINT64_MAX && !do_all_stop ? h->missing : h->missing_anywhere;
+    /* Only a peer's answer tells how many writes of others it lacks. Without an answer, they count as one. */
+    bool has_asked = h->next_id != h->first_id;
+    bool is_in_doubt = h->may_be_last_holder && (has_asked || br_host_awaits_members(kv->host));
     if (!(do_all_stop && has_disk))
-        out->count = missing != UINT64_MAX ? missing : h->unconfirmed;
+        out->count = missing != UINT64_MAX ? missing : h->unconfirmed + (is_in_doubt && h->unconfirmed == 0);
 }
 
 /* ---- answers ---- */
