@@ -201,6 +201,7 @@ static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint
     if (status != 0)
         return status;
     edge->from = edge->told = br_topic_piece_end(&piece);
+    feed->sent_at = br_topic_now(t);
     br_topic_taken(t, entry, edge->from == br_topic_position(entry->number, 0));
     /* Each piece ends the neighbour's NEXT, so a member that owes the feed asks again behind the last. */
     edge->owes_ask |= feed->owed > 0 && edge->from == br_topic_position(feed->owed, 0);

@@ -119,6 +119,7 @@ struct br_topic_feed {
     uint32_t entries;               /* in the log */
     uint64_t evicted;               /* the cursor of the newest one that has left the log */
     int64_t born;                   /* of the newest message that we know of */
+    int64_t sent_at;                /* when we last gave a piece to a link */
     int64_t lost_born;              /* of the newest one that is not kept */
     struct br_topic_meter meter;
 

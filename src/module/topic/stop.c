@@ -31,10 +31,16 @@
 
 /* ---- who has a feed ---- */
 
+/* An old message may have been sent just now, after a cut or at the end of a long transfer. */
+static bool is_feed_settled(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    return br_topic_now(t) - br_topic_later(feed->born, feed->sent_at) >= STOP_SETTLED;
+}
+
 void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
     const struct br_topic_edge *edge = &feed->edges[peer];
-    bool is_settled = edge->mode == BR_TOPIC_PUSH && br_topic_now(t) - feed->born >= STOP_SETTLED;
+    bool is_settled = edge->mode == BR_TOPIC_PUSH && is_feed_settled(t, feed);
     uint64_t held = br_topic_messages_at(is_settled && edge->from > edge->offer ? edge->from : edge->offer);
     if (!edge->has_missed && held > feed->held)
         feed->held = held;
@@ -90,8 +96,8 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         for (uint8_t peer = 0; peer < t->peer_end; peer++)
             br_topic_note_held(t, feed, peer);
-        bool is_recent = feed->kept.count > 0 &&
-                         (br_topic_now(t) - feed->born < STOP_SETTLED || br_topic_now(t) < t->relied_until);
+        bool is_recent =
+            feed->kept.count > 0 && (!is_feed_settled(t, feed) || br_topic_now(t) < t->relied_until);
         if (is_recent || (feed->held < feed->head && (feed->is_own || feed->kept.count > 0)))
             feed->owed = feed->head;
         if (feed->owed > messages_at_heirs(t, feed, false))
