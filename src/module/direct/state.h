@@ -115,6 +115,7 @@ struct br_direct {
     bool is_listening;
     uint64_t dropped_answers; /* during a stop, with their link */
     bool is_stopping;
+    bruit_time stop_began;
     bool is_leaving; /* the hand-over of a leave has ended */
     bool owes_event; /* BRUIT_EVENT_DIRECT */
 };

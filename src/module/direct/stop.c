@@ -88,10 +88,13 @@ void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer)
     peer->has_echoed = true;
 }
 
+/*
+ * A slow link may need longer than DIRECT_SETTLED for its queue, so during a stop only an echo counts, if one can come.
+ */
 static bool is_all_confirmed(const struct br_direct *d, const struct br_direct_peer *peer)
 {
-    return peer->confirmed == peer->pieces ||
-           br_time_since(peer->sent_at, bruit_host_now(d->host)) >= DIRECT_SETTLED;
+    bruit_time now = d->is_stopping && peer->echoes ? d->stop_began : bruit_host_now(d->host);
+    return peer->confirmed == peer->pieces || br_time_since(peer->sent_at, now) >= DIRECT_SETTLED;
 }
 
 static uint64_t count_parcels(struct br_list *parcels)
@@ -131,6 +134,7 @@ void br_direct_on_stop(void *self, enum bruit_stop_kind kind)
     struct br_direct *d = self;
     (void)kind;
     d->is_stopping = true;
+    d->stop_began = bruit_host_now(d->host);
     br_direct_refuse_inbox(d);
 }
 
