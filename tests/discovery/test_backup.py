@@ -123,6 +123,7 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     assert code == 1 and "incomplete" in err, err
     early = Node(lab, name="early", flags=[f"-retry-join={node.agent.rpc_address[0]}:1"])
     assert "not synced" in command(lab, early, "backup", path, code=1)
+    assert "remove the file first" in command(lab, Node(lab, name="empty"), "backup", path, code=1)
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 

@@ -85,6 +85,21 @@ static int save_key(struct saving *saving)
     return br_backup_source_next(&saving->source);
 }
 
+/*
+ * An agent that has lost its disk, and whose seeds stay silent, counts as synced after a while. Its empty store must
+ * not take the place of the backup from which it is to be restored.
+ */
+static int spare_former_backup(struct saving *saving)
+{
+    struct stat former;
+    if (saving->keys > 0 || unfinished[0] == 0 || stat(saving->path, &former) != 0 ||
+        former.st_size <= ftell(saving->backup.file))
+        return 0;
+    return br_why(saving->source.why, BRUIT_ECHANGED,
+                  "the agent has no keys, and %.300s has some: if that is right, remove the file first",
+                  saving->cli->words[0]);
+}
+
 /* The agent is checked afterwards too, because it may refuse keys meanwhile. */
 static int save_keys(struct saving *saving)
 {
@@ -107,7 +122,10 @@ static int save_keys(struct saving *saving)
         error = br_backup_source_check(source, saving->cli, false);
     if (error != 0)
         return error;
-    return br_backup_write_end(&saving->backup) && put_in_place(saving) ? 0 : explain_file_error(saving);
+    if (!br_backup_write_end(&saving->backup))
+        return explain_file_error(saving);
+    error = spare_former_backup(saving);
+    return error != 0 || put_in_place(saving) ? error : explain_file_error(saving);
 }
 
 static bool is_stdout(const char *name)
