@@ -204,11 +204,12 @@ void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {update_kv_mark, render_kv};
     const char *after = is_listing(request) ? br_http_param(request, "bruit-after") : NULL;
-    if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX))
+    if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) ||
+        (!has_answer_here(request) && !br_gate_http(request)))
         return;
-    if (after == NULL && (has_answer_here(request) || br_gate_http(request)))
+    if (after == NULL)
         br_consul_query(request, &source);
-    else if (after != NULL && br_consul_check_scope(request) && br_gate_http(request))
+    else if (br_consul_check_scope(request))
         render_export_page(request, br_bytes_string(after));
 }
 
