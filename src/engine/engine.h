@@ -89,7 +89,7 @@ enum br_leave_stage {
     BR_LEAVE_DONE,
 };
 
-/* stop.c and handover.c */
+/* stop/ */
 struct br_stop {
     enum bruit_stop_kind kind;
     bruit_time deadline;
@@ -442,7 +442,7 @@ void br_hosts_tick(struct bruit_engine *engine);
 /* Call it after each tick. It counts `*ticks_left` down, and at 0 asserts that all structures agree. */
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left);
 
-/* ---- stop.c ---- */
+/* ---- stop/stages.c ---- */
 
 /* Announces that we leave, as soon as no module delays it. */
 void br_leave_go_on(struct bruit_engine *engine);
@@ -451,7 +451,7 @@ void br_stop_told(struct bruit_engine *engine, br_ticket ticket);
 /* Goes on to the next stage, if it is time. */
 void br_stop_progress(struct bruit_engine *engine);
 
-/* ---- handover.c ---- */
+/* ---- stop/handover.c ---- */
 
 void br_handover_begin(struct bruit_engine *engine);
 /* Asks the modules how far they are. Returns whether the hand-over goes on, and then sets the next look. */
