@@ -81,7 +81,7 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
 
     def __next__(self) -> Message | Lost:
         try:
-            return self._subscription._pending.popleft()  # spares two switches of threads for most of a burst
+            return self._subscription._take()  # spares two switches of threads for most of a burst
         except IndexError:
             return super().__next__()
 

@@ -94,11 +94,15 @@ class Subscription(AsyncIterator[Message | Lost]):
                 await asyncio.sleep(0)  # a busy topic must not starve other tasks
             while not self._is_closed:
                 with contextlib.suppress(IndexError):  # other threads take from it too
-                    return decode(self._pending.popleft(), time.monotonic() - self._fetched_at)
+                    return self._take()
                 self._inbox.require_open()
                 if not self._fetch():
                     await self._inbox.news("topic")
         raise StopAsyncIteration
+
+    def _take(self) -> Message | Lost:
+        """Raises IndexError if nothing has been fetched."""
+        return decode(self._pending.popleft(), time.monotonic() - self._fetched_at)
 
     def _subscribe(self, seconds_ago: float) -> None:
         self._inbox.engine.call("subscribe", self.name, number=int(seconds_ago * 1e9), options=self._reader)
