@@ -160,7 +160,7 @@ def in_a_terminal_a_bar_shows_how_long_and_ctrl_c_ends_it(lab):
     for words, early in ((["spread", "--nodes", "1M", "--trials", "1M"], b"Stopped early"),
                          (["spread", "--heartbeat", "--nodes", "2k", "--trials", "1k"], b"Stopped early"),
                          (["detect", "--loss", "30%", "--watch", "30m"], b"Ended early"),
-                         (["swarm", "--seeds", "1M"], b"Ended early")):
+                         (["swarm", "--seeds", "1M", "--without", expected_failures()], b"Ended early")):
         child, terminal = pty.fork()
         if child == 0:
             os.execv(lab.program, [lab.program, *words])

@@ -273,7 +273,9 @@ static void judge_small(struct bruit_bytes text, struct br_judgement *verdict)
     *verdict = (struct br_judgement){.outcome = BR_OUTCOME_GOOD};
     if (br_scenario_parse(&scenario, text, &error) != 0)
         return;
-    if (scenario->config.nodes <= NODES_MAX)
+    /* The topic module keeps an account of its own, and asserts at its end what this mistake breaks. */
+    bool would_assert = bug == KEEPS_MEMORY && br_scenario_carries(scenario, &bruit_topic_module);
+    if (scenario->config.nodes <= NODES_MAX && !would_assert)
         br_swarm_judge_without(text, other_checks, verdict);
     br_scenario_free(scenario);
 }
