@@ -256,6 +256,8 @@ static void judge_status(struct br_state *state, uint32_t number, const struct p
     const struct br_write *write = &state->history.writes[number];
     if (status == BRUIT_ETOOBIG && write->size > BRUIT_KV_VALUE_MAX) /* a member's traits are not known yet */
         return;
+    if (status == BRUIT_EBUSY && !bruit_kv_is_synced(bruit_sim_engine(state->sim, write->node)))
+        return; /* a conditional write waits for the sync after a restart */
     if (plan->is_stale && status == 0)
         br_state_fail(state, "compare", "n%u wrote key-%u though its version had changed (w%u)",
                       (unsigned)write->node, (unsigned)write->key, (unsigned)number);
