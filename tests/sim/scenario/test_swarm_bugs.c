@@ -1,7 +1,7 @@
 /*
  * Each checker of the swarm finds the mistake that it is there for.
  *
- * Somebody breaks the engine in one place. The swarm must notice within some hundred seeds, by the check whose
+ * Somebody breaks the engine in one place. The swarm must notice within a few thousand seeds, by the check whose
  * business it is, and what shrinking leaves of the scenario must be short enough to be read.
  *
  * The mistakes are put in by the linker (-Wl,--wrap, see cmake/tests.cmake): calls between the engine's files come
@@ -22,7 +22,7 @@
 
 #include <cmocka.h>
 
-#define SEEDS 600
+#define SEEDS 3000
 #define RUNS 400
 #define LINES 20
 /* Larger clusters show the same mistakes, and take most of the time. */

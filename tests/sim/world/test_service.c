@@ -118,6 +118,11 @@ static void test_records_of_unknown_members_stay_for_reconnect_timeout(void **st
     bruit_status_options_default(&options);
     options.reconnect_timeout = 4000 * BRUIT_SECOND;
     for (uint32_t node = 1; node < 4; node += 2) {
+        /* A backup has the keys, but not the remembered members. */
+        bruit_sim_kill(w.sim, node);
+        assert_int_equal(bruit_sim_back_up(w.sim, node), 0);
+        bruit_sim_lose_disk(w.sim, node);
+        assert_int_equal(bruit_sim_put_back(w.sim, node), 0);
         assert_int_equal(bruit_sim_restart(w.sim, node, true), 0);
         assert_int_equal(bruit_status_configure(engine_of(node), &options), 0);
     }
