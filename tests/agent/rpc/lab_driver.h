@@ -163,7 +163,8 @@ bool __wrap_br_native_status_next(const struct bruit_engine *engine, size_t *pos
     return (*position)++ < f.member_count;
 }
 
-int __wrap_bruit_leave(struct bruit_engine *engine, bruit_time timeout, bruit_time now)
+int __wrap_bruit_stop(struct bruit_engine *engine, enum bruit_stop_kind kind, bruit_time limit,
+                      bruit_time timeout, bruit_time now)
 {
     return 0;
 }
