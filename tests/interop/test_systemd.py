@@ -26,6 +26,7 @@ def test_a_lone_agent_is_ready_and_announces_its_stop(lab):
         agent, receive = start_supervised(lab, folder + "/notify", WATCHDOG_PID="1")
         assert receive() == "READY=1\nSTATUS=Live members: 1"
         agent.leave("rpc")
+        assert receive().startswith("STATUS=Stopping\nEXTEND_TIMEOUT_USEC=")
         assert receive() == "STOPPING=1"
 
 
