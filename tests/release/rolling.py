@@ -10,7 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from agents import Agent, address, wait_until
+from agents import PATIENCE, Agent, address, wait_until
 from support import RELEASES, Case, since
 
 PORTS = range(17001, 17005)
