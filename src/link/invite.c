@@ -39,6 +39,7 @@ bool br_link_wait_for_guest(struct br_links *links, struct br_link *link, int er
     if (link->invite_at == BRUIT_NEVER)
         return false;
     link->dial_error = error;
+    link->dial_incarnation = links->core->view.incarnation[link->slot];
     link->owes_invitation = links->may_invite = true;
     br_link_set_timer(links, &link->invite_at, INVITE_WAIT / 3);
     br_link_set_timer(links, &link->deadline, INVITE_WAIT);

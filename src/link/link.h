@@ -93,6 +93,7 @@ struct br_link {
     uint32_t awaited;               /* how many of our records they must have read */
     uint32_t receipted;             /* how many they have */
     int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
+    uint32_t dial_incarnation;      /* the member's, at that time */
     struct br_link_resume resume;   /* with `says_resume`: our first frame */
     uint16_t common;                /* by bit: our channels that they have too */
     uint16_t resumed;               /* by bit: those that continue from an older link */

@@ -558,8 +558,10 @@ static void expire_link(struct br_links *links, struct br_link *link)
     } else if (link->stage == BR_LINK_UP) {
         close_as_idle(links, link);
     } else {
-        br_link_close(links, link, BR_LINK_END_ERROR,
-                      link->dial_error != 0 ? link->dial_error : BRUIT_ETIMEOUT);
+        /* A member that has restarted since it refused us may well accept the next dial. */
+        bool is_error_current =
+            link->dial_error != 0 && link->dial_incarnation == links->core->view.incarnation[link->slot];
+        br_link_close(links, link, BR_LINK_END_ERROR, is_error_current ? link->dial_error : BRUIT_ETIMEOUT);
     }
 }
 

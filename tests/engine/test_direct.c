@@ -407,11 +407,29 @@ static void test_a_cancelled_message_frees_its_room_at_the_receiver(void **state
     world_free(w);
 }
 
+/* The refusal of the first dial is reported late, and by then the member is back. */
+static void test_a_refusal_from_before_a_restart_fails_no_send(void **state)
+{
+    (void)state;
+    struct world *w = cluster_of(2, 0, false);
+    world_kill(w, 1);
+    assert_true(start(w, bruit_direct_send, 0, 1, 10, 10 * S) > 0);
+    run(w, 350 * MS);
+    assert_int_equal(world_start(w, 1), 0);
+    assert_int_equal(bruit_direct_listen(w->nodes[1].engine, true, w->now), 0);
+    /* An agent's successor raises its incarnation too, when it refutes the alive of its predecessor. */
+    assert_int_equal(bruit_set_meta(w->nodes[1].engine, world_bytes("new"), w->now), 0);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    assert_int_equal(outcome(w, bruit_direct_send, 0, 1, 10), 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_messages_and_answers_of_all_sizes_arrive_in_order),
         cmocka_unit_test(test_each_failure_has_its_error),
+        cmocka_unit_test(test_a_refusal_from_before_a_restart_fails_no_send),
         cmocka_unit_test(test_a_cancelled_message_frees_its_room_at_the_receiver),
         cmocka_unit_test(test_a_program_that_takes_nothing_bounds_its_senders),
         cmocka_unit_test(test_more_members_than_links_take_turns_in_both_directions),
