@@ -63,7 +63,7 @@ test("scenarios of the swarm give the native hash", () => {
   let compared = 0;
   for (let seed = 1; compared < RUNS; seed++) {
     const scenario = bruitSim(["swarm", "--show", `${seed}`]).stdout;
-    if (/^keys |clone|memory/m.test(scenario)) continue; // the page refuses these
+    if (/^keys |clone|replace n\d+$|memory/m.test(scenario)) continue; // the page refuses these
     cluster.load(scenario);
     cluster.seek(90 * SECOND);
     assert.equal(cluster.hash(), runNative(cluster.replayFile()).hash, scenario);
@@ -114,7 +114,7 @@ test("a refused scenario gets a sentence, and the former story stays", () => {
   for (const [scenario, sentence] of Object.entries({
     "nodes 5\nat 1s kil n1": /line 2: .*"kill"/,
     "nodes 1001": /at most 1,000 members/,
-    "at 1s clone n1": /two members of one name/,
+    "at 1s clone n1": /cannot add members/,
     "at 1s memory n1 5%": /shortage of memory/,
     "memory_max 1MiB": /shortage of memory/,
     "retry_join 1ms": /at least 1s/,

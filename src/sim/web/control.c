@@ -41,7 +41,7 @@ static const char *check_limits(const struct br_scenario *scenario)
     if (scenario->statement_count > BR_WEB_STATEMENTS_MAX)
         return "the page takes at most 500 statements; \"bruit sim run\" takes more";
     if (scenario->clones > 0)
-        return "the page cannot show two members of one name; use \"bruit sim run\" for \"clone\"";
+        return "the page cannot add members; use \"bruit sim run\" for \"clone\", and for \"replace\" without \"by\"";
     if (limits_memory(scenario))
         return "the page cannot simulate a shortage of memory; use \"bruit sim run\"";
     /* bruit-sim run looks for new retries once a second, and so would give another trace. */
