@@ -27,7 +27,7 @@ func TestEventsTellTheLifeOfAMember(t *testing.T) {
 	expect(t, nextChange(ctx, t, a, "b", bruit.Left).Status, bruit.StatusLeft)
 	expect(t, len(must(a.Members())), 1)
 	expect(t, must(a.AllMembers())[1].Status, bruit.StatusLeft)
-	expectError(t, b.Send(ctx, "late", nil), bruit.ErrClosed, "bruit: send: the member has left")
+	expectError(t, b.Send(ctx, "late", nil), bruit.ErrClosed, "bruit: send: the member is stopping, has left")
 }
 
 func TestACrashComesWithItsEvidence(t *testing.T) {
