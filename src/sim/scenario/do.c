@@ -154,10 +154,17 @@ static void end_after(struct br_run *run, uint32_t node, bruit_time delay)
     (void)bruit_sim_at(run->sim, br_run_now(run) + delay, end_process, entry);
 }
 
+/* A driver finishes the transaction that is under way, and writes what waits, before it ends. */
+static bruit_time time_to_close(const struct br_run *run)
+{
+    const struct bruit_sim_config *config = &run->scenario->config;
+    return config->engine.has_store ? 2 * (config->disk_latency + config->disk_jitter) : 0;
+}
+
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event)
 {
     if (event->type == BRUIT_EVENT_STOP_DONE)
-        end_after(run, node, run->nodes[node].has_announced ? 0 : LINGER);
+        end_after(run, node, run->nodes[node].has_announced ? time_to_close(run) : LINGER);
     else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
         ask_again(run, node);
     else if (event->type == BRUIT_EVENT_SEEDS_DUE)
