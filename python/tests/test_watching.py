@@ -68,4 +68,6 @@ async def test_a_member_knows_that_it_is_cut_off_and_does_not_deny_services():
         with pytest.raises(bruit.Unreachable, match="cut off"):
             a.services.find("web")
         await a.force_leave("c", prune=False)
-        assert await next_event(a, bruit.Reconnected) == bruit.Reconnected(1, 2)
+        assert a.reach.is_cut_off  # one of two is no majority
+        await a.force_leave("b", prune=False)
+        assert await next_event(a, bruit.Reconnected) == bruit.Reconnected(1, 1)
