@@ -7,8 +7,8 @@ from support import FIRST, HERE, RELEASES, ROOT, Case, build_unoptimised, output
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
 FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
-             "module owner_site sim_link sim_set sim_step sim_story store_op tag_filter uv_join_result "
-             "wire_exchange".split())
+             "module owner_site sim_link sim_set sim_step sim_story store_op tag_filter topic_reader "
+             "uv_join_result wire_exchange".split())
 # New since 0.1, with their numbers of fields. The first needs a wrapper before it grows; the rest are passed in arrays.
 WITHOUT_WRAPPER = {"service": 16, "service_pair": 2, "service_address": 3, "check": 8, "seed": 2}
 # The caller states the size in the struct, from its first release on.
@@ -62,7 +62,8 @@ class Interface(Values):
         self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT", "BRUIT_VERSION_NUMBER"}))
 
     def test_frozen_structs_keep_their_sizes(self):
-        self.assert_unchanged([f"sizeof(struct bruit_{name})" for name in sorted(FROZEN)])
+        released = FROZEN & {name for name, _ in STRUCT.findall(declarations(self.record))}
+        self.assert_unchanged([f"sizeof(struct bruit_{name})" for name in sorted(released)])
 
     def test_fields_keep_their_places(self):
         expressions = []
