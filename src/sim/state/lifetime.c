@@ -41,7 +41,7 @@ bool br_state_may_have_ended(const struct br_state *state, const struct br_write
 {
     if (!br_write_is_mortal(write))
         return false;
-    if (state->misled_start > write->time)
+    if (state->misled_start != 0 && state->misled_start >= write->time) /* also in the instant of the write */
         return true;
     if (!write->is_owned)
         return bruit_sim_now(state->sim) + TTL_ROUNDING >= write->time + write->ttl;
