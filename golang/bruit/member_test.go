@@ -34,7 +34,10 @@ func TestACrashComesWithItsEvidence(t *testing.T) {
 	ctx := begin(t)
 	members := cluster(ctx, t, bruit.Config{Keys: [][]byte{key}}, "a", "b", "c")
 	a, c := members[0], members[2]
-	eventually(ctx, t, "watch links", func() bool { return a.Stats().WatchLinks == 2 })
+	// A socket that is closed with unread bytes is reset, which proves no crash. So all must have read their greetings.
+	for _, member := range members {
+		eventually(ctx, t, "watch links", func() bool { return member.Stats().WatchLinks == 2 })
+	}
 	expect(t, must(a.Members())[2].Life != 0, true)
 	c.Close()
 	failed := nextChange(ctx, t, a, "c", bruit.Failed)
