@@ -446,7 +446,7 @@ void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_
 
 /* Announces that we leave, as soon as no module delays it. */
 void br_leave_go_on(struct bruit_engine *engine);
-/* The news with this ticket has been told. */
+/* Reports to the stop that the news with this ticket has been told. */
 void br_stop_told(struct bruit_engine *engine, br_ticket ticket);
 /* Goes on to the next stage, if it is time. */
 void br_stop_progress(struct bruit_engine *engine);

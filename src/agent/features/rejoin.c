@@ -22,7 +22,7 @@ static void on_host_join_done(struct br_agent *agent, const struct br_join_resul
     (void)agent, (void)result; /* br_join_start() has logged it */
 }
 
-/* Agents write only IP addresses, but Serf also takes a host name that somebody has put there. */
+/* Agents write only IP addresses to the snapshot, but Serf also reads a host name there. */
 static void join_host(struct br_agent *agent, struct bruit_bytes name, const char *host)
 {
     char text[BR_JOIN_NAME_SIZE_MAX + 1];

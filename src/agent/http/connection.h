@@ -83,7 +83,7 @@ struct br_http_connection {
     struct br_blob target; /* empty if it is invalid */
     struct br_blob body;
     size_t discarded; /* bytes of a refused body */
-    bool has_rights;  /* the request was admitted, whatever became of its body */
+    bool has_rights;  /* the request was admitted, even if its body was refused later */
     size_t held;      /* the body's part of the server's `held` */
     br_http_fn *on_timeout;
     bool was_postponed;

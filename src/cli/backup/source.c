@@ -129,7 +129,7 @@ int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes p
     return error != 0 ? error : br_backup_source_next(source);
 }
 
-/* Moves to the next entry of the listing, whatever it is. */
+/* Moves to the next entry of the listing, and skips none. */
 static int take_entry(struct br_backup_source *source)
 {
     int error = 0;

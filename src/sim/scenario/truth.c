@@ -255,7 +255,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
     if (standing != truth->standing)
         truth->standing_since = br_run_now(run);
     truth->standing = standing;
-    /* A node that may be in the majority may write off whomever it does not reach. */
+    /* A node that may be in the majority may write off every member that it does not reach. */
     for (uint32_t i = 0; i < run->count && !br_truth_is_cut_off(run, node); i++)
         if (br_truth_known_since(run, node, i) == BRUIT_NEVER)
             br_truth_pair(run, node, i)->must_count = false;

@@ -378,7 +378,7 @@ void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason);
 
 /* ---- rule.c ---- */
 
-/* Whether the rule is about this pair of nodes in this direction, whatever the traffic. */
+/* Whether the rule names this pair of nodes in this direction. The kind of traffic is not compared. */
 bool br_sim_rule_applies(const struct bruit_sim *sim, const struct br_sim_rule *rule, uint32_t from,
                          uint32_t to);
 void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, struct br_sim_effect *effect);

@@ -1,4 +1,4 @@
-/* An owned value lasts exactly as long as the life that it was written for, whatever the clocks say. */
+/* An owned value lasts exactly as long as the life that it was written for, even if clocks differ. */
 #include "support/kv.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* The words for hosts and older members: each does what it says, is recorded as a fault, and can be replayed. */
+/* Scenario statements for hosts and older members: each takes effect, is recorded as a fault, and replays. */
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 
