@@ -9,6 +9,8 @@
     bench/detect.py rest --n 50              CPU and memory at rest, and the kernel's packets, with and without watching
     bench/detect.py load --n 20              50 busy loops for ten minutes: what is said of healthy agents?
 
+The kind `before` is the older bruit that the environment's BRUIT_BEFORE names: --kinds bruit,before.
+
 Each run has a cluster of its own. The program runs itself again in a network namespace; the victims, from n1 on, have
 another one behind a cable. It needs ip and, for Erlang, erl (Debian: erlang-base).
 """
@@ -27,7 +29,8 @@ from collections.abc import Iterator
 import common
 
 BRUIT_FLAGS = {"bruit": [], "window-1s": ["-watch-window=1s"], "fast": ["-watch=fast"], "off": ["-watch=off"]}
-KINDS = [*BRUIT_FLAGS, "serf", "erlang"]
+OTHER_PROGRAMS = {"serf": "serf", "before": os.environ.get("BRUIT_BEFORE", "")}
+KINDS = [*BRUIT_FLAGS, *OTHER_PROGRAMS, "erlang"]
 PATIENCE = 120
 SETTLE = 3
 VICTIM = 1
@@ -81,7 +84,7 @@ def command(kind: str, number: int, host: str, bruit: str) -> list[str]:
                 "-start_epmd", "false", "-erl_epmd_port", "7946", "-kernel", "inet_dist_use_interface",
                 "{%s}" % host.replace(".", ","), "prevent_overlapping_partitions", "false", "-eval", ERLANG]
     join = [f"-retry-join={address(0)}", "-retry-interval=1s"] if number else []
-    return ["serf" if kind == "serf" else bruit, "agent", f"-node=n{number}", f"-bind={host}",
+    return [OTHER_PROGRAMS.get(kind, bruit), "agent", f"-node=n{number}", f"-bind={host}",
             f"-rpc-addr={host}:7373", *join, *BRUIT_FLAGS.get(kind, [])]
 
 
@@ -260,6 +263,8 @@ def main() -> None:
     options.seconds = options.seconds or (600 if options.what == "load" else 30)
     if not set(options.kinds) <= set(KINDS):
         parser.error("--kinds takes some of " + ",".join(KINDS))
+    if "before" in options.kinds and not OTHER_PROGRAMS["before"]:
+        parser.error("the kind before needs BRUIT_BEFORE=PROGRAM in the environment")
     if "BRUIT_BENCH_INSIDE" not in os.environ:
         os.environ.update(BRUIT_BENCH_INSIDE="1", PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
         os.execvp("unshare", ["unshare", "-rnm", sys.executable, *sys.argv])
