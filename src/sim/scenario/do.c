@@ -37,11 +37,6 @@ void br_run_shock(struct br_run *run, uint32_t node)
         run->nodes[node].well_since = br_run_now(run);
 }
 
-static void network_changed(struct br_run *run)
-{
-    run->network_well_since = run->rules > 0 || run->has_odd_network ? BRUIT_NEVER : br_run_now(run);
-}
-
 void br_run_note_start(struct br_run *run, uint32_t node)
 {
     BR_ASSERT(node < run->capacity);
@@ -307,146 +302,6 @@ static void clone(struct br_run *run, uint32_t node)
     br_run_note_contact(run, copy, node); /* they have one name */
 }
 
-/* ------------------------------------------------------------------ the network */
-
-static uint32_t *nodes_of(const struct br_run *run, const struct br_node_set *set, uint32_t *count)
-{
-    uint32_t *nodes = malloc((run->capacity + 1) * sizeof *nodes);
-    *count = 0;
-    for (uint32_t i = 0; i < run->capacity && nodes != NULL; i++)
-        if (br_scenario_has(run->scenario, set, run->scenario->config.seed, i))
-            nodes[(*count)++] = i;
-    return nodes;
-}
-
-/* Clones that do not exist yet cannot be in a rule. */
-static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint32_t count)
-{
-    while (count > 0 && nodes[count - 1] >= run->count)
-        count--;
-    return count;
-}
-
-/* What a rule does to the machines themselves: `unplug` and `freeze`. */
-static void set_machines(struct br_run_statement *st, bool begins)
-{
-    struct br_run *run = st->run;
-    const struct br_statement *s = st->statement;
-    for (uint32_t i = 0; i < run->scenario->config.nodes && (s->unplugs || s->freezes); i++) {
-        struct br_run_node *node = &run->nodes[i];
-        if (!br_scenario_has(run->scenario, &s->who, run->scenario->config.seed, i))
-            continue;
-        if (s->unplugs) {
-            BR_ASSERT(begins || node->unplugs > 0);
-            node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
-            bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
-        } else if (begins) {
-            br_run_trouble(run, i);
-            bruit_sim_pause(run->sim, i);
-        } else {
-            br_run_relief(run, i);
-            bruit_sim_resume(run->sim, i);
-        }
-    }
-}
-
-/* `all` includes the nodes that are added while the rule is in force. */
-static struct bruit_sim_set with_later_nodes(struct bruit_sim_set nodes, const struct br_node_set *set)
-{
-    bool is_all = set->count == 1 && set->items[0].kind == BR_SET_ALL;
-    return is_all && !nodes.complement ? (struct bruit_sim_set){.complement = true} : nodes;
-}
-
-static void add_rule(struct br_run_statement *st)
-{
-    BR_ASSERT(!st->has_rule);
-    struct br_run *run = st->run;
-    const struct br_statement *s = st->statement;
-    struct bruit_sim_rule rule = s->rule;
-    uint32_t from_count = 0, to_count = 0;
-    uint32_t *from = nodes_of(run, &s->who, &from_count);
-    uint32_t *to = s->has_whom ? nodes_of(run, &s->whom, &to_count) : NULL;
-    rule.from = (struct bruit_sim_set){.nodes = from, .count = that_exist(run, from, from_count)};
-    rule.to = (struct bruit_sim_set){.nodes = to, .count = that_exist(run, to, to_count)};
-    if (!s->has_whom) {
-        rule.to = rule.from; /* a partition: all but them */
-        rule.to.complement = true;
-    }
-    if (rule.clog != 0)
-        rule.clog = br_run_now(run) + s->length;
-    struct bruit_sim_rule wide = rule;
-    if (s->has_whom) {
-        wide.from = with_later_nodes(rule.from, &s->who);
-        wide.to = with_later_nodes(rule.to, &s->whom);
-    }
-    if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &wide, &st->rule) == 0) {
-        st->has_rule = true;
-        br_run_note_rule(st, &rule);
-        set_machines(st, true);
-        run->rules++;
-        network_changed(run);
-    }
-    free(from);
-    free(to);
-}
-
-static void remove_rule(struct br_run_statement *st)
-{
-    struct br_run *run = st->run;
-    if (!st->has_rule)
-        return;
-    (void)bruit_sim_rule_remove(run->sim, st->rule);
-    st->has_rule = false;
-    set_machines(st, false);
-    BR_ASSERT(run->rules > 0);
-    run->rules--;
-    network_changed(run);
-}
-
-static void heal(struct br_run *run)
-{
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        remove_rule(&run->statements[i]);
-    bruit_sim_heal(run->sim);
-}
-
-static void set_network(struct br_run *run, const struct bruit_sim_link *inside,
-                        const struct bruit_sim_link *across)
-{
-    uint32_t zones = run->scenario->config.zones;
-    for (uint32_t from = 0; from < zones; from++)
-        for (uint32_t to = 0; to < zones; to++)
-            (void)bruit_sim_set_link(run->sim, from, to, from == to ? inside : across);
-}
-
-static void set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy)
-{
-    bruit_time *dead_until = &run->nodes[node].proxy_dead_until;
-    bruit_sim_set_proxy(run->sim, node, proxy);
-    if (proxy == BRUIT_SIM_PROXY_DEAD)
-        *dead_until = BRUIT_NEVER;
-    else if (*dead_until == BRUIT_NEVER)
-        *dead_until = br_run_now(run);
-}
-
-static void change_network(struct br_run_statement *st)
-{
-    set_network(st->run, &st->statement->link, &st->statement->across);
-    st->run->has_odd_network = true;
-    network_changed(st->run);
-}
-
-static void restore_network(struct br_run *run)
-{
-    const struct br_scenario *scenario = run->scenario;
-    if (!run->has_odd_network)
-        return;
-    set_network(run, &scenario->config.link,
-                scenario->has_across ? &scenario->across : &scenario->config.link);
-    run->has_odd_network = false;
-    network_changed(run);
-}
-
 /* ------------------------------------------------------------------ setting right */
 
 static void undo(struct br_run_statement *st, uint32_t node)
@@ -472,7 +327,7 @@ static void undo(struct br_run_statement *st, uint32_t node)
         break;
     case BR_ACT_PROXY:
         if (st->statement->number == BRUIT_SIM_PROXY_DEAD)
-            set_proxy(run, node, BRUIT_SIM_PROXY_RUNS);
+            br_run_set_proxy(run, node, BRUIT_SIM_PROXY_RUNS);
         return;
     default: return;
     }
@@ -492,8 +347,8 @@ static void calm(struct br_run *run)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         undo_all(&run->statements[i]);
-    heal(run);
-    restore_network(run);
+    br_run_heal(run);
+    br_run_restore_network(run);
 }
 
 static void resume(struct br_run *run, uint32_t node)
@@ -563,7 +418,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_CLOCK:
     case BR_ACT_MEMORY:
     case BR_ACT_BANDWIDTH: impair(st, node); break;
-    case BR_ACT_PROXY: set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
+    case BR_ACT_PROXY: br_run_set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
     case BR_ACT_FIREWALL:
     case BR_ACT_FLUSH:
     case BR_ACT_SUSPEND:
@@ -585,9 +440,9 @@ static bool is_of_nodes(enum br_verb verb)
 static void do_once(struct br_run_statement *st)
 {
     switch (st->statement->verb) {
-    case BR_ACT_RULE: add_rule(st); break;
-    case BR_ACT_HEAL: heal(st->run); break;
-    case BR_ACT_NETWORK: change_network(st); break;
+    case BR_ACT_RULE: br_run_add_rule(st); break;
+    case BR_ACT_HEAL: br_run_heal(st->run); break;
+    case BR_ACT_NETWORK: br_run_change_network(st); break;
     case BR_ACT_CALM: calm(st->run); break;
     default: break;
     }
@@ -606,7 +461,7 @@ static void set_right(struct bruit_sim *sim, void *context)
     struct br_run_statement *st = context;
     (void)sim;
     if (st->statement->verb == BR_ACT_RULE)
-        remove_rule(st);
+        br_run_remove_rule(st);
     else
         undo_all(st);
     br_run_note_acted(st->run);
@@ -670,7 +525,7 @@ static int schedule(struct br_run *run, struct br_run_statement *st)
             return BRUIT_ENOMEM;
         return 0;
     }
-    if (is_of_nodes(s->verb) && (st->nodes = nodes_of(run, &s->who, &st->count)) == NULL)
+    if (is_of_nodes(s->verb) && (st->nodes = br_run_nodes_of(run, &s->who, &st->count)) == NULL)
         return BRUIT_ENOMEM;
     int status = bruit_sim_at(run->sim, s->at + (s->verb == BR_ACT_RESTART ? s->after : 0), act, st);
     if (status == 0 && s->verb == BR_ACT_RESTART && s->after > 0)

@@ -5,13 +5,10 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "sim/tool/machine.h"
-#include "sim/scenario/hosts.h"
-#include "sim/scenario/older.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/truth.h"
 
 #include <bruit/cipher.h>
-#include <bruit/status.h>
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -48,7 +45,7 @@ static void add_finding(struct br_run *run, struct br_finding finding, const cha
         bruit_sim_interrupt(run->sim);
 }
 
-static bool is_on(const struct br_run *run, size_t check)
+bool br_run_is_checking(const struct br_run *run, size_t check)
 {
     return (run->checks_on >> check & 1u) != 0;
 }
@@ -71,8 +68,8 @@ void br_run_find(struct br_run *run, const struct br_check *check, const char *f
 {
     va_list arguments;
     size_t id = id_of(check);
-    run->coverage.checks[id].found = is_on(run, id);
-    if (!is_on(run, id) || (run->checks_muted >> id & 1u))
+    run->coverage.checks[id].found = br_run_is_checking(run, id);
+    if (!br_run_is_checking(run, id) || (run->checks_muted >> id & 1u))
         return;
     va_start(arguments, format);
     struct br_finding finding = {.kind = check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
@@ -178,181 +175,22 @@ bruit_time br_run_detection_max(const struct br_run *run)
            2 * br_run_suspicion_max(run) + 2 * config->push_pull_interval + 30 * BRUIT_SECOND;
 }
 
+uint32_t *br_run_nodes_of(const struct br_run *run, const struct br_node_set *set, uint32_t *count)
+{
+    uint32_t *nodes = malloc((run->capacity + 1) * sizeof *nodes);
+    *count = 0;
+    for (uint32_t i = 0; i < run->capacity && nodes != NULL; i++)
+        if (br_scenario_has(run->scenario, set, run->scenario->config.seed, i))
+            nodes[(*count)++] = i;
+    return nodes;
+}
+
 uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, uint32_t but)
 {
     for (uint32_t i = 0; i < run->count; i++)
         if (i != but && br_scenario_has(run->scenario, set, run->scenario->config.seed, i))
             return i;
     return BRUIT_SIM_NOBODY;
-}
-
-/* ------------------------------------------------------------------ what the world tells */
-
-static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_config *engine)
-{
-    struct br_run *run = context;
-    const struct br_scenario *scenario = run->scenario;
-    (void)sim;
-    for (uint32_t i = 0; i < scenario->node_setting_count; i++)
-        if (!scenario->node_settings[i].is_of_restart &&
-            br_scenario_has(scenario, &scenario->node_settings[i].who, scenario->config.seed, node))
-            br_scenario_key_copy(engine, &scenario->node_settings[i].value, scenario->node_settings[i].key);
-    for (uint32_t key = 0; key < BR_SCENARIO_KEYS_MAX; key++) {
-        uint16_t number = run->nodes[node].restart_settings[key];
-        if (number != 0)
-            br_scenario_key_copy(engine, &scenario->node_settings[number - 1].value, key);
-    }
-    br_run_configure_older(run, node, engine);
-    if (run->recorder != NULL)
-        br_recorder_configured(run->recorder, node, engine);
-    return 0;
-}
-
-static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
-{
-    struct br_run *run = context;
-    if (run->scenario->in_rounds)
-        br_run_align_rounds(sim, node, engine);
-    if (run->observer.on_life != NULL)
-        run->observer.on_life(run->observer.context, node, true);
-    if (run->recorder != NULL)
-        br_recorder_started(run->recorder, node, bruit_sim_clock(sim, node));
-    br_run_begin_older(run, node);
-    br_run_tell_wall_time(run, node);
-    br_truth_started(run, node);
-    br_run_note_start(run, node);
-    br_truth_update(run);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_start != NULL)
-            br_checks[i]->on_start(run, run->check_state[i], node);
-}
-
-static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
-{
-    struct br_run *run = context;
-    (void)sim;
-    if (run->recorder != NULL)
-        br_recorder_stopped(run->recorder, node, engine);
-    (void)br_run_incarnation(run, node);
-    br_run_note_stop(run, node);
-    br_truth_stopped(run, node);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_stop != NULL)
-            br_checks[i]->on_stop(run, run->check_state[i], node);
-    if (run->observer.on_life != NULL)
-        run->observer.on_life(run->observer.context, node, false);
-}
-
-static void tell_change(struct br_run *run, uint32_t node, const struct bruit_event *event)
-{
-    struct br_told_change told = {.changes = event->changes};
-    if (bruit_member_get(bruit_sim_engine(run->sim, node), event->node, &told.member) != 0)
-        return;
-    told.about = bruit_sim_named(run->sim, told.member.name);
-    br_truth_told(run, node, told.about);
-    br_run_judge_told(run, node, &told);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_told != NULL)
-            br_checks[i]->on_told(run, run->check_state[i], node, &told);
-}
-
-static void tell_status(struct br_run *run, uint32_t node, const struct bruit_event *event)
-{
-    struct bruit_status_member member;
-    if (bruit_status_event(event, &member) != 0)
-        return;
-    uint32_t about = bruit_sim_named(run->sim, member.name);
-    if (about == BRUIT_SIM_NOBODY)
-        return;
-    br_truth_status(run, node, about, event->changes);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_status != NULL)
-            br_checks[i]->on_status(run, run->check_state[i], node, about, event->changes);
-}
-
-static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_event *event)
-{
-    struct br_run *run = context;
-    if (run->observer.on_event != NULL)
-        run->observer.on_event(run->observer.context, sim, node, event);
-    if (event->type == BRUIT_EVENT_MEMBER)
-        tell_change(run, node, event);
-    if (event->type == BRUIT_EVENT_STATUS)
-        tell_status(run, node, event);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_event != NULL)
-            br_checks[i]->on_event(run, run->check_state[i], node, event);
-    br_run_heard(run, node, event);
-}
-
-void br_run_note_acted(struct br_run *run)
-{
-    br_truth_update(run);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_act != NULL)
-            br_checks[i]->on_act(run, run->check_state[i]);
-}
-
-void br_run_note_put(struct br_run *run, uint32_t node, uint32_t owner, const struct br_statement *put)
-{
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_put != NULL)
-            br_checks[i]->on_put(run, run->check_state[i], node, owner, put);
-}
-
-static int on_load(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine,
-                   struct bruit_bytes space, struct bruit_bytes key, struct bruit_bytes value)
-{
-    (void)context;
-    (void)sim;
-    (void)node;
-    return br_scenario_load(engine, space, key, value);
-}
-
-static bool on_packet(void *context, struct bruit_sim *sim, const struct bruit_sim_packet *packet)
-{
-    struct br_run *run = context;
-    (void)sim;
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_packet != NULL)
-            br_checks[i]->on_packet(run, run->check_state[i], packet);
-    if (run->observer.on_packet != NULL)
-        run->observer.on_packet(run->observer.context, packet);
-    return true;
-}
-
-static void on_input(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_sim_input *input)
-{
-    struct br_run *run = context;
-    br_recorder_input(run->recorder, sim, node, input);
-}
-
-static void print_record(struct br_run *run, uint32_t node, const struct bruit_trace_record *record)
-{
-    char text[600];
-    struct bruit_bytes name = bruit_sim_name(run->sim, node);
-    (void)bruit_trace_text(record, text, sizeof text);
-    bruit_time now = br_run_now(run);
-    (void)fprintf(run->trace, "%6" PRIu64 ".%06u s  %-5.*s %-5s %s: %s\n", now / BRUIT_SECOND,
-                  (unsigned)(now % BRUIT_SECOND / 1000), (int)name.size, (const char *)name.data,
-                  bruit_trace_level_name(record->level), bruit_trace_component(record), text);
-}
-
-static void on_trace(void *context, struct bruit_sim *sim, uint32_t node,
-                     const struct bruit_trace_record *record)
-{
-    struct br_run *run = context;
-    (void)sim;
-    if (run->observer.on_trace != NULL)
-        run->observer.on_trace(run->observer.context, node, record);
-    if (run->trace != NULL)
-        print_record(run, node, record);
-    if (run->recorder != NULL)
-        br_recorder_trace(run->recorder, node, record);
-    br_run_judge_trace(run, node, record);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && br_checks[i]->on_trace != NULL)
-            br_checks[i]->on_trace(run, run->check_state[i], node, record);
 }
 
 /* ------------------------------------------------------------------ birth */
@@ -398,15 +236,7 @@ static void fill_config(struct br_run *run, struct bruit_sim_config *config,
 {
     const struct br_scenario *scenario = run->scenario;
     *config = scenario->config;
-    config->context = run;
-    config->configure = on_configure;
-    config->on_start = on_start;
-    config->on_stop = on_stop;
-    config->on_load = on_load;
-    config->on_event = on_event;
-    config->on_trace = on_trace;
-    config->on_packet = on_packet;
-    config->on_input = run->recorder != NULL ? on_input : NULL;
+    br_run_listen(run, config);
     config->shards = 1;
     config->trace_level = BRUIT_TRACE_DEBUG;
     config->engine.modules = modules;
@@ -592,7 +422,7 @@ static void count_coverage(struct br_run *run)
     run->coverage.runs = 1;
     run->coverage.seconds++;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_on(run, i) && (br_checks[i]->always_applies || (run->checks_applying >> i & 1u))) {
+        if (br_run_is_checking(run, i) && (br_checks[i]->always_applies || (run->checks_applying >> i & 1u))) {
             run->coverage.checks[i].runs = 1;
             run->coverage.checks[i].seconds++;
         }
@@ -603,7 +433,7 @@ static void look(struct br_run *run)
 {
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT && !run->is_stopping; i++)
-        if (is_on(run, i) && br_checks[i]->look != NULL)
+        if (br_run_is_checking(run, i) && br_checks[i]->look != NULL)
             br_checks[i]->look(run, run->check_state[i]);
     count_coverage(run);
 }
@@ -672,7 +502,7 @@ bool br_run_all(struct br_run *run)
     if (is_whole)
         br_run_judge(run, true);
     for (size_t i = 0; i < BR_CHECK_COUNT && is_whole; i++)
-        if (is_on(run, i) && br_checks[i]->finish != NULL)
+        if (br_run_is_checking(run, i) && br_checks[i]->finish != NULL)
             br_checks[i]->finish(run, run->check_state[i]);
     (void)bruit_sim_interrupted(run->sim);
     return is_whole || run->is_stopping;

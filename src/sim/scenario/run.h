@@ -218,7 +218,15 @@ bruit_time br_run_detection_max(const struct br_run *run);
 /* The first node of a set that is not `but`; BRUIT_SIM_NOBODY when there is none. */
 uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, uint32_t but);
 
-/* run.c: these tell the truth and the checks. */
+/* The nodes of a set in ascending order, for the caller to free(); NULL without memory. */
+uint32_t *br_run_nodes_of(const struct br_run *run, const struct br_node_set *set, uint32_t *count);
+/* Whether the check with this enum br_check_id takes part in the run. */
+bool br_run_is_checking(const struct br_run *run, size_t check);
+
+/* listen.c */
+/* Sets the functions by which the world tells the run what happens. */
+void br_run_listen(struct br_run *run, struct bruit_sim_config *config);
+/* These tell the truth and the checks. */
 void br_run_note_acted(struct br_run *run);
 void br_run_note_put(struct br_run *run, uint32_t node, uint32_t owner, const struct br_statement *put);
 
@@ -235,6 +243,14 @@ void br_run_start(struct br_run_statement *st, uint32_t node);
 struct bruit_addr br_run_new_address(struct br_run *run);
 void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
+
+/* network.c */
+void br_run_add_rule(struct br_run_statement *st);
+void br_run_remove_rule(struct br_run_statement *st);
+void br_run_heal(struct br_run *run); /* removes all rules */
+void br_run_change_network(struct br_run_statement *st);
+void br_run_restore_network(struct br_run *run);
+void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy);
 
 /* seeds.c */
 /* Passes the addresses of its seeds to the engine of `node` soon, if it has seeds. */

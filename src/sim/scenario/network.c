@@ -1,0 +1,138 @@
+/* The faults of the network that a scenario begins and ends: rules between nodes, other links, and proxies. */
+#include "base/check.h"
+#include "sim/scenario/run.h"
+
+#include <stdlib.h>
+
+static void network_changed(struct br_run *run)
+{
+    run->network_well_since = run->rules > 0 || run->has_odd_network ? BRUIT_NEVER : br_run_now(run);
+}
+
+/* Clones that do not exist yet cannot be in a rule. */
+static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint32_t count)
+{
+    while (count > 0 && nodes[count - 1] >= run->count)
+        count--;
+    return count;
+}
+
+/* What a rule does to the machines themselves: `unplug` and `freeze`. */
+static void set_machines(struct br_run_statement *st, bool begins)
+{
+    struct br_run *run = st->run;
+    const struct br_statement *s = st->statement;
+    for (uint32_t i = 0; i < run->scenario->config.nodes && (s->unplugs || s->freezes); i++) {
+        struct br_run_node *node = &run->nodes[i];
+        if (!br_scenario_has(run->scenario, &s->who, run->scenario->config.seed, i))
+            continue;
+        if (s->unplugs) {
+            BR_ASSERT(begins || node->unplugs > 0);
+            node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
+            bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
+        } else if (begins) {
+            br_run_trouble(run, i);
+            bruit_sim_pause(run->sim, i);
+        } else {
+            br_run_relief(run, i);
+            bruit_sim_resume(run->sim, i);
+        }
+    }
+}
+
+/* `all` includes the nodes that are added while the rule is in force. */
+static struct bruit_sim_set with_later_nodes(struct bruit_sim_set nodes, const struct br_node_set *set)
+{
+    bool is_all = set->count == 1 && set->items[0].kind == BR_SET_ALL;
+    return is_all && !nodes.complement ? (struct bruit_sim_set){.complement = true} : nodes;
+}
+
+void br_run_add_rule(struct br_run_statement *st)
+{
+    BR_ASSERT(!st->has_rule);
+    struct br_run *run = st->run;
+    const struct br_statement *s = st->statement;
+    struct bruit_sim_rule rule = s->rule;
+    uint32_t from_count = 0, to_count = 0;
+    uint32_t *from = br_run_nodes_of(run, &s->who, &from_count);
+    uint32_t *to = s->has_whom ? br_run_nodes_of(run, &s->whom, &to_count) : NULL;
+    rule.from = (struct bruit_sim_set){.nodes = from, .count = that_exist(run, from, from_count)};
+    rule.to = (struct bruit_sim_set){.nodes = to, .count = that_exist(run, to, to_count)};
+    if (!s->has_whom) {
+        rule.to = rule.from; /* a partition: all but them */
+        rule.to.complement = true;
+    }
+    if (rule.clog != 0)
+        rule.clog = br_run_now(run) + s->length;
+    struct bruit_sim_rule wide = rule;
+    if (s->has_whom) {
+        wide.from = with_later_nodes(rule.from, &s->who);
+        wide.to = with_later_nodes(rule.to, &s->whom);
+    }
+    if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &wide, &st->rule) == 0) {
+        st->has_rule = true;
+        br_run_note_rule(st, &rule);
+        set_machines(st, true);
+        run->rules++;
+        network_changed(run);
+    }
+    free(from);
+    free(to);
+}
+
+void br_run_remove_rule(struct br_run_statement *st)
+{
+    struct br_run *run = st->run;
+    if (!st->has_rule)
+        return;
+    (void)bruit_sim_rule_remove(run->sim, st->rule);
+    st->has_rule = false;
+    set_machines(st, false);
+    BR_ASSERT(run->rules > 0);
+    run->rules--;
+    network_changed(run);
+}
+
+void br_run_heal(struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        br_run_remove_rule(&run->statements[i]);
+    bruit_sim_heal(run->sim);
+}
+
+static void set_network(struct br_run *run, const struct bruit_sim_link *inside,
+                        const struct bruit_sim_link *across)
+{
+    uint32_t zones = run->scenario->config.zones;
+    for (uint32_t from = 0; from < zones; from++)
+        for (uint32_t to = 0; to < zones; to++)
+            (void)bruit_sim_set_link(run->sim, from, to, from == to ? inside : across);
+}
+
+void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy)
+{
+    bruit_time *dead_until = &run->nodes[node].proxy_dead_until;
+    bruit_sim_set_proxy(run->sim, node, proxy);
+    if (proxy == BRUIT_SIM_PROXY_DEAD)
+        *dead_until = BRUIT_NEVER;
+    else if (*dead_until == BRUIT_NEVER)
+        *dead_until = br_run_now(run);
+}
+
+void br_run_change_network(struct br_run_statement *st)
+{
+    set_network(st->run, &st->statement->link, &st->statement->across);
+    st->run->has_odd_network = true;
+    network_changed(st->run);
+}
+
+void br_run_restore_network(struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    if (!run->has_odd_network)
+        return;
+    set_network(run, &scenario->config.link,
+                scenario->has_across ? &scenario->across : &scenario->config.link);
+    run->has_odd_network = false;
+    network_changed(run);
+}
