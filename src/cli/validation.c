@@ -59,9 +59,9 @@ static int check_paths(const struct br_options *options, char *why)
 static int check_keyring(const struct br_options *options, char *why)
 {
     struct br_keyring_file keyring;
-    if (options->keyring_file == NULL || access(options->keyring_file, R_OK) != 0)
+    if (options->keyring_file != NULL && access(options->keyring_file, R_OK) != 0)
         return 0;
-    int error = br_keyring_file_read(options->keyring_file, &keyring, why);
+    int error = br_keyring_read(options->keyring_file, options, &keyring, why);
     explicit_bzero(&keyring, sizeof keyring);
     return error;
 }

@@ -10,7 +10,8 @@ static bool is_reloaded(const char *key)
            br_word_is_one_of(key,
                              "log_level|event_handlers|tags|role|leave_on_terminate|skip_leave_on_interrupt|"
                              "node_meta|enable_script_checks|enable_local_script_checks|domain|alt_domain|"
-                             "recursors|https_cert_file|https_key_file|https_client_ca_file");
+                             "recursors|https_cert_file|https_key_file|https_client_ca_file|"
+                             "encrypt_key|decrypt_keys|auto_reload_config");
 }
 
 static bool is_same_text(const char *a, const char *b)

@@ -198,6 +198,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     if (options->data_dir != NULL && options->data_dir[0] == 0)
         return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
     options->files = (struct br_config_files){.warn = note, .context = context};
+    (void)timespec_get(&options->files.read_at, TIME_UTC);
     int error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
     if (error == 0)
         error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);

@@ -11,6 +11,8 @@
 
 #include "text/flags.h"
 
+#include <time.h>
+
 struct br_option {
     struct br_flag flag; /* without a name it is a key only; without a key it is a flag only */
     const char *key;     /* "group.key" is a key of an object of its own */
@@ -33,6 +35,7 @@ struct br_config_files {
     struct json_t *definitions;     /* the set of services and checks (definition.h) */
     void (*warn)(void *context, const char *sentence);
     void *context;
+    struct timespec read_at; /* by the wall clock, just before the first file */
 };
 
 /* Reads one file into `target`. Returns 0, or an error with a sentence in `why` that names file, line and key. */

@@ -37,6 +37,9 @@ static const struct br_option table[] = {
          "private address of this host."),
     FLAG("alt-domain", BR_FLAG_TEXT, alt_domain, "name", NULL, "alt_domain",
          "With -dns-addr: a second domain with the same answers."),
+    FLAG("auto-reload-config", BR_FLAG_SWITCH, auto_reload_config, NULL, NULL, "auto_reload_config",
+         "Reload as at SIGHUP, within some seconds, when a file changes: one of the configuration, the "
+         "tokens, the keyring or a certificate."),
     FLAG("bind", BR_FLAG_TEXT, bind, "addr[:port]", "0.0.0.0", "bind",
          "The address for gossip, by UDP and TCP. Default: 0.0.0.0:7946. Write IPv6 as [::1] or "
          "[::1]:7946."),
@@ -222,6 +225,8 @@ static const struct br_option table[] = {
         "How long a check's new output may wait for gossip while its state stays the same."),
     KEY("cut_off_timeout", BR_FLAG_DURATION, cut_off_timeout, "15m",
         "How long an agent that is cut off fails reads, rather than say that no instance is healthy; 0s: never."),
+    KEY("decrypt_keys", BR_FLAG_LIST, decrypt_keys, NULL,
+        "With encrypt_key: further keys that only decrypt, while the key of a cluster changes."),
     KEY("disable_name_resolution", BR_FLAG_SWITCH, disable_name_resolution, NULL,
         "Do not ask the cluster which of two members with one name may stay."),
     KEY("dns_config.a_record_limit", BR_FLAG_INT, dns_a_record_limit, "0",
@@ -447,7 +452,7 @@ static int looks_like_config(const struct dirent *entry)
 static bool is_vital_key(const char *key)
 {
     return br_definitions_have_key(key) ||
-           br_word_is_one_of(key, "encrypt|encrypt_key|keyring_file|rpc_auth|http_token_file");
+           br_word_is_one_of(key, "encrypt|encrypt_key|decrypt_keys|keyring_file|rpc_auth|http_token_file");
 }
 
 static bool is_our_key(const char *key)

@@ -53,7 +53,7 @@ struct br_options {
     const char *node, *bind, *advertise, *iface, *profile, *encrypt, *log_level, *role, *rpc_addr, *rpc_auth,
         *label, *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface,
         *statsite_addr, *statsd_addr, *detector, *watch, *generation_file, *log_file, *kv_memory, *kv_rate;
-    struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat;
+    struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat, decrypt_keys;
     struct br_config_files files;
     int64_t packet_size;
     const char *topic_memory;
@@ -64,6 +64,7 @@ struct br_options {
         handler_timeout, cut_off_timeout, stop_timeout;
     bool disable_compression, rejoin, replay, leave_on_terminate, skip_leave_on_interrupt, syslog,
         disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once, start_empty;
+    bool auto_reload_config;
     bool has_datacenter; /* it was given, and is not the default */
 
     /* Service discovery. */
@@ -110,7 +111,7 @@ struct br_options {
     int level; /* enum bruit_trace_level */
     uint8_t key[BRUIT_KEY_MAX];
     size_t key_size;                 /* 0: no encryption */
-    struct br_keyring_file *keyring; /* of keyring_file, or NULL */
+    struct br_keyring_file *keyring; /* of keyring_file or decrypt_keys, or NULL */
     uint8_t meta[BRUIT_META_MAX];
     size_t meta_size;
 };

@@ -128,21 +128,25 @@ int br_tags_file_write(const char *path, struct bruit_bytes text, char why[BR_WH
 
 #define KEYRING_ADVICE "write a JSON list of keys, which \"bruit keygen\" makes"
 
-static int decode_key(const json_t *value, struct br_keyring_file *out, char *why)
+static int add_key_text(const char *text, size_t text_size, struct br_keyring_file *out, char *why)
 {
-    const char *text = json_is_null(value) ? "" : json_string_value(value);
     size_t size = BRUIT_KEY_MAX;
-    if (text == NULL)
-        return refuse_type("keyring", value, "string", why);
     if (out->count == BR_KEYRING_KEYS_MAX)
         return br_why(why, BRUIT_EFULL, "Failed to restore keyring: more than %d keys", BR_KEYRING_KEYS_MAX);
     int error = br_base64_decode(text, out->keys[out->count].bytes, &size, why);
     if (error == BRUIT_EINVAL)
         return br_why(why, error, "Failed to decode key from keyring: %s", why);
-    if (error != 0 || !br_is_key_size(size) || strlen(text) < json_string_length(value))
+    if (error != 0 || !br_is_key_size(size) || strlen(text) < text_size)
         return br_why(why, BRUIT_EINVAL, "Failed to restore keyring: " BR_KEY_SIZES);
     out->keys[out->count++].size = size;
     return 0;
+}
+
+static int decode_key(const json_t *value, struct br_keyring_file *out, char *why)
+{
+    const char *text = json_is_null(value) ? "" : json_string_value(value);
+    return text == NULL ? refuse_type("keyring", value, "string", why)
+                        : add_key_text(text, json_string_length(value), out, why);
 }
 
 static int decode_keys(const struct br_json_file *file, const char *path, struct br_keyring_file *out,
@@ -173,6 +177,20 @@ int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why
     if (error == 0)
         error = decode_keys(&file, path, out, why);
     br_json_file_release(&file);
+    return error;
+}
+
+int br_keyring_read(const char *keyring_file, const struct br_options *options, struct br_keyring_file *out,
+                    char why[BR_WHY_MAX])
+{
+    if (keyring_file != NULL)
+        return br_keyring_file_read(keyring_file, out, why);
+    int error = 0;
+    out->count = 0;
+    for (size_t i = 0; options->encrypt != NULL && i <= options->decrypt_keys.count && error == 0; i++) {
+        const char *text = i == 0 ? options->encrypt : options->decrypt_keys.items[i - 1];
+        error = br_options_cite(options, text, add_key_text(text, strlen(text), out, why), why);
+    }
     return error;
 }
 
@@ -210,6 +228,10 @@ static int check_tags_rival(const struct br_options *options, char *why)
 int br_options_check_rivals(const struct br_options *options, char why[BR_WHY_MAX])
 {
     int error = check_tags_rival(options, why);
+    if (error == 0 && options->decrypt_keys.count > 0 && options->encrypt == NULL)
+        return br_why(why, BRUIT_EINVAL,
+                      "decrypt_keys needs encrypt_key: name the key that encrypts there, or list all keys in "
+                      "a keyring file");
     if (error != 0 || options->keyring_file == NULL || options->key_size == 0)
         return error;
     return br_why(why, BRUIT_EINVAL,
@@ -225,13 +247,13 @@ int br_options_load(struct br_options *options, struct br_options_restored *rest
     if (error == 0 && options->tags_file != NULL)
         error = br_tags_file_read(options->tags_file, (unsigned)options->protocol, options->meta,
                                   &options->meta_size, &restored->tags, &restored->has_tags, why);
-    if (error != 0 || options->keyring_file == NULL)
+    if (error != 0 || (options->keyring_file == NULL && options->decrypt_keys.count == 0))
         return error;
     options->keyring = calloc(1, sizeof *options->keyring);
     if (options->keyring == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    error = br_keyring_file_read(options->keyring_file, options->keyring, why);
-    restored->keys = options->keyring->count;
+    error = br_keyring_read(options->keyring_file, options, options->keyring, why);
+    restored->keys = options->keyring_file == NULL ? 0 : options->keyring->count;
     options->key_size = options->keyring->keys[0].size;
     memcpy(options->key, options->keyring->keys[0].bytes, options->key_size);
     return error;

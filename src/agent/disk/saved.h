@@ -26,6 +26,13 @@ struct br_blob br_tags_file_text(const struct br_tag_set *set);
 /* Returns 0 with 1 to 64 keys of a right size, or an error with Serf's sentence in `why`. Wipe `out` after use. */
 int br_keyring_file_read(const char *path, struct br_keyring_file *out, char why[BR_WHY_MAX]);
 
+/*
+ * Reads the keys of `keyring_file`, or if that is NULL, encrypt_key and decrypt_keys of the options. Returns 0 with
+ * up to 64 keys, or an error with a sentence in `why`. Wipe `out` after use.
+ */
+int br_keyring_read(const char *keyring_file, const struct br_options *options, struct br_keyring_file *out,
+                    char why[BR_WHY_MAX]);
+
 /* Returns the content of the file for the engine's keys. The caller wipes and releases it. */
 struct br_blob br_keyring_file_text(const struct bruit_engine *engine);
 
@@ -40,7 +47,7 @@ struct br_options_restored {
     size_t keys;
 };
 
-/* Refuses tags beside a tags file, and a key beside a keyring file. Part of br_options_load. */
+/* Refuses tags beside a tags file, and keys beside a keyring file or without encrypt_key. Part of br_options_load. */
 int br_options_check_rivals(const struct br_options *options, char why[BR_WHY_MAX]);
 
 /*

@@ -1,4 +1,7 @@
-/* Consul's auto_reload_config: reloads when a file or directory of the configuration, or a certificate, changes. */
+/*
+ * -auto-reload-config: reloads when a file or directory of the configuration changes, or a file with tokens, gossip
+ * keys or certificates. Nobody sends a signal when Kubernetes or a tool for certificates replaces such a file.
+ */
 #include "agent/features/list.h"
 
 #include "agent/dropin/settings.h"
@@ -16,13 +19,21 @@ struct polled_path {
     uv_fs_poll_t poll; /* first, so that its callbacks find the struct */
     struct br_agent *agent;
     struct polled_path *next;
+    bool is_needed;
+    bool is_new; /* it may have changed between `read_at` and the first poll */
+    struct timespec read_at;
     char path[];
 };
 
 struct auto_reload {
     struct polled_path *paths;
-    uv_timer_t *timer; /* NULL until a path is polled */
+    uv_timer_t reload_timer, new_paths_timer;
 };
+
+static struct auto_reload *auto_reload_of(const struct br_agent *agent)
+{
+    return br_feature_state(agent, &br_feature_auto_reload);
+}
 
 static void on_auto_reload_timer(uv_timer_t *timer)
 {
@@ -31,15 +42,87 @@ static void on_auto_reload_timer(uv_timer_t *timer)
         br_reload_start(agent);
 }
 
+static void reload_soon(struct br_agent *agent)
+{
+    br_agent_start_timer(agent, &auto_reload_of(agent)->reload_timer, on_auto_reload_timer,
+                         AUTO_RELOAD_DELAY);
+}
+
 /* A missing file is no reason: its directory reports a removal. */
 static void on_path_changed(uv_fs_poll_t *poll, int status, const uv_stat_t *before, const uv_stat_t *after)
 {
-    struct br_agent *agent = ((struct polled_path *)poll)->agent;
-    const struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
     (void)before;
     (void)after;
     if (status == 0)
-        br_agent_start_timer(agent, state->timer, on_auto_reload_timer, AUTO_RELOAD_DELAY);
+        reload_soon(((struct polled_path *)poll)->agent);
+}
+
+static bool has_changed_since_read(const struct polled_path *polled)
+{
+    uv_fs_t request;
+    bool exists = uv_fs_stat(&polled->agent->loop, &request, polled->path, NULL) == 0;
+    uv_timespec_t changed_at = request.statbuf.st_ctim;
+    uv_fs_req_cleanup(&request);
+    return exists &&
+           (changed_at.tv_sec == polled->read_at.tv_sec ? changed_at.tv_nsec > polled->read_at.tv_nsec
+                                                        : changed_at.tv_sec > polled->read_at.tv_sec);
+}
+
+/* A poll compares only with its own first look, and a start can take seconds between reading a file and polling it. */
+static void on_new_paths_timer(uv_timer_t *timer)
+{
+    for (struct polled_path *polled = auto_reload_of(timer->data)->paths; polled != NULL;
+         polled = polled->next) {
+        if (polled->is_new && has_changed_since_read(polled))
+            reload_soon(polled->agent);
+        polled->is_new = false;
+    }
+}
+
+static void poll_path(struct br_agent *agent, const struct br_options *options, const char *path)
+{
+    struct auto_reload *state = auto_reload_of(agent);
+    if (path == NULL || path[0] == 0)
+        return;
+    for (struct polled_path *known = state->paths; known != NULL; known = known->next) {
+        if (strcmp(known->path, path) == 0) {
+            known->is_needed = true;
+            return;
+        }
+    }
+    struct polled_path *polled = malloc(sizeof *polled + strlen(path) + 1);
+    if (polled != NULL) {
+        *polled = (struct polled_path){.agent = agent,
+                                       .next = state->paths,
+                                       .is_needed = true,
+                                       .is_new = true,
+                                       .read_at = options->files.read_at};
+        memcpy(polled->path, path, strlen(path) + 1);
+        (void)uv_fs_poll_init(&agent->loop, &polled->poll);
+        state->paths = polled;
+        br_agent_start_timer(agent, &state->new_paths_timer, on_new_paths_timer, AUTO_RELOAD_DELAY);
+    }
+    if (polled == NULL || uv_fs_poll_start(&polled->poll, on_path_changed, path, POLL_INTERVAL_MS) != 0)
+        BR_LOG(agent, WARN, "Cannot watch %s for changes: out of memory", path);
+}
+
+static void poll_files_of(struct br_agent *agent, const struct br_options *options)
+{
+    const json_t *consul_paths = options->consul == NULL ? NULL : br_dropin_paths(options->consul);
+    for (size_t i = 0; i < json_array_size(consul_paths); i++)
+        poll_path(agent, options, json_string_value(json_array_get(consul_paths, i)));
+    if (options->dialect == NULL) {
+        for (size_t i = 0; i < options->config_paths.count; i++)
+            poll_path(agent, options, options->config_paths.items[i]);
+        for (const struct br_config_value *value = options->files.values; value != NULL; value = value->next)
+            if (value->option == NULL)
+                poll_path(agent, options, value->bytes);
+        poll_path(agent, options, agent->options.keyring_file); /* only the agent writes that of Consul */
+    }
+    poll_path(agent, options, agent->options.http_token_file);
+    poll_path(agent, options, options->https_cert_file);
+    poll_path(agent, options, options->https_key_file);
+    poll_path(agent, options, options->https_client_ca_file);
 }
 
 static void free_polled_path(uv_handle_t *handle)
@@ -47,73 +130,50 @@ static void free_polled_path(uv_handle_t *handle)
     free(handle);
 }
 
-static void stop_polling(struct br_agent *agent)
+/* Polls the files of `options`, or with NULL none. A poll that stays goes on, so it sees a change during a reload. */
+static void set_polled_files(struct br_agent *agent, const struct br_options *options)
 {
-    struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
-    for (; state->paths != NULL; state->paths = state->paths->next)
-        uv_close((uv_handle_t *)&state->paths->poll, free_polled_path);
-}
-
-static bool poll_path(struct br_agent *agent, struct auto_reload *state, const char *path)
-{
-    for (const struct polled_path *known = state->paths; known != NULL; known = known->next)
-        if (strcmp(known->path, path) == 0)
-            return true;
-    if (state->timer == NULL)
-        state->timer = calloc(1, sizeof *state->timer);
-    struct polled_path *polled = state->timer == NULL ? NULL : calloc(1, sizeof *polled + strlen(path) + 1);
-    if (polled == NULL)
-        return false;
-    (void)uv_fs_poll_init(&agent->loop, &polled->poll);
-    memcpy(polled->path, path, strlen(path));
-    polled->agent = agent;
-    polled->next = state->paths;
-    state->paths = polled;
-    return uv_fs_poll_start(&polled->poll, on_path_changed, path, POLL_INTERVAL_MS) == 0;
-}
-
-static void poll_files_of(struct br_agent *agent, const struct br_options *options)
-{
-    struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
-    const json_t *paths = br_dropin_paths(options->consul);
-    const char *certificates[] = {options->https_cert_file, options->https_key_file,
-                                  options->https_client_ca_file};
-    size_t count = json_array_size(paths);
-    for (size_t i = 0; i < count + 3; i++) {
-        const char *path = i < count ? json_string_value(json_array_get(paths, i)) : certificates[i - count];
-        if (path != NULL && !poll_path(agent, state, path))
-            BR_LOG(agent, WARN, "Cannot watch %s for changes: out of memory", path);
+    struct auto_reload *state = auto_reload_of(agent);
+    for (struct polled_path *polled = state->paths; polled != NULL; polled = polled->next)
+        polled->is_needed = false;
+    if (options != NULL)
+        poll_files_of(agent, options);
+    for (struct polled_path **link = &state->paths, *polled; (polled = *link) != NULL;) {
+        if (polled->is_needed) {
+            link = &polled->next;
+        } else {
+            *link = polled->next;
+            uv_close((uv_handle_t *)&polled->poll, free_polled_path);
+        }
     }
 }
 
-static void restart_polling(struct br_agent *agent, struct br_options *options)
+static void follow_options(struct br_agent *agent, struct br_options *options)
 {
-    stop_polling(agent);
-    if (options->consul != NULL && br_setting_is_on(options->consul, "auto_reload_config"))
-        poll_files_of(agent, options);
+    bool is_on = options->consul != NULL ? br_setting_is_on(options->consul, "auto_reload_config")
+                                         : options->auto_reload_config;
+    set_polled_files(agent, is_on ? options : NULL);
 }
 
 void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options *faulty)
 {
-    const struct auto_reload *state = br_feature_state(agent, &br_feature_auto_reload);
-    if (state->paths != NULL && faulty->consul != NULL)
+    if (auto_reload_of(agent)->paths != NULL)
         poll_files_of(agent, faulty);
 }
 
 static void start_polling(struct br_agent *agent)
 {
-    restart_polling(agent, &agent->options);
+    follow_options(agent, &agent->options);
 }
 
-static void free_auto_reload(struct br_agent *agent)
+static void stop_polling(struct br_agent *agent)
 {
-    free(((struct auto_reload *)br_feature_state(agent, &br_feature_auto_reload))->timer);
+    set_polled_files(agent, NULL);
 }
 
 const struct br_feature br_feature_auto_reload = {
     .state_size = sizeof(struct auto_reload),
     .start = start_polling,
-    .reload = restart_polling,
+    .reload = follow_options,
     .stop = stop_polling,
-    .fini = free_auto_reload,
 };

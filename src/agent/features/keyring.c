@@ -1,10 +1,14 @@
 /*
  * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
  * (docs/internals/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
+ * A reload changes only this agent's keys.
  */
 #include "agent/features/list.h"
 
+#include "agent/config/why.h"
 #include "agent/disk/saved.h"
+#include "agent/features/reload.h"
+#include "base/siphash.h"
 #include "text/libc.h"
 
 #include <stdio.h>
@@ -34,6 +38,8 @@ struct keyring {
     struct br_calls calls; /* at most one */
     struct tally tally;
     struct br_saver saver;
+    uint64_t file_digest;  /* of the keys that the files had when they were last applied or written */
+    uint64_t saved_during; /* the latest reload that had begun when a save ended */
 };
 
 struct key_args {
@@ -210,12 +216,123 @@ static int prepare_cipher(struct br_agent *agent, struct br_engine_setup *setup)
     return keyring->has_cipher ? 0 : BRUIT_ENOSYS;
 }
 
+/* ------------------------------------------------------------------ keys in files */
+
+static uint64_t extend_digest(uint64_t digest, struct bruit_bytes key)
+{
+    uint8_t secret[16] = {0};
+    memcpy(secret, &digest, sizeof digest);
+    return br_siphash13(secret, key);
+}
+
+static uint64_t digest_of_ring(const struct bruit_engine *engine)
+{
+    uint64_t digest = 0;
+    for (size_t i = 0; bruit_key_get(engine, i).size > 0; i++)
+        digest = extend_digest(digest, bruit_key_get(engine, i));
+    return digest;
+}
+
+static struct bruit_bytes key_of_file(const struct br_keyring_file *file, size_t index)
+{
+    BR_ASSERT(index < file->count);
+    return br_bytes(file->keys[index].bytes, file->keys[index].size);
+}
+
+/* The place of the key in the file, or its count. */
+static size_t find_in_file(const struct br_keyring_file *file, struct bruit_bytes key)
+{
+    size_t i = 0;
+    while (i < file->count && !br_bytes_equal(key_of_file(file, i), key))
+        i++;
+    return i;
+}
+
+/* The digest of a ring that was made from the file. A ring has no key twice. */
+static uint64_t digest_of_file(const struct br_keyring_file *file)
+{
+    uint64_t digest = 0;
+    for (size_t i = 0; i < file->count; i++)
+        if (find_in_file(file, key_of_file(file, i)) == i)
+            digest = extend_digest(digest, key_of_file(file, i));
+    return digest;
+}
+
+/* Returns why the ring cannot become that of the file now, or NULL. */
+static const char *refusal_of_keys(const struct bruit_engine *engine, const struct br_keyring_file *file)
+{
+    if (file->count == 0 || bruit_key_get(engine, 0).size == 0)
+        return "a reload does not switch encryption on or off";
+    for (size_t i = 0; bruit_key_get(engine, i).size > 0; i++)
+        if (find_in_file(file, bruit_key_get(engine, i)) < file->count)
+            return NULL;
+    /* An agent that is alone has nothing to lose, and may have started with a wrong key or missed a change. */
+    if (bruit_member_alive_count(engine) <= 1)
+        return NULL;
+    return "the files have none of the present keys, so the other members would be lost. To change the key, "
+           "first add the new one on all members, then encrypt with it, and then remove the old one";
+}
+
+/* Removes the keys that the file lacks, except the one in use. */
+static void remove_unlisted_keys(struct bruit_engine *engine, const struct br_keyring_file *file)
+{
+    for (size_t i = 1; bruit_key_get(engine, i).size > 0;) {
+        uint8_t copy[BRUIT_KEY_MAX]; /* the removal overwrites the ring's own bytes */
+        struct bruit_bytes key = bruit_key_get(engine, i);
+        key.data = memcpy(copy, key.data, key.size);
+        if (find_in_file(file, key) < file->count || bruit_key_remove(engine, key) != 0)
+            i++;
+        explicit_bzero(copy, sizeof copy);
+    }
+}
+
+/* The ring never lacks a key to encrypt with, and is cleared first, because it may be full. */
+static int replace_ring(struct bruit_engine *engine, const struct br_keyring_file *file)
+{
+    remove_unlisted_keys(engine, file);
+    int error = bruit_key_add(engine, key_of_file(file, 0));
+    if (error == 0)
+        error = bruit_key_use(engine, key_of_file(file, 0));
+    remove_unlisted_keys(engine, file);
+    for (size_t i = 1; i < file->count && error == 0; i++)
+        error = bruit_key_add(engine, key_of_file(file, i));
+    return error;
+}
+
+int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file, char why[BR_WHY_MAX])
+{
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    BR_ASSERT(agent->state < BR_AGENT_LEAVING);
+    /* The reload has read the file while we wrote it, so it may have seen older keys, or half of the file. */
+    if (keyring->saver.job.state != BR_JOB_IDLE || keyring->saved_during == br_reload_count(agent))
+        return 0;
+    if (file == NULL)
+        return br_why(why, BRUIT_EINVAL, "Warning: the gossip keys stay as they were: %s", why);
+    /* An unchanged file must not undo what `bruit keys` has done without saving it. */
+    if (digest_of_file(file) == keyring->file_digest)
+        return 0;
+    const char *refusal = refusal_of_keys(agent->engine, file);
+    if (refusal != NULL)
+        return br_why(why, BRUIT_EINVAL, "Warning: the new '%s' takes effect only after a restart: %s",
+                      agent->options.keyring_file != NULL ? "keyring_file" : "encrypt_key", refusal);
+    int error = replace_ring(agent->engine, file);
+    if (error != 0)
+        return br_why(why, error, "Warning: not all gossip keys have changed: %s", br_agent_strerror(error));
+    keyring->file_digest = digest_of_file(file);
+    BR_LOG(agent, INFO, "Reloaded %zu gossip key(s)", file->count);
+    return 0;
+}
+
 /* Has the module answer the members that asked for the changes. */
 static void on_keyring_saved(void *context, const char *failure)
 {
     struct br_agent *agent = context;
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    keyring->saved_during = br_reload_count(agent);
     if (failure != NULL)
         BR_LOG(agent, ERROR, "%s", failure);
+    else if (agent->state != BR_AGENT_STOPPED)
+        keyring->file_digest = digest_of_ring(agent->engine);
     if (agent->state != BR_AGENT_STOPPED &&
         bruit_keys_saved(agent->engine, failure, br_agent_now(agent)) == 0)
         br_agent_kick(agent);
@@ -237,6 +354,8 @@ static int save_keyring(void *context, char *why, size_t size)
 /* Has the module save each change, if there is a keyring file. */
 static int open_keyring(struct br_agent *agent)
 {
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    keyring->file_digest = digest_of_ring(agent->engine);
     return agent->options.keyring_file == NULL ? 0 : bruit_keys_configure(agent->engine, save_keyring, agent);
 }
 

@@ -10,6 +10,7 @@
 
 #include "agent/api/command.h"
 #include "agent/config/changes.h"
+#include "agent/disk/saved.h"
 #include "agent/dns/feature.h"
 #include "agent/dns/zone.h"
 #include "agent/features/list.h"
@@ -17,6 +18,7 @@
 #include "agent/http/server.h"
 #include "agent/service/feature.h"
 #include "agent/service/state.h"
+#include "text/libc.h"
 #include "text/reply.h"
 
 #include <stdlib.h>
@@ -27,12 +29,15 @@
 struct br_reload_attempt {
     struct br_job job;
     struct br_agent *agent;
-    const char *token_file; /* or NULL */
+    const char *token_file, *keyring_file; /* or NULL */
     struct br_options fresh;
     struct br_blob tokens;
     bool has_https;
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
+    struct br_keyring_file keys;
+    bool has_keys; /* else `keys_why` has the reason */
+    char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
     char why[BR_WHY_MAX]; /* the first failure, or empty */
 };
@@ -59,6 +64,8 @@ static void read_fresh_options(void *context)
             BR_FLAGS_OK ||
         br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
         return;
+    attempt->has_keys =
+        br_keyring_read(attempt->keyring_file, &attempt->fresh, &attempt->keys, attempt->keys_why) == 0;
     if (attempt->has_https && attempt->fresh.https_addr != NULL && attempt->fresh.https_addr[0] != 0)
         (void)br_tls_load(&attempt->tls, &attempt->fresh, attempt->tls_why);
     if (attempt->token_file != NULL && br_read_http_tokens(attempt->token_file, &attempt->tokens, why) != 0)
@@ -138,6 +145,8 @@ static void on_options_read(void *context)
     if (is_valid) {
         attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
+        if (br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0)
+            keep_warning(attempt, attempt->keys_why);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         br_log_note(&agent->log, "%s", warning);
@@ -154,9 +163,15 @@ static void on_options_read(void *context)
     br_blob_release(&attempt->tokens);
     br_tls_release(attempt->tls);
     br_blob_release(&attempt->warnings);
+    explicit_bzero(&attempt->keys, sizeof attempt->keys);
     free(attempt);
     if (reload->must_repeat && agent->state < BR_AGENT_LEAVING)
         br_reload_start(agent);
+}
+
+uint64_t br_reload_count(const struct br_agent *agent)
+{
+    return ((const struct br_reload *)br_feature_state(agent, &br_feature_signals))->started_count;
 }
 
 void br_reload_start(struct br_agent *agent)
@@ -177,6 +192,7 @@ void br_reload_start(struct br_agent *agent)
     }
     attempt->agent = agent;
     attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
+    attempt->keyring_file = agent->options.keyring_file;
     attempt->has_https = agent->options.https_addr != NULL && agent->options.https_addr[0] != 0;
     attempt->job = (struct br_job){.disk = &agent->disk,
                                    .name = "the configuration",

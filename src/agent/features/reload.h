@@ -19,6 +19,15 @@ extern const struct br_http_route br_reload_routes[];
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);
 
+/* How many reloads have begun. Only the latest can be under way. */
+uint64_t br_reload_count(const struct br_agent *agent);
+
+/*
+ * keyring.c: makes the keys of the files this agent's keys, if the files have changed. `file` is NULL if they could not
+ * be read, for the reason in `why`. Returns 0, or an error with a warning in `why`.
+ */
+int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file, char why[BR_WHY_MAX]);
+
 /* After a failed reload, auto_reload_config also polls the new files: an edit in place leaves their folder as it is. */
 void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options *faulty);
 

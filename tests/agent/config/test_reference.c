@@ -38,7 +38,8 @@ static const char examples[] =
     "|reconnect_interval '10s'|reconnect_timeout '72h'|statsd_addr '10.0.0.9:8125'|statsite_addr '10.0.0.9:8125'"
     "|syslog_facility 'DAEMON'|tombstone_timeout '1h'|user_event_size_limit 1024|check {'name': 'cron', 'ttl': '1h'}"
     "|checks [{'name': 'cron', 'ttl': '1h'}]|service {'name': 'web', 'port': 80}|services [{'name': 'web'}]"
-    "|coalesce_period '0s'|packet_size 1280|service_grace '0s'|watch 'on'|watch_window '5s'|stop_timeout '2m'";
+    "|coalesce_period '0s'|packet_size 1280|service_grace '0s'|watch 'on'|watch_window '5s'|stop_timeout '2m'"
+    "|decrypt_keys ['KEY']";
 
 static bool must_write;
 

@@ -1,0 +1,109 @@
+"""Files that change under a running agent: tokens, certificates and gossip keys, replaced as by a kubelet."""
+import json
+import os
+import shutil
+from typing import Any
+
+from certificates import Secure
+from harness import SECONDS, Node, becomes, discovery, folder, same
+from support import random_key, until
+
+OLD, NEW = random_key(32), random_key(16)
+
+
+class Volume:
+    """A mounted secret: each file is a link into `..data`, and an update swaps that one link."""
+
+    def __init__(self, lab: Any, **files: str) -> None:
+        self.path, self.version = folder(lab), 0
+        self.update(**files)
+        for name in files:
+            os.symlink(f"..data/{name.replace('_', '.')}", f"{self.path}/{name.replace('_', '.')}")
+
+    def update(self, **files: str) -> None:
+        self.version += 1
+        os.mkdir(f"{self.path}/..{self.version}")
+        for name, text in files.items():
+            with open(f"{self.path}/..{self.version}/{name.replace('_', '.')}", "w", encoding="ascii") as file:
+                file.write(text)
+        os.symlink(f"..{self.version}", self.path + "/..next")
+        os.rename(self.path + "/..next", self.path + "/..data")
+        shutil.rmtree(f"{self.path}/..{self.version - 1}", ignore_errors=True)
+
+
+def settings_of(*keys: str) -> str:
+    return json.dumps({"encrypt_key": keys[0], "decrypt_keys": keys[1:]})
+
+
+def keyring_of(*keys: str) -> str:
+    return json.dumps(keys)
+
+
+def listed_keys(node: Node) -> dict[str, int]:
+    keys: dict[str, int] = node.rpc().call("list-keys", has_answer=True)["Keys"]
+    return keys
+
+
+def warnings_of_reload(node: Node) -> str:
+    return str(node.put("agent/reload").text)
+
+
+@discovery()
+def test_changed_tokens_and_keys_are_noticed(lab: Any) -> None:
+    tokens, keys = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
+    node = Node(lab, flags=["-auto-reload-config", f"-http-token-file={tokens.path}/tokens",
+                            "-config-dir=" + keys.path])
+    tokens.update(tokens="write new")
+    becomes(lambda: [node.get("agent/self?token=" + token).status for token in ("old", "new")], [403, 200])
+    keys.update(key_json=settings_of(OLD, NEW))
+    becomes(lambda: listed_keys(node), {OLD: 1, NEW: 1})
+
+
+@discovery()
+def test_a_renewed_certificate_is_noticed(lab: Any) -> None:
+    secure = Secure(lab, flags=("-auto-reload-config",))
+
+    def subject() -> Any:
+        connection = secure.connect()
+        lab.cleanup.callback(connection.close)
+        return connection.sock.getpeercert()["subject"][0][0][1]     # type: ignore[attr-defined]
+    for new, old in zip(secure.authority.issue("second", secure.host), (secure.certificate, secure.key), strict=True):
+        shutil.copy(new, old)
+    becomes(subject, "second")
+
+
+@discovery({"settings": {"flag": "-config-file", "text_of": settings_of},
+            "keyring": {"flag": "-keyring-file", "text_of": keyring_of}})
+def test_the_key_changes_in_three_steps_and_not_in_one(lab: Any, flag: str, text_of: Any) -> None:
+    volumes = [Volume(lab, key_json=text_of(OLD)) for _ in range(2)]
+    first = Node(lab, flags=[f"{flag}={volumes[0].path}/key.json"])
+    second = Node(lab, "beta", join=first, flags=[f"{flag}={volumes[1].path}/key.json"])
+    lab.agree()
+    volumes[0].update(key_json=text_of(NEW))
+    assert "none of the present keys" in warnings_of_reload(first)
+    volumes[0].update(key_json=text_of(OLD, "no key"))
+    assert "the gossip keys stay as they were" in warnings_of_reload(first)
+    same(listed_keys(second), {OLD: 2})
+    for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
+        for node, volume in zip((first, second), volumes, strict=True):
+            volume.update(key_json=text_of(*keys))
+            same(warnings_of_reload(node), "")
+            same(max(listed_keys(node).values()), 2)    # both have read the question, and are understood
+    same(listed_keys(first), {NEW: 2})
+
+
+@discovery()
+def test_a_reload_of_unchanged_files_keeps_what_bruit_keys_did(lab: Any) -> None:
+    node = Node(lab, flags=["-encrypt=" + OLD])
+    node.rpc().call("install-key", {"Key": NEW}, has_answer=True)
+    same((warnings_of_reload(node), listed_keys(node)), ("", {OLD: 1, NEW: 1}))
+
+
+@discovery()
+def test_an_agent_with_a_wrong_key_joins_once_its_file_is_right(lab: Any) -> None:
+    seed, volume = Node(lab, "seed", flags=["-encrypt=" + OLD]), Volume(lab, key_json=settings_of(NEW))
+    node = Node(lab, flags=["-config-dir=" + volume.path, "-retry-join=" + seed.gossip_address, "-retry-interval=1s"])
+    until(lambda: node.log_since(0, "refuses it"), SECONDS, "the refusal")
+    volume.update(key_json=settings_of(OLD))
+    same(warnings_of_reload(node), "")
+    lab.agree()
