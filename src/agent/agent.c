@@ -115,6 +115,8 @@ static bool run_agent(struct br_agent *agent)
     agent->log.level = agent->options.level;
     agent->log.sink = agent->syslog.fd < 0 ? NULL : br_syslog_line;
     agent->log.sink_context = &agent->syslog;
+    if (agent->options.dialect != NULL) /* rules of syslog select by the name of the program that we replace */
+        agent->syslog.name = "consul";
     agent->exit_code = 1;
     agent->log.is_json = agent->options.log_json;
     if (agent->options.dialect != NULL && br_dropin_prepare_folder(agent) != 0) {

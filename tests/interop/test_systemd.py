@@ -1,5 +1,6 @@
 """The agent under a service manager. The test plays systemd's side of the notification protocol."""
 import os
+import signal
 import socket
 import tempfile
 from unittest import mock
@@ -24,6 +25,9 @@ def next_news(receive):
 def test_a_lone_agent_is_ready_and_announces_its_stop(lab):
     with tempfile.TemporaryDirectory() as folder:
         agent, receive = start_supervised(lab, folder + "/notify", WATCHDOG_PID="1")
+        assert receive() == "READY=1\nSTATUS=Live members: 1"
+        agent.process.send_signal(signal.SIGHUP)
+        assert receive().startswith("RELOADING=1\nMONOTONIC_USEC=")
         assert receive() == "READY=1\nSTATUS=Live members: 1"
         agent.leave("rpc")
         assert receive().startswith("STATUS=Stopping\nEXTEND_TIMEOUT_USEC=")

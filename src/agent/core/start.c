@@ -115,7 +115,7 @@ static int start_rpc_server(struct br_agent *agent)
         if (group.commands != NULL)
             rpc.table.groups[rpc.table.count++] = group;
     }
-    br_log_note(&agent->log, "Starting Bruit agent RPC...");
+    br_log_step(&agent->log, "Starting Bruit agent RPC...");
     error = br_rpc_new(&agent->rpc, &agent->loop, &rpc, agent->why);
     if (error == 0 || agent->options.rpc_use != BR_RPC_ANY_PORT)
         return error;
@@ -139,7 +139,7 @@ static void print_banner(struct br_agent *agent)
     struct br_log *log = &agent->log;
     struct bruit_addr rpc_addr = br_addr_unmapped(&options->rpc_bind); /* the socket calls 0.0.0.0 "::" */
     rpc_addr.port = br_rpc_bound(agent->rpc).port;
-    br_log_note(log, "Bruit agent running!");
+    br_log_step(log, "Bruit agent running!");
     br_log_detail(log, "                  Node name: '%s'", options->name);
     print_address(log, "                  Bind addr", bruit_uv_bound(agent->uv));
     print_address(log, "Advertise addr", options->advertise_addr);
@@ -170,7 +170,7 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
     BR_ASSERT(agent->state == BR_AGENT_STARTING);
     agent->features = features;
     agent->disk = (struct br_disk){&agent->loop, &agent->log, on_disk_overdue};
-    br_log_note(&agent->log, "Starting Bruit agent...");
+    br_log_step(&agent->log, "Starting Bruit agent...");
     if (!check_step(agent, allocate_feature_states(agent), NULL) ||
         !check_step(agent, load_saved_files(agent), "Failed to setup the Bruit agent: ") ||
         !check_step(agent, br_options_check_start(&agent->options, agent->why), NULL) ||

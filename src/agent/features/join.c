@@ -347,7 +347,7 @@ static void finish_startup(struct br_agent *agent)
     struct joins *joins = br_feature_state(agent, &br_feature_join);
     br_agent_set_state(agent, BR_AGENT_RUNNING);
     br_log_blank(&agent->log);
-    br_log_note(&agent->log, "Log data will now stream in as it occurs:");
+    br_log_step(&agent->log, "Log data will now stream in as it occurs:");
     br_log_blank(&agent->log);
     br_log_release(&agent->log);
     joins->retries[JOIN_OPTION].names = &agent->options.join;
@@ -385,7 +385,7 @@ static void join_at_startup(struct br_agent *agent)
         finish_startup(agent);
         return;
     }
-    br_log_note(&agent->log, "Joining cluster...(replay: %s)", join.replay ? "true" : "false");
+    br_log_step(&agent->log, "Joining cluster...(replay: %s)", join.replay ? "true" : "false");
     join.done = on_startup_join_done;
     br_join_start(agent, &join);
 }

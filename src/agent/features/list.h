@@ -72,5 +72,8 @@ extern const struct br_feature br_feature_systemd;
 bool br_systemd_is_manager(const struct br_agent *agent);
 void br_systemd_stopping(struct br_agent *agent);
 void br_systemd_ready(struct br_agent *agent, const char *join_failure);
+/* Tells it that a reload has begun, and that it has ended with any result. */
+void br_systemd_reloading(struct br_agent *agent);
+void br_systemd_reloaded(struct br_agent *agent);
 
 #endif

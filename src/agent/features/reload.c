@@ -158,6 +158,7 @@ static void on_options_read(void *context)
         br_auto_reload_await_repair(agent, &attempt->fresh);
     }
     answer_clients(reload, attempt);
+    br_systemd_reloaded(agent);
     reload->attempt = NULL;
     br_options_release(&attempt->fresh);
     br_blob_release(&attempt->tokens);
@@ -181,13 +182,15 @@ void br_reload_start(struct br_agent *agent)
     reload->must_repeat = reload->attempt != NULL;
     if (reload->must_repeat)
         return;
-    br_log_note(&agent->log, "Reloading configuration...");
+    br_log_step(&agent->log, "Reloading configuration...");
+    br_systemd_reloading(agent);
     struct br_reload_attempt *attempt = reload->attempt = calloc(1, sizeof *attempt);
     reload->started_count++;
     if (attempt == NULL) {
         br_log_note(&agent->log, "Failed to reload configs: out of memory");
         while (reload->calls.first != NULL)
             br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
+        br_systemd_reloaded(agent);
         return;
     }
     attempt->agent = agent;

@@ -24,7 +24,7 @@ static void on_signal(uv_signal_t *handle, int number)
     }
     if (number == SIGHUP)
         br_log_file_reopen(agent->log.file);
-    br_log_note(&agent->log, "Caught signal: %s",
+    br_log_step(&agent->log, "Caught signal: %s",
                 number == SIGINT    ? "interrupt"
                 : number == SIGTERM ? "terminated"
                                     : "hangup");
@@ -39,7 +39,7 @@ static void on_signal(uv_signal_t *handle, int number)
     }
     bool leaves = is_graceful && agent->state == BR_AGENT_RUNNING;
     if (leaves)
-        br_log_note(&agent->log, "Gracefully shutting down agent...");
+        br_log_step(&agent->log, "Gracefully shutting down agent...");
     signals->has_requested_stop = true;
     int error = br_stop_begin(agent, leaves ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART);
     if (error != 0) {

@@ -1,6 +1,6 @@
 /*
- * Tells systemd that the agent is ready, alive or stopping. The protocol of sd_notify(3) is one datagram of text, so
- * this needs no library. Without $NOTIFY_SOCKET the feature does nothing.
+ * Tells systemd that the agent is ready, alive, reloading or stopping. The protocol of sd_notify(3) is one datagram of
+ * text, so this needs no library. Without $NOTIFY_SOCKET the feature does nothing.
  */
 #include "agent/features/list.h"
 
@@ -75,6 +75,25 @@ void br_systemd_ready(struct br_agent *agent, const char *join_failure)
     else
         (void)snprintf(manager->status, sizeof manager->status, "READY=1\nSTATUS=Live members: %zu", count);
     br_agent_ensure_timer(agent, &manager->status_timer, send_status, 0);
+}
+
+/* A unit of Type=notify-reload waits for this message after its SIGHUP, and then for READY=1. */
+void br_systemd_reloading(struct br_agent *agent)
+{
+    const struct manager *manager = manager_of(agent);
+    char message[64];
+    if (manager == NULL || manager->status[0] == 0)
+        return;
+    (void)snprintf(message, sizeof message, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
+                   uv_hrtime() / BRUIT_MICROSECOND);
+    (void)notify_manager(manager, message);
+}
+
+void br_systemd_reloaded(struct br_agent *agent)
+{
+    struct manager *manager = manager_of(agent);
+    if (manager != NULL && manager->status[0] != 0)
+        br_agent_ensure_timer(agent, &manager->status_timer, send_status, 0);
 }
 
 static void update_status(struct br_agent *agent, const struct bruit_event *event)

@@ -18,9 +18,23 @@
 static void keep(struct br_log *log, struct br_log_line *line);
 static void print_line(struct br_log *log, const struct br_log_line *line);
 
+/* Children inherit the variable, so systemd.exec(5) asks to compare it with the descriptor. */
+static bool is_journal(int fd)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat status;
+    char own[48];
+    if (stream == NULL || fstat(fd, &status) != 0)
+        return false;
+    (void)snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)status.st_dev,
+                   (unsigned long long)status.st_ino);
+    return strcmp(stream, own) == 0;
+}
+
 void br_log_init(struct br_log *log, int fd, int level)
 {
-    *log = (struct br_log){.fd = fd, .level = level, .is_held = true, .second = -1};
+    *log = (struct br_log){
+        .fd = fd, .level = level, .is_held = true, .is_journal = is_journal(fd), .second = -1};
 }
 
 bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation)
@@ -180,8 +194,25 @@ static size_t write_out(struct br_log *log, struct bruit_bytes bytes)
     return whole - bytes.size;
 }
 
-static void print(struct br_log *log, const char *prefix, const char *text, size_t size)
+/* The journal makes an entry of each line of a text, and gives one without a mark the priority info. */
+static void add_marked(struct br_blob *out, const char *mark, const char *prefix, struct bruit_bytes text)
 {
+    br_blob_printf(out, "%s%s", mark, prefix);
+    for (const uint8_t *end; (end = memchr(text.data, '\n', text.size)) != NULL;) {
+        size_t size = (size_t)(end - text.data) + 1;
+        br_blob_add(out, br_bytes(text.data, size));
+        br_blob_text(out, mark);
+        text = br_bytes(end + 1, text.size - size);
+    }
+    br_blob_add(out, text);
+    br_blob_text(out, "\n");
+}
+
+static void print(struct br_log *log, int level, const char *prefix, const char *text, size_t size)
+{
+    static const char *const priorities[] = {[BRUIT_TRACE_OFF] = "",     [BRUIT_TRACE_ERROR] = "<3>",
+                                             [BRUIT_TRACE_WARN] = "<4>", [BRUIT_TRACE_INFO] = "",
+                                             [BRUIT_TRACE_DEBUG] = "<7>", [BRUIT_TRACE_TRACE] = "<7>"};
     struct br_blob out = BR_BLOB_EMPTY;
     if (log->file != NULL) /* without the indent, so that log lines begin with their time */
         br_log_file_add(log->file, prefix + strspn(prefix, " "), br_bytes(text, size));
@@ -194,9 +225,7 @@ static void print(struct br_log *log, const char *prefix, const char *text, size
     if (log->dropped > 0)
         br_blob_printf(&out, "==> %llu lines were lost: nobody read the console, or its disk was full\n",
                        (unsigned long long)log->dropped);
-    br_blob_text(&out, prefix);
-    br_blob_add(&out, br_bytes(text, size));
-    br_blob_text(&out, "\n");
+    add_marked(&out, log->is_journal ? priorities[level] : "", prefix, br_bytes(text, size));
     size_t written = out.failed ? 0 : write_out(log, br_blob_bytes(&out));
     bool is_whole = !out.failed && written == out.size;
     if (written > 0)
@@ -226,7 +255,7 @@ static void print_as_json(struct br_log *log, int level, struct bruit_bytes modu
     br_json_printf(&json, "@timestamp", "\"%s.%06ldZ\"", second, (long)now.tv_nsec / 1000);
     br_json_close(&json);
     if (!json.out.failed)
-        print(log, "", (const char *)json.out.data, json.out.size);
+        print(log, level, "", (const char *)json.out.data, json.out.size);
     br_blob_release(&json.out);
 }
 
@@ -236,7 +265,7 @@ static void print_line(struct br_log *log, const struct br_log_line *line)
     if (line->level > log->level)
         return;
     if (!log->is_json) {
-        print(log, "    ", line->text, line->size);
+        print(log, line->level, "    ", line->text, line->size);
         return;
     }
     const char *end = line->text + line->size,
@@ -246,22 +275,30 @@ static void print_line(struct br_log *log, const struct br_log_line *line)
                   br_bytes(message, (size_t)(end - message)));
 }
 
-static void print_formatted(struct br_log *log, const char *prefix, const char *format, va_list arguments)
+static void print_formatted(struct br_log *log, int level, const char *prefix, const char *format,
+                            va_list arguments)
 {
     char text[BR_LOG_LINE_MAX];
     int size = vsnprintf(text, sizeof text, format, arguments);
     if (size >= 0 && log->is_json)
-        print_as_json(log, BRUIT_TRACE_INFO, br_bytes_text("agent"),
-                      br_bytes_string(text + strspn(text, " ")));
+        print_as_json(log, level, br_bytes_text("agent"), br_bytes_string(text + strspn(text, " ")));
     else if (size >= 0)
-        print(log, prefix, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
+        print(log, level, prefix, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
+}
+
+void br_log_step(struct br_log *log, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    print_formatted(log, BRUIT_TRACE_INFO, "==> ", format, arguments);
+    va_end(arguments);
 }
 
 void br_log_note(struct br_log *log, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    print_formatted(log, "==> ", format, arguments);
+    print_formatted(log, BRUIT_TRACE_WARN, "==> ", format, arguments);
     va_end(arguments);
 }
 
@@ -269,12 +306,12 @@ void br_log_detail(struct br_log *log, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    print_formatted(log, "    ", format, arguments);
+    print_formatted(log, BRUIT_TRACE_INFO, "    ", format, arguments);
     va_end(arguments);
 }
 
 void br_log_blank(struct br_log *log)
 {
     if (!log->is_json)
-        print(log, "", "", 0);
+        print(log, BRUIT_TRACE_INFO, "", "", 0);
 }

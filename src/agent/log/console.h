@@ -39,6 +39,7 @@ struct br_log {
     bool is_held;     /* until the program has told about itself, lines wait for br_log_release */
     uint64_t dropped; /* lines the console did not take, since it was told last */
     bool is_json;     /* each line is an object with Consul's fields */
+    bool is_journal;  /* the console is systemd's journal, which takes a priority before each line */
     bool is_cut;      /* the last line on the console is incomplete */
     size_t held;      /* how many of the kept lines wait */
     size_t first;     /* of the kept lines, the place of the oldest */
@@ -83,7 +84,8 @@ void br_log_release(struct br_log *log);
 /* The kept lines, oldest first: index 0, 1, ... until NULL. */
 const struct br_log_line *br_log_kept(const struct br_log *log, size_t index);
 
-/* `==> text`, and a detail or an empty line below it. */
+/* `==> text`: a step of the program, or a note about a problem. A detail or an empty line may follow below it. */
+void br_log_step(struct br_log *log, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void br_log_note(struct br_log *log, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void br_log_detail(struct br_log *log, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void br_log_blank(struct br_log *log);

@@ -67,7 +67,7 @@ int br_syslog_facility(const char *name, char why[BR_WHY_MAX])
 int br_syslog_open(struct br_syslog *out, const char *facility, const char *path, char why[BR_WHY_MAX])
 {
     static const char *const usual[] = {"/dev/log", "/var/run/syslog", "/var/run/log"};
-    *out = (struct br_syslog){.fd = -1, .facility = br_syslog_facility(facility, why)};
+    *out = (struct br_syslog){.fd = -1, .name = "serf", .facility = br_syslog_facility(facility, why)};
     if (out->facility < 0)
         return BRUIT_EINVAL;
     for (size_t i = 0; i < sizeof usual / sizeof usual[0] && out->fd < 0; i++) {
@@ -108,8 +108,8 @@ void br_syslog_line(void *context, const struct br_log_line *line)
     int level =
         line->level >= BRUIT_TRACE_OFF && line->level <= BRUIT_TRACE_TRACE ? line->level : BRUIT_TRACE_TRACE;
     int size =
-        snprintf(packet, sizeof packet, "<%d>%s serf[%ld]: %.*s", syslog->facility * 8 + severities[level],
-                 stamp, (long)getpid(), (int)text.size, (const char *)text.data);
+        snprintf(packet, sizeof packet, "<%d>%s %s[%ld]: %.*s", syslog->facility * 8 + severities[level],
+                 stamp, syslog->name, (long)getpid(), (int)text.size, (const char *)text.data);
     if (size <= 0)
         return;
     if ((size_t)size >= sizeof packet)

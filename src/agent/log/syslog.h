@@ -14,6 +14,7 @@ struct br_syslog {
     int fd; /* -1: not open */
     bool is_stream;
     int facility;
+    const char *name; /* of the program in each line; "serf" after br_syslog_open */
     const char *path; /* of the socket that was found */
     uint64_t lost;
 };

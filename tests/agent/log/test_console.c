@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static struct br_log logger;
@@ -92,6 +93,29 @@ static void test_level_filters_the_console_and_not_what_is_kept(void **state)
     logger.level = BRUIT_TRACE_DEBUG;
     br_log(&logger, BRUIT_TRACE_DEBUG, "serf", "loud");
     assert_non_null(strstr(console(), "loud"));
+}
+
+/* `journalctl -p warning` finds each line of a problem. A console that is not the journal gets no marks. */
+static void test_the_journal_gets_priorities(void **state)
+{
+    struct stat status;
+    char stream[48];
+    (void)state;
+    assert_int_equal(setenv("JOURNAL_STREAM", "8:1", 1), 0);
+    br_log_init(&logger, ends[1], BRUIT_TRACE_INFO);
+    br_log_note(&logger, "inherited");
+    assert_int_equal(fstat(ends[1], &status), 0);
+    (void)snprintf(stream, sizeof stream, "%llu:%llu", (unsigned long long)status.st_dev,
+                   (unsigned long long)status.st_ino);
+    assert_int_equal(setenv("JOURNAL_STREAM", stream, 1), 0);
+    br_log_init(&logger, ends[1], BRUIT_TRACE_INFO);
+    assert_int_equal(unsetenv("JOURNAL_STREAM"), 0);
+    br_log_step(&logger, "running");
+    br_log_note(&logger, "1 error:\n* one");
+    assert_string_equal(console(), "==> inherited\n==> running\n<4>==> 1 error:\n<4>* one\n");
+    br_log_release(&logger);
+    br_log(&logger, BRUIT_TRACE_ERROR, "agent", "text");
+    assert_memory_equal(console(), "<3>    20", 9);
 }
 
 /* 511, 512, 513 lines: the last 512 are kept, in order. */
@@ -233,6 +257,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lines_wait_for_the_release, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lines_have_serfs_form, setup, teardown),
         cmocka_unit_test_setup_teardown(test_level_filters_the_console_and_not_what_is_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_journal_gets_priorities, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_last_512_lines_are_kept, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_console_that_is_not_read_stops_nobody, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_full_disk_spoils_one_line_only, setup, teardown),

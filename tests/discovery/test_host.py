@@ -1,0 +1,33 @@
+"""What the host around an agent expects of it: names in syslog, commands of Compose files, and files of other users."""
+import os
+import socket
+import subprocess
+from typing import Any
+
+from harness import SECONDS, discovery, folder, same, write_file
+from support import PATIENCE, Skip
+
+NOBODY = 65534
+
+
+def first_syslog_line(lab: Any, *words: str) -> str:
+    """Runs a link named consul in a network of its own. Its /dev has a socket of the test as `log`."""
+    files = folder(lab)
+    os.symlink(os.path.abspath(lab.binaries["ours"]), files + "/consul")
+    isolated = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-ec"]
+    if subprocess.run([*isolated, "true"], check=False).returncode != 0:
+        raise Skip("this system allows no namespaces")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as daemon:
+        daemon.bind(files + "/log")
+        daemon.settimeout(SECONDS * PATIENCE)
+        script = 'ip link set lo up; mount --bind "$0" /dev; exec "$0/consul" "$@"'
+        with subprocess.Popen([*isolated, script, files, *words], stdout=subprocess.DEVNULL) as agent:
+            try:
+                return daemon.recv(1000).decode()
+            finally:
+                agent.kill()
+
+
+@discovery()
+def test_consuls_agent_has_its_name_in_syslog(lab: Any) -> None:
+    assert " consul[" in first_syslog_line(lab, "agent", "-dev", "-syslog")
