@@ -1,6 +1,8 @@
 /* The list of all commands, and the choice of one by the command line (docs/internals/wire/serf-agent.md section 1). */
 #include "cli/command.h"
 
+#include "agent/agent.h"
+
 #define EXIT_NO_SUCH_COMMAND 127
 
 const struct br_command *const br_commands[] = {
@@ -204,12 +206,30 @@ static int dispatch_command(int argc, char **argv)
     return EXIT_NO_SUCH_COMMAND;
 }
 
+static bool names_consul(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return strcmp(slash == NULL ? path : slash + 1, "consul") == 0;
+}
+
+/*
+ * Runs the words after the program's name `consul`. As the entrypoint of a container, it gets what Compose files give
+ * Consul's images: a command that names the program again, or only the flags of an agent.
+ */
+static int dispatch_as_consul(int argc, char **argv)
+{
+    if (argc > 0 && names_consul(argv[0]))
+        return br_command_run(&br_command_consul, argc - 1, argv + 1);
+    if (argc > 0 && argv[0][0] == '-' && strstr(argv[0], "-autocomplete-") == NULL &&
+        !br_word_is_one_of(argv[0], "-h|-help|--help|-v|-version|--version"))
+        return br_agent_consul_main(argc, argv);
+    return br_command_run(&br_command_consul, argc, argv);
+}
+
 int br_cli_main(int argc, char **argv)
 {
-    const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
-    bool is_consul = argc > 0 && strcmp(slash == NULL ? argv[0] : slash + 1, "consul") == 0;
-    int code =
-        is_consul ? br_command_run(&br_command_consul, argc - 1, argv + 1) : dispatch_command(argc, argv);
+    int code = argc > 0 && names_consul(argv[0]) ? dispatch_as_consul(argc - 1, argv + 1)
+                                                 : dispatch_command(argc, argv);
     BR_ASSERT(code >= 0);
     /* Unlike Serf, we do not report success when a full disk has cut the output. */
     if (fflush(stdout) == 0 && ferror(stdout) == 0)

@@ -31,3 +31,9 @@ def first_syslog_line(lab: Any, *words: str) -> str:
 @discovery()
 def test_consuls_agent_has_its_name_in_syslog(lab: Any) -> None:
     assert " consul[" in first_syslog_line(lab, "agent", "-dev", "-syslog")
+
+
+@discovery({"program": {"words": ["consul", "agent"]}, "path": {"words": ["/bin/consul", "agent"]},
+            "flags": {"words": []}})
+def test_the_commands_of_compose_files_start_an_agent(lab: Any, words: list[str]) -> None:
+    assert "agent: " in first_syslog_line(lab, *words, "-dev", "-syslog")
