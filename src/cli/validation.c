@@ -6,6 +6,7 @@
 #include "agent/dns/zone.h"
 #include "agent/http/tls.h"
 #include "agent/service/state.h"
+#include "cli/readable.h"
 #include "text/libc.h"
 
 #include <sys/stat.h>
@@ -103,6 +104,7 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
         error = check_late_mistakes(options, why);
     if (error != 0)
         return error;
+    br_note_unreadable_files(options, note, context);
     if (br_local_validate_options(&nothing, options, why) == 0)
         return 0;
     /* The agent may get the switch for scripts as a flag, so its lack alone is only a warning. */

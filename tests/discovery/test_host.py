@@ -37,3 +37,18 @@ def test_consuls_agent_has_its_name_in_syslog(lab: Any) -> None:
             "flags": {"words": []}})
 def test_the_commands_of_compose_files_start_an_agent(lab: Any, words: list[str]) -> None:
     assert "agent: " in first_syslog_line(lab, *words, "-dev", "-syslog")
+
+
+@discovery()
+def test_validate_warns_of_files_that_the_agents_user_cannot_read(lab: Any) -> None:
+    data, tokens = folder(lab), write_file(lab, "tokens", "write secret")
+    settings = write_file(lab, "a.json", {"data_dir": data, "http_addr": ":8500", "http_token_file": tokens})
+    same(lab.command("ours", "validate", settings)[::2], (0, ""))
+    try:
+        os.chown(data, NOBODY, NOBODY)
+    except OSError:
+        raise Skip("only root can give a folder to another user") from None
+    os.chmod(os.path.dirname(settings), 0o755)
+    os.chmod(settings, 0o644)
+    code, _, warnings = lab.command("ours", "validate", settings)
+    same((code, f"nobody cannot read '{tokens}'" in warnings, settings in warnings), (0, True, False))

@@ -1,0 +1,85 @@
+/* Files that the agent's user cannot read; see readable.h. */
+#include "cli/readable.h"
+
+#include "agent/dropin/settings.h"
+#include "base/check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PACKAGE_FOLDER "/etc/bruit"
+#define PACKAGE_USER "bruit"
+
+struct inspection {
+    const char *user;
+    br_options_note_fn note;
+    void *context;
+};
+
+/* Returns NULL if nothing says as whom the agent runs. */
+static const struct passwd *find_agent_user(const struct br_options *options)
+{
+    struct stat status;
+    if (geteuid() != 0)
+        return getpwuid(geteuid());
+    if (options->data_dir != NULL && stat(options->data_dir, &status) == 0)
+        return getpwuid(status.st_uid);
+    for (size_t i = 0; i < options->config_paths.count; i++)
+        if (strncmp(options->config_paths.items[i], PACKAGE_FOLDER, strlen(PACKAGE_FOLDER)) == 0)
+            return getpwnam(PACKAGE_USER);
+    return NULL;
+}
+
+/* Opening asks the kernel, which also knows the folders above the file, and access control lists. */
+static void inspect_path(const struct inspection *inspection, const char *path)
+{
+    char sentence[BR_WHY_MAX];
+    if (path == NULL)
+        return;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd >= 0) {
+        (void)close(fd); /* only opened */
+    } else if (errno == EACCES) {
+        (void)snprintf(
+            sentence, sizeof sentence,
+            "Warning: the user %.60s cannot read '%.300s', so an agent of that user will not start: "
+            "change the owner or the mode of the file, or of its folder",
+            inspection->user, path);
+        inspection->note(inspection->context, sentence);
+    }
+}
+
+static void inspect_files(const struct inspection *inspection, const struct br_options *options)
+{
+    const char *const secrets[] = {options->keyring_file, options->http_token_file, options->https_cert_file,
+                                   options->https_key_file, options->https_client_ca_file};
+    const json_t *consul_paths = options->consul == NULL ? NULL : br_dropin_paths(options->consul);
+    for (size_t i = 0; i < json_array_size(consul_paths); i++)
+        inspect_path(inspection, json_string_value(json_array_get(consul_paths, i)));
+    for (const struct br_config_value *value = options->files.values; value != NULL; value = value->next)
+        if (value->option == NULL && options->consul == NULL)
+            inspect_path(inspection, value->bytes);
+    for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++)
+        inspect_path(inspection, secrets[i]);
+}
+
+void br_note_unreadable_files(const struct br_options *options, br_options_note_fn note, void *context)
+{
+    const struct passwd *user = find_agent_user(options);
+    uid_t own_uid = geteuid();
+    gid_t own_gid = getegid();
+    BR_ASSERT(note != NULL);
+    if (user == NULL)
+        return;
+    /* Root of a container may be unable to become another user. Then there is nothing to say. */
+    if (user->pw_uid == own_uid || (initgroups(user->pw_name, user->pw_gid) == 0 &&
+                                    setegid(user->pw_gid) == 0 && seteuid(user->pw_uid) == 0))
+        inspect_files(&(struct inspection){user->pw_name, note, context}, options);
+    bool is_restored = seteuid(own_uid) == 0 && setegid(own_gid) == 0;
+    BR_ASSERT(is_restored);
+}
