@@ -104,7 +104,7 @@ func TestSeedsAreTriedUntilOneAnswers(t *testing.T) {
 	expectError(t, errorOf(a.Lookup(soon(t), "web")), bruit.ErrTimeout, "not got the cluster's state")
 	b := start(t, bruit.Config{Name: "b"})
 	expect(t, b.Put(ctx, "color", []byte("red"), nil), nil)
-	expect(t, os.WriteFile(list, []byte("# seeds\r\n"+b.Addr().String()+",\r\n"), 0o600), nil)
+	expect(t, os.WriteFile(list, []byte("\ufeff# seeds\r"+b.Addr().String()+",\r\n"), 0o600), nil)
 	expect(t, string(must(a.Get(ctx, "color")).Value), "red")
 	next[bruit.Synced](ctx, t, a)
 	expectError(t, errorOf(a.Get(ctx, "size")), bruit.ErrNotFound, `there is no key "size"`)

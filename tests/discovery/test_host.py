@@ -1,11 +1,11 @@
-"""What the host around an agent expects of it: names in syslog, commands of Compose files, and files of other users."""
+"""What the host around an agent expects of it: names in syslog, commands of Compose files, and foreign files."""
 import os
 import socket
 import subprocess
 from typing import Any
 
-from harness import SECONDS, discovery, folder, same, write_file
-from support import PATIENCE, Skip
+from harness import SECONDS, Node, discovery, folder, same, write_file
+from support import PATIENCE, Skip, until
 
 NOBODY = 65534
 
@@ -52,3 +52,19 @@ def test_validate_warns_of_files_that_the_agents_user_cannot_read(lab: Any) -> N
     os.chmod(settings, 0o644)
     code, _, warnings = lab.command("ours", "validate", settings)
     same((code, f"nobody cannot read '{tokens}'" in warnings, settings in warnings), (0, True, False))
+
+
+@discovery({"mark": {"text": "\ufeff{}\r\n"}, "bare-cr": {"text": "# seeds\r{}\r"}})
+def test_seed_files_of_other_systems_are_read(lab: Any, text: str) -> None:
+    seeds = write_file(lab, "seeds", text.format(Node(lab, "seed").gossip_address))
+    Node(lab, flags=["-retry-join=file://" + seeds])
+    lab.agree(SECONDS)
+
+
+@discovery()
+def test_a_seed_file_in_utf_16_is_named(lab: Any) -> None:
+    seeds = folder(lab) + "/seeds"
+    with open(seeds, "w", encoding="utf-16") as file:
+        file.write(lab.block.address(1))
+    node = Node(lab, flags=["-retry-join=file://" + seeds])
+    until(lambda: node.log_since(0, "save it as UTF-8"), SECONDS, "the advice")

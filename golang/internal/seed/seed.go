@@ -144,8 +144,12 @@ func (r Resolver) lookupList(ctx context.Context, read func(context.Context, str
 	if err != nil {
 		return nil, err
 	}
+	text := strings.ReplaceAll(strings.TrimPrefix(string(list), "\ufeff"), "\r", "\n")
+	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		return nil, errors.New("it is UTF-16: save it as UTF-8")
+	}
 	var words []string
-	for _, line := range strings.Split(strings.TrimPrefix(string(list), "\ufeff"), "\n") {
+	for _, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		words = append(words, strings.Fields(strings.ReplaceAll(line, ",", " "))...)
 	}

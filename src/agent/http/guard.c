@@ -17,7 +17,7 @@ enum { MAY_READ = 1, MAY_WRITE = 2 };
 
 static bool is_blank(uint8_t c)
 {
-    return c == ' ' || c == '\t' || c == '\r';
+    return c == ' ' || c == '\t';
 }
 
 static struct bruit_bytes read_word(struct br_reader *line)
@@ -57,20 +57,36 @@ static bool parse_token_line(struct br_blob *tokens, struct bruit_bytes text)
     return true;
 }
 
+/* Takes a line from the reader. It may end with LF, CR LF or CR. */
+static struct bruit_bytes read_token_line(struct br_reader *text)
+{
+    struct bruit_bytes rest = br_reader_rest(text);
+    size_t size = 0;
+    while (size < rest.size && rest.data[size] != '\r' && rest.data[size] != '\n')
+        size++;
+    struct bruit_bytes line = br_read_bytes(text, size);
+    if (br_reader_left(text) > 0 && br_read_u8(text) == '\r' && br_reader_left(text) > 0 &&
+        br_peek_u8(text) == '\n')
+        (void)br_read_u8(text);
+    return line;
+}
+
 int br_http_tokens_parse(struct br_blob *tokens, struct bruit_bytes text, char why[BR_WHY_MAX])
 {
     BR_ASSERT(tokens->size == 0);
-    bool has_byte_order_mark = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
-    for (size_t at = has_byte_order_mark ? 3 : 0, number = 1; at < text.size; number++) {
-        const uint8_t *end = memchr(text.data + at, '\n', text.size - at);
-        size_t size = (end == NULL ? text.size : (size_t)(end - text.data)) - at;
-        if (!parse_token_line(tokens, br_bytes(text.data + at, size)))
+    struct br_reader lines;
+    br_reader_init(&lines, text);
+    if (text.size >= 2 && (memcmp(text.data, "\xff\xfe", 2) == 0 || memcmp(text.data, "\xfe\xff", 2) == 0))
+        return br_why(why, BRUIT_EINVAL, "it is UTF-16: save it as UTF-8");
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
+        (void)br_read_bytes(&lines, 3);
+    for (size_t number = 1; br_reader_left(&lines) > 0; number++) {
+        if (!parse_token_line(tokens, read_token_line(&lines)))
             return br_why(
                 why, BRUIT_EINVAL,
                 "line %zu must be 'read TOKEN' or 'write TOKEN', with up to %d ASCII characters and no "
                 "blank in TOKEN",
                 number, TOKEN_SIZE_MAX);
-        at += size + 1;
     }
     if (tokens->failed)
         return br_why(why, BRUIT_ENOMEM, "out of memory");

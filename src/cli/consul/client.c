@@ -156,6 +156,7 @@ static bool write_token_header(struct br_invocation *call, struct br_blob *heade
     bool reads_file = path != NULL && (call->token_file[0] != 0 || call->token[0] == 0);
     int error = reads_file ? br_json_file_read(&file, path, call->why) : 0;
     token = reads_file ? br_blob_string(&file.text) : token == NULL ? "" : token;
+    token += strncmp(token, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
     token += strspn(token, " \t\r\n");
     br_blob_printf(header, "X-Consul-Token: %.*s", (int)strcspn(token, "\r\n"), token);
     br_json_file_release(&file);

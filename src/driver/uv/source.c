@@ -26,6 +26,7 @@
 #define WRAPPER "/bin/sh -c \"$0\"; printf '" STATUS_MARK "%d' $?"
 
 #define SEPARATORS " \t\r\n,"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 #if defined(__FreeBSD__)
 extern char **environ __attribute__((weak)); /* the program defines it, so a shared library cannot link to it */
@@ -79,8 +80,14 @@ static char *read_list(struct br_uv_lookup *lookup, int fd, uint64_t deadline)
 
 static void look_up_words(struct br_uv_lookup *lookup, char *list)
 {
+    if (strncmp(list, "\xff\xfe", 2) == 0 || strncmp(list, "\xfe\xff", 2) == 0) {
+        fail_source(lookup, "", "it is UTF-16: save it as UTF-8");
+        return;
+    }
+    if (strncmp(list, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+        list += strlen(BYTE_ORDER_MARK);
     for (char *comment = strchr(list, '#'); comment != NULL; comment = strchr(comment, '#'))
-        memset(comment, ' ', strcspn(comment, "\n"));
+        memset(comment, ' ', strcspn(comment, "\r\n"));
     char *rest = NULL;
     for (char *word = strtok_r(list, SEPARATORS, &rest); word != NULL && !lookup->list->is_abandoned;
          word = strtok_r(NULL, SEPARATORS, &rest))

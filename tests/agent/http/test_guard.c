@@ -31,7 +31,7 @@ static void test_other_hosts_need_a_token(void **state)
     assert_int_equal(status_of(&guard, "::ffff:127.0.0.2", BR_HTTP_PUT, NULL), 0);
     assert_int_equal(status_of(&guard, "7f00::1", BR_HTTP_GET, NULL), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 403);
-    const char *file = "\xef\xbb\xbf# tokens\r\n\r\n read\tabab # Prometheus\r\nbare";
+    const char *file = "\xef\xbb\xbf# tokens\r\n\r\n read\tabab # Prometheus\rbare";
     assert_int_equal(br_http_tokens_parse(&guard.tokens, br_bytes_string(file), why), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "ab"), 403);
