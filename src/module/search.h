@@ -46,6 +46,7 @@ struct br_obstacle {
     struct bruit_bytes why; /* a clause for people; valid until the next input */
     bool is_certain;        /* else it is only a lookup that has not ended yet */
 };
+struct br_obstacle br_search_obstacle(const struct bruit_engine *engine);
 struct br_obstacle br_host_obstacle(const struct bruit_host *host);
 
 /* ---- the census ---- */

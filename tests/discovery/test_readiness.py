@@ -101,3 +101,18 @@ def test_an_empty_agent_says_which_seed_refuses_it(lab: Any) -> None:
     ready = node.get("bruit/ready")
     same((ready.status, f"the seed {seed.address}:7946 refuses it" in ready.json["Why"]), (503, True))
     fails(run(node, "wait", "-synced", "-timeout=0s"), "-start-empty")
+
+
+@discovery(long=True)
+def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) -> None:
+    seed = Node(lab, "seed")
+    node = Node(lab, flags=["-data-dir=" + folder(lab), "-retry-join=" + seed.gossip_address, "-retry-interval=1s"])
+    lab.agree()
+    node.put("kv/color", "red")
+    node.leave("rpc")
+    node.flags.append("-label=wrong")
+    node.start()
+    until(lambda: node.log_since(0, "Not ready"), 90, "the end of the wait for a sync")
+    ready = node.get("bruit/ready")
+    same((ready.status, ready.json["Synced"], "refuses it" in ready.json["Why"]), (503, True, True))
+    same((node.read("kv/?keys"), seed.get("bruit/ready").status), (["color"], 200))

@@ -2,7 +2,7 @@
  * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
  *
  *     readiness               -> {CutOff: bool, Synced: bool}, and Why: text if a seed holds the sync back
- *     GET /v1/bruit/ready     the same; status 503 until the agent is synced
+ *     GET /v1/bruit/ready     the same; status 503 until the agent is synced, and while it is shut out
  */
 #include "agent/features/list.h"
 
@@ -10,6 +10,7 @@
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
+#include "module/search.h"
 
 #include <bruit/service.h>
 
@@ -22,7 +23,24 @@
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;
     unsigned leads; /* enum br_lead: those that may still find a member */
+    bool was_ready;
 };
+
+/*
+ * Whether a rolling update may go on. An agent with a disk is synced after 30 s even if it is shut out: alone, with
+ * a seed that refuses it or cannot be looked up. The update would then shut out one agent after the other. That does
+ * not count once the agent has been ready, or a newcomer with a wrong key would take the last right one out of service.
+ */
+static bool is_ready(struct br_agent *agent)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    if (!br_agent_is_synced(agent))
+        return false;
+    readiness->was_ready = readiness->was_ready || agent->options.start_empty ||
+                           bruit_member_alive_count(agent->engine) > 1 ||
+                           !br_search_obstacle(agent->engine).is_certain;
+    return readiness->was_ready;
+}
 
 static void on_retry_timer(uv_timer_t *timer)
 {
@@ -43,6 +61,9 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
     if (event->type != BRUIT_EVENT_KV_SYNCED)
         return;
     BR_LOG(agent, INFO, "Synced: reads are answered now");
+    if (!is_ready(agent))
+        BR_LOG(agent, WARN, "Not ready, because this agent is alone and %.*s",
+               BR_PRINT_BYTES(br_search_obstacle(agent->engine).why));
     br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, 0);
 }
 
@@ -92,12 +113,14 @@ static const char *execute_readiness(struct br_request *request)
 static void serve_readiness(struct br_http_request *request)
 {
     char why[BRUIT_KV_WHY_MAX];
-    request->status = br_agent_is_synced(request->agent) ? 200 : 503;
+    request->status = is_ready(request->agent) ? 200 : 503;
     br_json_object(&request->json, NULL);
     br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
     if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
         br_json_string(&request->json, "Why", why);
+    else if (request->status == 503 && br_agent_is_synced(request->agent))
+        br_json_text(&request->json, "Why", br_search_obstacle(request->agent->engine).why);
 }
 
 static const struct br_rpc_command commands[] = {{"readiness", execute_readiness, BR_RPC_NO_BODY}, {0}};

@@ -131,7 +131,11 @@ void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes see
 
 struct br_obstacle br_host_obstacle(const struct bruit_host *host)
 {
-    const struct bruit_engine *engine = host->engine;
+    return br_search_obstacle(host->engine);
+}
+
+struct br_obstacle br_search_obstacle(const struct bruit_engine *engine)
+{
     const struct br_noted_obstacle *all = engine->search.obstacles;
     struct br_obstacle result = {.until = 0};
     for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++) {
