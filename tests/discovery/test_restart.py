@@ -3,7 +3,7 @@ import os
 import signal
 from typing import Any
 
-from harness import Node, becomes, discovery, folder, same, write_file
+from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
 from programs import WebServer
 from support import Failure, until
 
@@ -166,3 +166,21 @@ def test_a_restarted_agent_unites_the_islands_that_it_remembers(lab: Any) -> Non
     for node in (*others, first):
         node.start()
     becomes(lambda: list(statuses(others[0]).values()), ["alive"] * 4)
+
+
+@discovery()
+def test_services_outlast_a_restart_at_a_new_address(lab: Any) -> None:
+    reader = Node(lab, flags=["-watch=on", "-service-grace=5m"])
+    flags = ["-watch=on", "-data-dir=" + folder(lab), "-retry-join=" + reader.gossip_address]
+    old = Node(lab, "pod", flags=flags)
+    old.register("db", Address="192.0.2.1")
+    becomes(lambda: reader.instances("db?passing"), ["db"])
+    old.stop(signal.SIGTERM)
+
+    def has_pod(status: str, address: str) -> bool:
+        same(reader.instances("db?passing"), ["db"])
+        pod = reader.members()["pod"]
+        return (pod.status, pod.address) == (status, address)
+    until(lambda: has_pod("failed", old.address), SECONDS, "the failure")
+    new = Node(lab, "pod", flags=flags)
+    until(lambda: has_pod("alive", new.address), SECONDS, "the return")

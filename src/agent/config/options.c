@@ -189,8 +189,8 @@ static const struct br_option table[] = {
          "skip_leave_on_interrupt", "Stop at once on SIGINT instead of leaving gracefully."),
     FLAG(
         "service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
-        "How long the services of a crashed agent keep their state; 0s if they die with it. Default: the shortest "
-        "suspicion."),
+        "How long the services of a crashed or restarting agent keep their state; 0s if they die with it. "
+        "Default: the shortest suspicion."),
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
          "restart."),

@@ -3,7 +3,7 @@
  * that we keep for a member with records, from its failure until its records can be trusted again.
  *
  *     from        to          when
- *     (none)      GRACE       its process has ended, but its host runs: the services keep their state
+ *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over
@@ -141,7 +141,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
     bool was_critical = absence != NULL;
-    bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED;
+    bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
+                      (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     /* The records of its successor may be here already, and would pass for old ones. */
     if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical)
         return;
