@@ -53,6 +53,7 @@
 #define bruit_query_read(...) br_native_query_read(__VA_ARGS__)
 #define bruit_query_start(...) br_native_query_start(__VA_ARGS__)
 #define bruit_reach_get(...) br_native_reach_get(__VA_ARGS__)
+#define bruit_service_put(...) br_native_service_put(__VA_ARGS__)
 #define bruit_sim_add(...) br_native_sim_add(__VA_ARGS__)
 #define bruit_sim_config_check(...) br_native_sim_config_check(__VA_ARGS__)
 #define bruit_sim_config_default(...) br_native_sim_config_default(__VA_ARGS__)

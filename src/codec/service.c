@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 
+enum { SERVICE_BIT_TAG_OVERRIDE = 1, SERVICE_BIT_TIED = 2 };
+
 /* Counts the bytes, and also stores them if there is a buffer. */
 struct service_sink {
     uint8_t *buffer;
@@ -46,7 +48,8 @@ size_t br_service_encode(const struct bruit_service *service, uint8_t *out)
     sink_number(&sink, service->port);
     sink_number(&sink, service->weight_passing);
     sink_number(&sink, service->weight_warning);
-    sink_byte(&sink, service->enable_tag_override);
+    sink_byte(&sink, (service->enable_tag_override ? SERVICE_BIT_TAG_OVERRIDE : 0u) |
+                         (service->flags & BRUIT_SERVICE_TIED ? SERVICE_BIT_TIED : 0u));
     sink_texts(&sink, service->tags, service->tag_count);
     for (size_t i = 0; i < service->meta_count; i++)
         sink_texts(&sink, (const char *[]){service->meta[i].key, service->meta[i].value}, 2);
@@ -130,7 +133,9 @@ static bool read_encoded_service(struct br_reader *r, struct bruit_service *out,
     out->port = br_read_u16(r);
     out->weight_passing = br_read_u16(r);
     out->weight_warning = br_read_u16(r);
-    out->enable_tag_override = (br_read_u8(r) & 1) != 0;
+    uint8_t bits = br_read_u8(r);
+    out->enable_tag_override = (bits & SERVICE_BIT_TAG_OVERRIDE) != 0;
+    out->flags = bits & SERVICE_BIT_TIED ? BRUIT_SERVICE_TIED : 0;
     read_service_lists(r, out, lists);
     return !r->failed && (out->id[0] == 0) == (out->name[0] == 0) &&
            strlen(out->id) <= BRUIT_SERVICE_ID_MAX && strlen(out->name) <= BRUIT_SERVICE_ID_MAX;

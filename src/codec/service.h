@@ -2,7 +2,7 @@
  * A service as bytes. Numbers are big-endian, and each text ends with a zero byte, so readers use it in place.
  *
  *     u8 checks, u8 tags, u8 pairs, u8 addresses          the lengths of the lists
- *     id, name, address, u16 port, u16 weight_passing, u16 weight_warning, u8 flags (1: enable_tag_override)
+ *     id, name, address, u16 port, u16 weight_passing, u16 weight_warning, u8 flags (1: enable_tag_override, 2: tied)
  *     each tag:      text
  *     each pair:     key, value
  *     each address:  tag, address, u16 port

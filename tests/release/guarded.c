@@ -268,6 +268,31 @@ static void use_driver(void)
     CHECK(uv_run(uv_default_loop(), UV_RUN_DEFAULT) == 0);
 }
 
+#ifdef BRUIT_SERVICE_H /* since 0.2 */
+static void use_services(void)
+{
+    struct bruit_engine *engine;
+    GUARDED(config, config);
+    GUARDED(env, env);
+    GUARDED(service, service);
+    const struct bruit_module *modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
+    bruit_config_lan(config);
+    config->name = KEY;
+    config->advertise = (struct bruit_addr){.ip = {127, 0, 0, 1}, .size = 4, .port = 1};
+    config->modules = modules;
+    config->module_count = sizeof modules / sizeof modules[0];
+    env->struct_size = sizeof *env;
+    CHECK(bruit_engine_new(&engine, config, env, 1) == 0);
+    *service = (struct bruit_service){.struct_size = sizeof *service, .id = "a", .name = "web"};
+    CHECK(bruit_service_put(engine, service, 1) == 0);
+    *service = *bruit_service_next(engine, KEY, NULL)->service; /* with the struct_size of the library */
+    service->id = "b";
+    service->name = "web";
+    CHECK(bruit_service_put(engine, service, 1) == 0);
+    bruit_engine_free(engine);
+}
+#endif
+
 int main(void)
 {
     struct bruit_engine *engine = new_engine(BRUIT_DETECTOR_SWIM);
@@ -282,6 +307,9 @@ int main(void)
     decode_messages();
     use_simulator();
     use_driver();
+#ifdef BRUIT_SERVICE_H
+    use_services();
+#endif
     puts("all structs are intact");
     return 0;
 }

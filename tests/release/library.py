@@ -9,8 +9,8 @@ LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
              "module owner_site sim_link sim_set sim_step sim_story store_op tag_filter topic_reader "
              "uv_join_result wire_exchange".split())
-# New since 0.1, with their numbers of fields. The first needs a wrapper before it grows; the rest are passed in arrays.
-WITHOUT_WRAPPER = {"service": 16, "service_pair": 2, "service_address": 3, "check": 8, "seed": 2}
+# New since 0.1, with their numbers of fields. They are passed in arrays.
+WITHOUT_WRAPPER = {"service_pair": 2, "service_address": 3, "check": 8, "seed": 2}
 # The caller states the size in the struct, from its first release on.
 SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)

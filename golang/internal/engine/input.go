@@ -57,6 +57,7 @@ package engine
 // #include "abi/kv.c"
 // #include "abi/owner.c"
 // #include "abi/query.c"
+// #include "abi/service.c"
 // #include "abi/status.c"
 // #include "abi/topic.c"
 // #include "abi/version.c"

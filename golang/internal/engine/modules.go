@@ -54,6 +54,7 @@ package engine
 // #include "module/service/own.c"
 // #include "module/service/presence.c"
 // #include "module/service/read.c"
+// #include "module/service/tied.c"
 // #include "module/topic/feed.c"
 // #include "module/topic/index.c"
 // #include "module/topic/log.c"

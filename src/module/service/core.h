@@ -10,6 +10,7 @@
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
  *     presence.c whether the services of a member count: failures, restarts, and cuts
+ *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone
  */
 #ifndef BR_MODULE_SERVICE_CORE_H
@@ -37,6 +38,9 @@ struct br_service_key {
     uint8_t bytes[BR_KV_KEY_MAX];
 };
 
+/* With the ID of a tied service, the ID of the check that says that its process has ended. */
+#define BR_SERVICE_ENDED_PREFIX "_process:"
+
 /* Allocated by the first read. */
 struct br_service_reader {
     struct br_service_key key;
@@ -45,6 +49,7 @@ struct br_service_reader {
     enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
+    char ended_id[sizeof BR_SERVICE_ENDED_PREFIX + BRUIT_SERVICE_ID_MAX];
     bool has_skipped; /* a record, for lack of memory */
     struct br_buf *changed[BR_SERVICE_CHANGES_MAX];     /* owned; names of members */
     struct br_buf *changed_ids[BR_SERVICE_CHANGES_MAX]; /* owned; for each of them, or NULL for "any" */
@@ -54,7 +59,13 @@ struct br_service_reader {
 };
 
 /* presence.c has the transitions. Only a sweep ends the last two. */
-enum br_absence_phase { BR_ABSENCE_GRACE, BR_ABSENCE_RENEWING, BR_ABSENCE_DOWN, BR_ABSENCE_UNKNOWN };
+enum br_absence_phase {
+    BR_ABSENCE_GRACE,
+    BR_ABSENCE_RETURNED,
+    BR_ABSENCE_RENEWING,
+    BR_ABSENCE_DOWN,
+    BR_ABSENCE_UNKNOWN
+};
 
 struct br_absence {
     struct br_buf *name; /* owned */
@@ -81,6 +92,7 @@ struct br_services {
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
     bool is_leaving;
+    bool is_ending;        /* our process stops, so it takes no tied services */
     bool is_unannounced;   /* we wrote while no peer could hear it */
     bool is_unhealthy;     /* a check in the member's own record does not pass */
     bool is_withdrawn;     /* that record does not fit either, so our services stay unpublished */
@@ -136,6 +148,19 @@ void br_service_review_presence(struct br_services *services);
 /* The member has not left. */
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member);
+
+/* Whether the member's process has crashed, and we know of no other yet. Only for a member that is present. */
+bool br_service_is_between_processes(const struct br_services *services, struct bruit_bytes name);
+
+/* tied.c */
+bool br_service_is_tied(struct bruit_bytes record);
+bool br_service_has_tied(const struct br_services *services, struct bruit_bytes name);
+
+/* Gives the reader's tied service a critical check if its process has ended. Its lists have room for one. */
+void br_service_judge_tie(struct br_services *services, struct bruit_bytes name);
+
+/* own.c: removes our tied services, because our process is about to end. */
+void br_service_end_own_process(struct br_services *services);
 
 /* For a sweep: whether the records of a failed or unknown member may go. An unknown one's time begins now. */
 bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status);

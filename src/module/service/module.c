@@ -95,6 +95,9 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
 static void on_service_process(void *self, bruit_node node)
 {
     struct br_services *services = self;
+    struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
+    if (br_service_has_tied(services, name))
+        br_service_note_change(services, name);
     if (node == bruit_member_self(bruit_host_engine(services->host)))
         br_service_follow_own_life(services);
     else
@@ -135,12 +138,20 @@ static void on_service_time(void *self)
         br_service_review_presence(services);
 }
 
+/* Others take an announced restart for the same life, so they would never see the end of a tied service. */
+static void on_service_restart(void *self)
+{
+    br_service_end_own_process(self);
+}
+
 /* A member that leaves takes its services away at once, however long its hand-over lasts. */
 static void on_service_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_services *services = self;
-    if (kind != BRUIT_STOP_LEAVE)
+    if (kind != BRUIT_STOP_LEAVE) {
+        br_service_end_own_process(services);
         return;
+    }
     services->is_leaving = true;
     services->hold_until = 0;
     br_service_own_fini(services);
@@ -159,6 +170,7 @@ static int init_services(void *self, struct bruit_host *host)
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_restart = on_service_restart,
                                                         .on_stop = on_service_stop,
                                                         .on_non_peer = on_serviceless,
                                                         .on_process = on_service_process});

@@ -140,7 +140,7 @@ void br_service_repair(struct br_services *services)
 
 static int validate_own_service(const struct bruit_service *service)
 {
-    if (service->struct_size != sizeof *service)
+    if (service->struct_size != sizeof *service || service->flags & ~BRUIT_SERVICE_TIED)
         return BRUIT_EINVAL;
     size_t id_size = service->id == NULL ? 0 : strlen(service->id);
     size_t name_size = service->name == NULL ? 0 : strlen(service->name);
@@ -185,6 +185,8 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
         return br_module_missing(engine, &bruit_service_module);
     bruit_host_input(services->host, now);
     int error = services->is_leaving ? BRUIT_ECLOSED : validate_own_service(service);
+    if (error == 0 && services->is_ending && service->flags & BRUIT_SERVICE_TIED)
+        error = BRUIT_ECLOSED;
     if (error != 0)
         return error;
     struct br_buf *value = br_buf_space(
@@ -211,16 +213,10 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     return 0;
 }
 
-int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time now)
+static void remove_own_service(struct br_services *services, uint32_t index)
 {
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
     struct br_service_key key;
-    uint32_t index;
-    if (services == NULL)
-        return br_module_missing(engine, &bruit_service_module);
-    bruit_host_input(services->host, now);
-    if (!find_own_service(services, br_bytes_string(id == NULL ? "" : id), &index))
-        return BRUIT_ENOENT;
+    BR_ASSERT(index < services->own_count);
     br_service_key_make(&key, br_service_own_name(services), own_id(services->own[index]));
     if (own_id(services->own[index])[0] == 0)
         services->is_withdrawn = false; /* a repair is planned already */
@@ -229,7 +225,27 @@ int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time
             (--services->own_count - index) * sizeof(struct br_buf *));
     if (!br_service_delete(services, br_service_key_bytes(&key)))
         br_service_repair_soon(services);
+}
+
+int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time now)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    uint32_t index;
+    if (services == NULL)
+        return br_module_missing(engine, &bruit_service_module);
+    bruit_host_input(services->host, now);
+    if (!find_own_service(services, br_bytes_string(id == NULL ? "" : id), &index))
+        return BRUIT_ENOENT;
+    remove_own_service(services, index);
     return 0;
+}
+
+void br_service_end_own_process(struct br_services *services)
+{
+    services->is_ending = true;
+    for (uint32_t i = services->own_count; i-- > 0;)
+        if (br_service_is_tied(own_body(services->own[i])))
+            remove_own_service(services, i);
 }
 
 int bruit_service_hold(struct bruit_engine *engine, bruit_time duration, bruit_time now)

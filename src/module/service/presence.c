@@ -7,6 +7,8 @@
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over
+ *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
+ *     RETURNED    (none)      we know it
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      all its records name its life, or that proves to be no new one
  *     any other   (none)      it returns, or its records are gone
@@ -140,7 +142,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 {
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
-    bool was_critical = absence != NULL;
+    bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     /* The records of its successor may be here already, and would pass for old ones. */
@@ -168,6 +170,11 @@ static bool may_be_new_life(const struct br_services *services, const struct br_
     return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
 }
 
+static bool is_life_unknown(const struct br_services *services, const struct br_absence *absence, bruit_node node)
+{
+    return bruit_member_succession(bruit_host_engine(services->host), node, absence->life) == BRUIT_PROCESS_UNKNOWN;
+}
+
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
     struct br_absence *absence = find_absence(services, member->name, NULL);
@@ -177,6 +184,9 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
         has_old_records(services, absence))
         enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
+    else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
+             br_service_has_tied(services, member->name))
+        enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
     else
         remove_absence(services, absence);
 }
@@ -188,6 +198,11 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
     struct br_absence *absence = find_absence(services, member.name, NULL);
+    if (absence != NULL && absence->phase == BR_ABSENCE_RETURNED && !is_life_unknown(services, absence, node)) {
+        br_service_note_change(services, member.name);
+        remove_absence(services, absence);
+        return;
+    }
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
@@ -313,10 +328,16 @@ enum bruit_presence br_service_presence(const struct br_services *services,
     if (absence != NULL && may_be_back_from_cut(services, absence))
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
-        return absence->phase == BR_ABSENCE_GRACE ? BRUIT_PRESENT : BRUIT_ABSENT;
+        return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
     if (is_hidden_by_cut(services, member))
         return BRUIT_OUT_OF_REACH;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
+}
+
+bool br_service_is_between_processes(const struct br_services *services, struct bruit_bytes name)
+{
+    const struct br_absence *absence = find_absence(services, name, NULL);
+    return absence != NULL && absence->phase <= BR_ABSENCE_RETURNED;
 }
 
 enum bruit_presence bruit_service_presence(const struct bruit_engine *engine, struct bruit_bytes member)

@@ -83,7 +83,8 @@ static int decode_current_record(struct br_services *services, struct bruit_byte
     if (!br_service_decode(bytes, &reader->service, NULL) ||
         !br_bytes_equal(br_bytes_string(reader->service.id), id))
         return BRUIT_ENOENT;
-    size_t size = br_service_lists_size(&reader->service);
+    size_t size = br_service_lists_size(&reader->service) +
+                  (reader->service.flags & BRUIT_SERVICE_TIED ? sizeof(struct bruit_check) : 0);
     if (size > reader->lists_size) {
         void *more = bruit_host_resize(services->host, reader->lists, reader->lists_size, size);
         if (more == NULL)
@@ -117,6 +118,8 @@ static bool read_current_instance(struct br_services *services)
         reader->member_last_health = presence == BRUIT_ABSENT ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
     }
     const struct bruit_service *service = &reader->service;
+    if (service->flags & BRUIT_SERVICE_TIED && br_service_presence(services, &member) == BRUIT_PRESENT)
+        br_service_judge_tie(services, name);
     reader->instance = (struct bruit_instance){
         member.name, member.addr, service,
         br_checks_health(service->checks, service->check_count, reader->member_health),

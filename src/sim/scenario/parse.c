@@ -195,6 +195,11 @@ static void set_modules(struct br_words *w)
         br_words_fail(w, "services need two more modules: write \"modules status kv service\"");
 }
 
+static void set_tied(struct br_words *w)
+{
+    br_words_nodes(w, &w->scenario->tied);
+}
+
 static void set_keys(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
@@ -325,6 +330,7 @@ static const struct setting settings[] = {
     {"modules",
      "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
+    {"tied", "tied NODES", "their services are tied to their processes, and get no grace", set_tied},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},
     {"across", "across LINK-SETTING", "the links between different zones", set_across},

@@ -334,12 +334,12 @@ void br_recorder_seeds(struct br_recorder *r, const struct bruit_sim *sim, uint3
         put_addr(r, &seeds[i].addr);
 }
 
-void br_recorder_offer(struct br_recorder *r, uint32_t node, bool will_join, bruit_time now)
+void br_recorder_offer(struct br_recorder *r, uint32_t node, uint8_t flags, bruit_time now)
 {
     if (node != r->node)
         return;
     put_head(r, BR_RECORD_OFFER, now);
-    put_u8(r, will_join);
+    put_u8(r, flags);
 }
 
 void br_recorder_topic(struct br_recorder *r, uint32_t node, const struct br_topic_request *request,

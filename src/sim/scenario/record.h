@@ -41,7 +41,7 @@ void br_recorder_wall(struct br_recorder *recorder, uint32_t node, uint64_t wall
 void br_recorder_older(struct br_recorder *recorder, uint32_t node, bruit_time now);
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);
-void br_recorder_offer(struct br_recorder *recorder, uint32_t node, bool will_join, bruit_time now);
+void br_recorder_offer(struct br_recorder *recorder, uint32_t node, uint8_t flags, bruit_time now);
 struct br_topic_request;
 void br_recorder_topic(struct br_recorder *recorder, uint32_t node, const struct br_topic_request *request,
                        bruit_time now);

@@ -514,7 +514,7 @@ static void replay_entry(struct replay *p)
         case BR_RECORD_PUT:
         case BR_RECORD_PUT_ENDING: put_value(p, type == BR_RECORD_PUT_ENDING, now); break;
         case BR_RECORD_SEEDS: set_seeds(p, now); break;
-        case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r) != 0, now); break;
+        case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r), now); break;
         case BR_RECORD_TOPIC: request_topic(p, now); break;
         case BR_RECORD_EVENT: send_event(p, now); break;
         case BR_RECORD_QUERY: start_query(p, now); break;

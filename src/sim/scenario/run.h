@@ -266,6 +266,7 @@ uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 /* services.c */
 /* Lets the new process of `node` offer its service, if it has the module. */
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
+bool br_run_is_tied(const struct br_run *run, uint32_t node);
 
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);

@@ -200,6 +200,7 @@ struct br_scenario {
     uint32_t clones;       /* how many statements add a node: `clone`, and `replace` without `by` */
     struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
     uint32_t older_count;
+    struct br_node_set tied; /* their services are tied to their processes */
     char label[64];
     uint8_t keys[8][BRUIT_KEY_MAX];
     struct bruit_bytes key_bytes[8];
@@ -263,7 +264,8 @@ extern const size_t br_scenario_module_count;
 
 bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_module *module);
 /* What a new process does with the service module; a replay does the same. */
-void br_scenario_offer(struct bruit_engine *engine, bool will_join, bruit_time now);
+enum br_offer_flag { BR_OFFER_WILL_JOIN = 1, BR_OFFER_TIED = 2 };
+void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time now);
 
 /* Hands a record of a disk to the module whose space it is in: 0, or its error. Nobody's: 0. */
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,

@@ -1,6 +1,6 @@
 /*
  * Services in a scenario. With `modules service`, each process offers one service, which has the name of its node and
- * is always healthy. The check "answers" asks for them.
+ * is always healthy. `tied` ties it to the process. The check "answers" asks for them.
  */
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
@@ -8,15 +8,22 @@
 #include <bruit/kv.h>
 #include <bruit/service.h>
 
-void br_scenario_offer(struct bruit_engine *engine, bool will_join, bruit_time now)
+void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time now)
 {
     char name[BRUIT_NAME_MAX + 1];
     struct bruit_bytes own = bruit_member_name(engine, bruit_member_self(engine));
     (void)snprintf(name, sizeof name, "%.*s", (int)own.size, (const char *)own.data);
     struct bruit_service service = {.struct_size = sizeof service, .id = name, .name = name};
-    if (will_join)
+    service.flags = flags & BR_OFFER_TIED ? BRUIT_SERVICE_TIED : 0;
+    if (flags & BR_OFFER_WILL_JOIN)
         (void)bruit_kv_expect_join(engine, true, now); /* the service module needs kv */
     (void)bruit_service_put(engine, &service, now);    /* without memory this life offers nothing */
+}
+
+bool br_run_is_tied(const struct br_run *run, uint32_t node)
+{
+    return br_scenario_has(run->scenario, &run->scenario->tied, run->scenario->config.seed, node) &&
+           br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
 }
 
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join)
@@ -25,8 +32,9 @@ void br_run_offer(struct br_run *run, uint32_t node, bool will_join)
     if (engine == NULL || bruit_engine_module(engine, &bruit_service_module) == NULL)
         return;
     bruit_time now = bruit_sim_clock(run->sim, node);
+    uint8_t flags = (will_join ? BR_OFFER_WILL_JOIN : 0) | (br_run_is_tied(run, node) ? BR_OFFER_TIED : 0);
     if (run->recorder != NULL)
-        br_recorder_offer(run->recorder, node, will_join, now);
-    br_scenario_offer(engine, will_join, now);
+        br_recorder_offer(run->recorder, node, flags, now);
+    br_scenario_offer(engine, flags, now);
     bruit_sim_kick(run->sim, node);
 }

@@ -237,6 +237,90 @@ static void test_a_return_without_life_leaves_a_cut_in_doubt(void **state)
     assert_int_equal(bruit_service_count(engine_of(0), "web", BRUIT_HEALTH_PASSING), BRUIT_EUNREACHABLE);
 }
 
+static int offer_tied(void)
+{
+    struct bruit_service service = {sizeof service, "2", "api", .port = 81, .flags = BRUIT_SERVICE_TIED};
+    int error = bruit_service_put(engine_of(1), &service, bruit_sim_clock(w.sim, 1));
+    bruit_sim_kick(w.sim, 1);
+    return error;
+}
+
+/* n1 has a plain service and a tied one. With `has_old_relay`, n2 drops lives as Serf does. */
+static void start_with_tied(void **state, bool has_old_relay)
+{
+    (void)end_world(state);
+    w.watches[0] = w.watches[1] = true;
+    w.watches[2] = !has_old_relay;
+    (void)start_three(state);
+    if (has_old_relay)
+        engine_of(2)->core.life = 0;
+    assert_int_equal(offer_tied(), 0);
+    pass_seconds(1);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=p ");
+}
+
+static void test_a_tied_service_gets_no_grace_and_waits_for_its_new_process(void **state)
+{
+    start_with_tied(state, false);
+    bruit_sim_kill(w.sim, 1);
+    bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=c ");
+    const struct bruit_instance *ended = bruit_service_find(engine_of(2), bruit_text("n1"), "2");
+    assert_int_equal(ended->last_health, BRUIT_HEALTH_CRITICAL);
+    assert_int_equal(ended->service->check_count, 1);
+    assert_string_equal(ended->service->checks[0].id, "_process:2");
+
+    assert_int_equal(bruit_sim_restart(w.sim, 1, true), 0);
+    assert_int_equal(bruit_service_hold(engine_of(1), 60 * BRUIT_SECOND, bruit_sim_clock(w.sim, 1)), 0);
+    assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){0}, 1, NULL), 0);
+    pass_seconds(10);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=c ");
+    assert_string_equal(view_of(1), "n1/1:80=p n1/2:81=c ");
+    assert_int_equal(offer_tied(), 0);
+    pass_seconds(1);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=p ");
+}
+
+/* n0 hears of the return only from n2, and so cannot tell at first whether the process is a new one. */
+static void test_a_tied_service_stays_critical_while_the_new_life_is_unknown(void **state)
+{
+    struct bruit_sim_rule rule;
+    struct bruit_member member = {.state = BRUIT_DEAD};
+    start_with_tied(state, true);
+    bruit_sim_kill(w.sim, 1);
+    pass_seconds(1);
+    bruit_sim_rule_default(&rule);
+    rule.from = (struct bruit_sim_set){.nodes = &(uint32_t){1}, .count = 1};
+    rule.to = (struct bruit_sim_set){.nodes = &(uint32_t){0}, .count = 1};
+    rule.block = rule.both_ways = true;
+    assert_int_equal(bruit_sim_rule_add(w.sim, &rule, &(uint32_t){0}), 0);
+    assert_int_equal(bruit_sim_restart(w.sim, 1, true), 0);
+    assert_int_equal(bruit_service_hold(engine_of(1), 60 * BRUIT_SECOND, bruit_sim_clock(w.sim, 1)), 0);
+    assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){2}, 1, NULL), 0);
+    for (unsigned i = 0; i < 2000 && member.state != BRUIT_ALIVE; i++) {
+        bruit_sim_run(w.sim, BRUIT_MILLISECOND);
+        (void)bruit_member_get(engine_of(0), bruit_member_find(engine_of(0), bruit_text("n1")), &member);
+    }
+    assert_true(member.state == BRUIT_ALIVE && member.life == 0);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=c ");
+    bruit_sim_heal(w.sim);
+    assert_int_equal(offer_tied(), 0);
+    pass_seconds(5);
+    assert_string_equal(view_of(0), "n1/1:80=p n1/2:81=p ");
+}
+
+static void test_a_restart_removes_only_the_tied_services(void **state)
+{
+    for (int is_stop = 0; is_stop < 2; is_stop++) {
+        start_with_tied(state, false);
+        assert_int_equal(
+            is_stop ? bruit_sim_stop(w.sim, 1, BRUIT_STOP_RESTART) : bruit_sim_announce_restart(w.sim, 1), 0);
+        assert_int_equal(offer_tied(), BRUIT_ECLOSED);
+        bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
+        assert_string_equal(view_of(0), "n1/1:80=p ");
+    }
+}
+
 static void test_member_that_returns_without_the_module_loses_its_records(void **state)
 {
     for (int uses_heartbeats = 0; uses_heartbeats < 2; uses_heartbeats++) {
@@ -490,6 +574,9 @@ int main(void)
         TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_a_later_alive_tells_the_life_of_a_returning_member),
         TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
+        TEST(test_a_tied_service_gets_no_grace_and_waits_for_its_new_process),
+        TEST(test_a_tied_service_stays_critical_while_the_new_life_is_unknown),
+        TEST(test_a_restart_removes_only_the_tied_services),
         TEST(test_member_that_returns_without_the_module_loses_its_records),
         TEST(test_member_with_two_addresses_keeps_its_records),
         TEST(test_copied_records_are_void_and_the_owner_overrules_all),

@@ -3,7 +3,8 @@
  *
  * A node *owes* a service once it has listed it as passing. The debt lasts while the service's process is not exposed
  * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
- * minority that watches: it must then refuse the read, and a stale read must still show the instance.
+ * minority that watches: it must then refuse the read, and a stale read must still show the instance. The debt
+ * for a tied service ends with its process, however that ends, but never earlier.
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
  * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
@@ -46,6 +47,8 @@ static bool does_debt_last(const struct br_run *run, uint32_t observer, uint32_t
 {
     const struct br_truth_node *truth = &run->truth->nodes[observer];
     if (!truth->is_sound && truth->paused_since == BRUIT_NEVER)
+        return false;
+    if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&

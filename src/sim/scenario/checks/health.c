@@ -2,7 +2,8 @@
  * The health of a service follows its process.
  *
  * Outage: once a node has failed a member whose process has ended, and the grace is over, the service does not pass
- * there. And once it is critical it stays so, also for stale reads, until a new process has published it.
+ * there. And once it is critical it stays so, also for stale reads, until a new process has published it. A tied
+ * service has no grace.
  * Renewal: a node that lists a running member and has the same records shows its service as passing.
  */
 #include "base/num.h"
@@ -34,10 +35,11 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
     bruit_time grace = br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
     bruit_time known_since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
+    bruit_time patience = br_run_is_tied(run, subject) ? 0 : grace + BRUIT_SECOND;
     bool passes = instance != NULL && instance->health == BRUIT_HEALTH_PASSING;
     bool passes_stale = instance != NULL && instance->last_health == BRUIT_HEALTH_PASSING;
     br_run_applies(run, &br_check_outage);
-    if (passes && !pair->lists && br_truth_has_lasted(run, known_since, grace + BRUIT_SECOND))
+    if (passes && !pair->lists && br_truth_has_lasted(run, known_since, patience))
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which has ended and is known to have",
                     (unsigned)observer, (unsigned)subject);
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))

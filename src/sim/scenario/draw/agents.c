@@ -35,6 +35,8 @@ static void draw_mixed_settings(struct br_draw *d)
 static void draw_settings(struct br_draw *d)
 {
     say(d, "nodes %u\nlike agent\n", d->nodes);
+    if (d->nodes % 2 == 1)
+        say(d, "tied 50%%\n");
     draw_site(d);
     d->has_keys = one_in(d, 5);
     if (d->has_keys)
