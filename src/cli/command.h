@@ -193,6 +193,7 @@ extern const struct br_command br_command_service;
 extern const struct br_command br_command_service_deregister;
 extern const struct br_command br_command_service_list;
 extern const struct br_command br_command_service_register;
+extern const struct br_command br_command_service_run;
 extern const struct br_command br_command_service_show;
 extern const struct br_command br_command_sim;
 extern const struct br_command br_command_tags;

@@ -47,6 +47,7 @@ const struct br_command *const br_commands[] = {
     &br_command_service_deregister,
     &br_command_service_list,
     &br_command_service_register,
+    &br_command_service_run,
     &br_command_service_show,
     &br_command_sim,
     &br_command_tags,

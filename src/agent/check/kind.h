@@ -29,6 +29,7 @@ struct br_runner {
     enum br_runner_state state;
     uv_timer_t timer;
     uint64_t started_at_ms;
+    uint64_t hurried_at_ms; /* 0: no hurry */
     enum br_runner_status status;
     struct br_blob output;
 

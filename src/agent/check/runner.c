@@ -22,6 +22,9 @@
 /* Runs start at multiples of this time. With many checks, several then share one wake-up and warm caches. */
 #define START_GRID_MS 50
 
+/* The shortest pause between two runs in a hurry. */
+#define HURRY_PAUSE_MIN (25 * BRUIT_MILLISECOND)
+
 static const struct br_runner_methods *const methods[] = {
     [BR_RUNNER_HTTP] = &br_runner_http,
     [BR_RUNNER_TCP] = &br_runner_tcp,
@@ -72,6 +75,12 @@ static void report_result(struct br_runner *runner)
     bruit_time interval = runner->config.interval;
     bruit_time period =
         br_time_add(interval - interval / 20, br_rng_time_below(&runners->rng, interval / 10));
+    if (runner->status != BR_RUNNER_CRITICAL)
+        runner->hurried_at_ms = 0;
+    if (runner->hurried_at_ms != 0) {
+        bruit_time hurried = (uv_now(runners->loop) - runner->hurried_at_ms) * BRUIT_MILLISECOND;
+        period = br_time_min(period, br_time_max(hurried / 8, HURRY_PAUSE_MIN));
+    }
     bruit_time spent = (uv_now(runners->loop) - runner->started_at_ms) * BRUIT_MILLISECOND;
     enter_state(runner, BR_RUNNER_WAITING, br_time_max(br_time_since(spent, period), BRUIT_MILLISECOND));
 
@@ -216,6 +225,13 @@ void br_runner_report_within(struct br_runner *runner, bruit_time time)
     bruit_time delay = br_time_since(runner->config.timeout, time);
     if (delay < uv_timer_get_due_in(&runner->timer) * BRUIT_MILLISECOND)
         enter_state(runner, BR_RUNNER_WAITING, delay);
+}
+
+void br_runner_hurry(struct br_runner *runner)
+{
+    runner->hurried_at_ms = uv_now(runner->runners->loop);
+    if (runner->state == BR_RUNNER_WAITING)
+        enter_state(runner, BR_RUNNER_WAITING, 0);
 }
 
 void br_runner_stop(struct br_runner *runner)

@@ -76,6 +76,12 @@ bruit_time br_runner_period(const struct br_runner *runner);
 /* Moves the first run forward, so that its result comes within `time`, or as soon as possible. */
 void br_runner_report_within(struct br_runner *runner, bruit_time time);
 
+/*
+ * For a service that has just started: runs now, and repeats a failure after an eighth of the time since then, until
+ * the first success. So the check follows the start closely, and soon returns to its interval.
+ */
+void br_runner_hurry(struct br_runner *runner);
+
 /* Cancels the current run, kills its script, and frees the runner. No result follows. NULL is allowed. */
 void br_runner_stop(struct br_runner *runner);
 

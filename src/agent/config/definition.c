@@ -8,14 +8,18 @@
 /* Room for the longest ID of a service with a prefix such as "_service_maintenance:". */
 #define CHECK_ID_MAX 512
 
+/* Below PATH_MAX on every system. */
+#define PID_FILE_MAX 1000
+
 /* Above what an agent may have, so that the refusal of a huge list is quick. */
 #define LIST_MAX 8192
 
 static const struct {
-    char key[14], type[7];
-} kinds[] = {{"http", "http"},       {"tcp", "tcp"}, {"args", "script"},
-             {"grpc", "grpc"},       {"ttl", "ttl"}, {"alias_service", "alias"},
-             {"alias_node", "alias"}};
+    char key[14], type[8];
+} kinds[] = {{"http", "http"},        {"tcp", "tcp"},     {"args", "script"},
+             {"grpc", "grpc"},        {"ttl", "ttl"},     {"alias_service", "alias"},
+             {"alias_node", "alias"}, {"pid", "process"}, {"pid_file", "process"},
+             {"wrapper", "process"}};
 #define KIND_COUNT (sizeof kinds / sizeof kinds[0])
 
 const char *br_check_definition_type(const json_t *check)
@@ -34,6 +38,16 @@ enum bruit_health br_check_definition_health(const json_t *check)
                                             : BRUIT_HEALTH_CRITICAL;
 }
 
+static const char *find_process_mistake(const json_t *check)
+{
+    const char *path = br_schema_text(check, "pid_file");
+    if (br_schema_has(check, "pid") + br_schema_has(check, "pid_file") + br_schema_has(check, "wrapper") > 1)
+        return "give only one of pid and pid_file";
+    if (path[0] != 0 && (path[0] != '/' || path[strlen(path) - 1] == '/' || strlen(path) > PID_FILE_MAX))
+        return "pid_file is the absolute path of a file, such as /run/web.pid";
+    return NULL;
+}
+
 /* Returns NULL for a valid check. */
 static const char *find_check_mistake(const json_t *check)
 {
@@ -45,7 +59,7 @@ static const char *find_check_mistake(const json_t *check)
     for (size_t i = 0; i < KIND_COUNT; i++)
         if (br_schema_has(check, kinds[i].key) && strcmp(kinds[i].type, type) != 0)
             return "give only one of http, tcp, grpc, args, ttl and alias_service";
-    if (!br_word_is_one_of(type, "ttl|alias") && !br_schema_has(check, "interval"))
+    if (!br_word_is_one_of(type, "ttl|alias|process") && !br_schema_has(check, "interval"))
         return "Interval must be > 0 for Script, HTTP, TCP or gRPC checks: add an interval such as \"10s\"";
     if (br_schema_number(check, "failures_before_warning") >
         br_schema_number(check, "failures_before_critical"))
@@ -53,7 +67,7 @@ static const char *find_check_mistake(const json_t *check)
     if (br_word_is_one_of(id, "serfHealth|_node_maintenance") ||
         strncmp(id, "_service_maintenance:", 21) == 0)
         return "the agent uses this ID itself: choose another";
-    return strlen(id) > CHECK_ID_MAX ? "an ID has at most 512 bytes" : NULL;
+    return strlen(id) > CHECK_ID_MAX ? "an ID has at most 512 bytes" : find_process_mistake(check);
 }
 
 /* Takes over `value`. */
@@ -94,6 +108,9 @@ static void keep_check(json_t *set, struct br_schema_reader *reader, json_t *che
     (void)snprintf(place, sizeof place, "line %d of '%.300s'", reader->line, reader->path);
     br_schema_set(reader, json_object_get(set, "places"), br_schema_text(check, "id"),
                   json_string_nocheck(place));
+    if (br_schema_has(check, "pid"))
+        br_schema_set(reader, json_object_get(set, "sources"), br_schema_text(check, "id"),
+                      json_string_nocheck(reader->path));
 }
 
 /* Returns one item of a list, and moves the reader to its line. An object counts as a list of one. */
@@ -146,6 +163,28 @@ static size_t walk_service_checks(json_t *set, struct br_schema_reader *reader, 
     return count;
 }
 
+json_t *br_process_check_new(const json_t *service)
+{
+    const char *id = br_schema_text(service, "id");
+    return json_pack("{sososs}", "id", json_sprintf("service:%s:process", id), "name",
+                     json_sprintf("Service '%s' process", br_schema_text(service, "name")), "service_id", id);
+}
+
+/* Turns "pid" or "pid_file" of a service into a check. It does not count for the IDs of the other checks. */
+static void add_process_check(json_t *set, struct br_schema_reader *reader, json_t *service)
+{
+    if (!br_schema_has(service, "pid") && !br_schema_has(service, "pid_file"))
+        return;
+    json_t *check = br_process_check_new(service);
+    for (const char *const *key = (const char *const[]){"pid", "pid_file", NULL}; *key != NULL; key++) {
+        if (br_schema_has(service, *key))
+            br_schema_set(reader, check, *key, json_incref(json_object_get(service, *key)));
+        (void)json_object_del(service, *key);
+    }
+    keep_check(set, reader, check);
+    json_decref(check);
+}
+
 static void add_service(json_t *set, struct br_schema_reader *reader, json_t *source)
 {
     json_t *service = br_schema_read(reader, BR_SCHEMA_SERVICE, source);
@@ -169,6 +208,7 @@ static void add_service(json_t *set, struct br_schema_reader *reader, json_t *so
     (void)json_object_del(service, "check");
     (void)json_object_del(service, "checks");
     reader->line = line;
+    add_process_check(set, reader, service);
     keep_definition(set, reader, "services", service);
     json_decref(service);
 }
@@ -203,8 +243,8 @@ void br_definitions_add(json_t **set, struct br_schema_reader *reader, const cha
 {
     json_t *item;
     BR_ASSERT(br_definitions_have_key(key));
-    if (*set == NULL)
-        *set = json_pack("{s{}s{}s{}}", "services", "checks", "places"); /* without memory, adding fails */
+    if (*set == NULL) /* without memory, adding fails */
+        *set = json_pack("{s{}s{}s{}s{}}", "services", "checks", "places", "sources");
     for (size_t i = 0; (item = item_at(reader, value, i, LIST_MAX)) != NULL; i++)
         if (!json_is_null(item))
             (strncasecmp(key, "check", 5) == 0 ? add_check : add_service)(*set, reader, item);

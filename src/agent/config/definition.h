@@ -1,10 +1,11 @@
 /*
  * Definitions of services and checks, from files and request bodies. A *set* of them is a JSON object:
  *
- *     {"services": {ID: service, ...}, "checks": {ID: check, ...}, "places": {check ID: "line 3 of 'web.json'"}}
+ *     {"services": {ID: service, ...}, "checks": {ID: check, ...}, "places": {check ID: "line 3 of 'web.json'"},
+ *      "sources": {ID of a check with "pid": "web.json"}}
  *
  * Services and checks are canonical (schema.h), valid, and have "id" and "name". The checks of a service are not inside
- * it, but have a "service_id". NULL is the empty set.
+ * it, but have a "service_id"; its "pid" or "pid_file" has become one of them. NULL is the empty set.
  */
 #ifndef BR_AGENT_CONFIG_DEFINITION_H
 #define BR_AGENT_CONFIG_DEFINITION_H
@@ -34,8 +35,11 @@ int br_definitions_parse_body(struct br_json_file *file, struct bruit_bytes body
 /* Appends a JSON value without blanks. */
 void br_definitions_print(struct br_blob *out, const json_t *value);
 
-/* "http", "tcp", "script", "grpc", "ttl", "alias" or "maintenance". */
+/* "http", "tcp", "script", "grpc", "ttl", "alias", "process" or "maintenance". */
 const char *br_check_definition_type(const json_t *check);
+
+/* A new check with the ID and name that the process of this service gets, but without a kind. NULL without memory. */
+json_t *br_process_check_new(const json_t *service);
 
 /* The "status" of a check or report; critical if it has none. */
 enum bruit_health br_check_definition_health(const json_t *check);

@@ -21,6 +21,7 @@ enum value_type {
     TEXT,
     TEXTS,
     NUMBER,
+    PROCESS,
     SWITCH,
     DURATION,
     HEALTH,
@@ -41,7 +42,8 @@ static const struct {
     enum value_type type;
     const char *keys;
 } rows[] = {
-    {BR_SCHEMA_SERVICE, TEXT, "id name address socket_path"},
+    {BR_SCHEMA_SERVICE, TEXT, "id name address socket_path pid_file"},
+    {BR_SCHEMA_SERVICE, PROCESS, "pid"},
     {BR_SCHEMA_SERVICE, TEXTS, "tags"},
     {BR_SCHEMA_SERVICE, NUMBER, "port"},
     {BR_SCHEMA_SERVICE, SWITCH, "enable_tag_override"},
@@ -54,6 +56,9 @@ static const struct {
     {BR_SCHEMA_SERVICE, UNSUPPORTED, "kind proxy connect namespace partition ports"},
     {BR_SCHEMA_CHECK, TEXT,
      "id check_id=id name notes service_id http method body tcp grpc tls_server_name alias_service alias_node"},
+    {BR_SCHEMA_CHECK, PROCESS, "pid"},
+    {BR_SCHEMA_CHECK, TEXT, "pid_file pid_identity"},
+    {BR_SCHEMA_CHECK, SWITCH, "wrapper"},
     {BR_SCHEMA_CHECK, TEXTS, "args script_args=args"},
     {BR_SCHEMA_CHECK, NUMBER,
      "success_before_passing failures_before_warning failures_before_critical output_max_size"},
@@ -257,6 +262,11 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
                             "a whole number from 0 to 65535, without quotes")
                    ? json_integer((int)number)
                    : NULL;
+    case PROCESS:
+        return expect_value(reader, number >= 1 && number <= INT32_MAX && number == (int)number, key,
+                            "the number of a process, without quotes")
+                   ? json_integer((int)number)
+                   : NULL;
     case DURATION: return read_duration_value(reader, key, value);
     case META: return read_map_value(reader, TEXT, key, value);
     case HEADERS: return read_map_value(reader, TEXTS, key, value);
@@ -327,7 +337,7 @@ static void read_member(struct br_schema_reader *reader, enum br_schema schema, 
                            typed, key[0] == 0 ? "" : ": did you mean \"", key, key[0] == 0 ? "" : "\"?");
         return;
     }
-    if (type == NUMBER ? json_is_null(value) : is_empty_value(value))
+    if (type == NUMBER || type == PROCESS ? json_is_null(value) : is_empty_value(value))
         return;
     if (br_schema_has(out, key) && reader->path != NULL)
         br_schema_fail(reader, "'%s' is there twice, in two spellings", key);

@@ -246,7 +246,7 @@ bool br_local_put_check(struct br_local *local, json_t *definition, enum br_orig
         check->origin = origin;
         redefine_check(check, definition);
         br_local_start_check(check);
-    } else if (origin == BR_FROM_CLIENT && check->runner == NULL) {
+    } else if (origin == BR_FROM_CLIENT && check->runner == NULL && check->tie == NULL) {
         br_local_start_check(check); /* registering again renews a TTL */
     }
     return true;
@@ -268,6 +268,7 @@ void br_local_drop_check(struct br_local_check *check)
     local->definitions_size -= check->size;
     note_unsaved(local, check->origin);
     br_runner_stop(check->runner);
+    br_local_end_process(check);
     json_decref(check->definition);
     br_blob_release(&check->saved_text);
     free(check->output);
@@ -310,6 +311,10 @@ void br_local_publish(struct br_local *local)
         struct br_local_service *service = local->services[i];
         if (service->publish_at > now)
             continue;
+        if (br_local_is_starting(service)) {
+            service->publish_at = BRUIT_NEVER;
+            continue;
+        }
         if (br_local_is_held(local, service)) {
             service->publish_at = local->hold_until;
             continue;
@@ -320,6 +325,8 @@ void br_local_publish(struct br_local *local)
                    BR_ESCAPED(br_bytes_string(service->view.id)),
                    error == BRUIT_EFULL ? "replicated state is full: delete keys, or raise -kv-memory"
                                         : br_agent_strerror(error));
+        if (error == 0)
+            br_local_confirm_to_wrapper(local, service);
         local->is_refused = error != 0;
         service->publish_at = error == 0 ? BRUIT_NEVER : now + PUBLISH_RETRY;
         br_local_wake(local, 0); /* the timer sends the output, so no event interrupts our caller */

@@ -12,15 +12,24 @@ struct services {
     struct br_catalog_watch watch;
     struct br_calls calls; /* wait for the disk; the `id` of each is the version of the store that it needs */
     struct br_local_waiter waiter;
+    struct br_calls wrappers; /* each is the `wrapper` of a check */
 };
 
 struct services_args {
     struct bruit_bytes id, text, status;
-    bool is_enabled;
+    bool is_enabled, resumes, runs;
 };
 
 static const struct br_mp_field register_fields[] = {
     BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0)};
+static const struct br_mp_field wrap_fields[] = {
+    BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0),
+    BR_RPC_FIELD(services_args, resumes, "Resume", FLAG, 1),
+};
+static const struct br_mp_field process_fields[] = {
+    BR_RPC_FIELD(services_args, text, "Output", BYTES, 0),
+    BR_RPC_FIELD(services_args, runs, "Runs", FLAG, 1),
+};
 static const struct br_mp_field deregister_fields[] = {BR_RPC_FIELD(services_args, id, "ID", BYTES, 0)};
 static const struct br_mp_field update_fields[] = {
     BR_RPC_FIELD(services_args, id, "ID", BYTES, 0),
@@ -80,6 +89,51 @@ static const char *execute_service_register(struct br_request *request)
     const struct services_args *args = request->args;
     return answer_when_saved(
         request, br_local_register(br_agent_local(request->agent), NULL, args->text, true, request->why));
+}
+
+static struct br_local_check *find_wrapped_check(const struct br_local *local, const struct br_caller *client)
+{
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->wrapper != NULL && local->checks[i]->wrapper->client == client)
+            return local->checks[i];
+    return NULL;
+}
+
+/* The answer does not wait for the disk, because the client registers again after a restart. */
+static const char *execute_service_wrap(struct br_request *request)
+{
+    struct services *services = request->state;
+    const struct services_args *args = request->args;
+    struct br_local_check *check = NULL;
+    json_t *set;
+    if (find_wrapped_check(&services->local, request->client) != NULL)
+        return "A connection holds one service: open another";
+    int error = br_local_read(&set, NULL, args->text, request->why);
+    if (error == 0)
+        error = br_local_wrap(&services->local, set, args->resumes, &check, request->why);
+    json_decref(set);
+    if (error == 0)
+        check->wrapper = br_call_open(request, &services->wrappers, BR_CALL_STREAM, request->seq);
+    br_local_wake(&services->local, 0); /* the timer publishes, so that no record precedes the answer */
+    return error == 0 ? NULL : request->why;
+}
+
+static void cancel_service_wrap(struct br_agent *agent, struct br_call *call)
+{
+    br_local_lose_wrapper(find_wrapped_check(br_agent_local(agent), call->client));
+}
+
+static const char *execute_service_process(struct br_request *request)
+{
+    const struct services_args *args = request->args;
+    struct br_local *local = br_agent_local(request->agent);
+    struct br_local_check *check = find_wrapped_check(local, request->client);
+    if (check == NULL)
+        return "This connection holds no service: call service-wrap first";
+    br_local_report_process(check, args->runs, ARGUMENT(args->text, BR_WHY_MAX));
+    check->service->publish_at = 0;
+    br_local_publish(local);
+    return NULL;
 }
 
 static const char *execute_service_deregister(struct br_request *request)
@@ -159,6 +213,8 @@ static void free_services(struct br_agent *agent)
 static const struct br_rpc_command commands[] = {
     {"service-register", execute_service_register, BR_RPC_BODY(register_fields)},
     {"service-deregister", execute_service_deregister, BR_RPC_BODY(deregister_fields)},
+    {"service-wrap", execute_service_wrap, BR_RPC_BODY(wrap_fields), .cancel = cancel_service_wrap},
+    {"service-process", execute_service_process, BR_RPC_BODY(process_fields)},
     {"check-update", execute_check_update, BR_RPC_BODY(update_fields)},
     {"maintenance", execute_maintenance, BR_RPC_BODY(maintenance_fields)},
     {0},

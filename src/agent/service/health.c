@@ -6,6 +6,7 @@
  *     passing     success_before_passing results in a row pass or warn, and the last one passes
  *     warning     the same, and the last one warns; or, from passing, failures_before_warning results in a row fail
  *     critical    failures_before_critical results in a row fail; a TTL expires; the check cannot run
+ *     critical    the process that the service is tied to ends (process.c)
  *
  * A new state is published at once. A new output alone waits for check_update_interval, so chatty checks wake nobody.
  */
@@ -56,8 +57,7 @@ static void schedule_deregistration(struct br_local_check *check, enum bruit_hea
     br_local_wake(check->local, check->deregister_at);
 }
 
-static void set_check_health(struct br_local_check *check, enum bruit_health health,
-                             struct bruit_bytes output)
+void br_local_set_health(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output)
 {
     struct br_agent *agent = check->local->agent;
     struct br_local_service *service = check->service;
@@ -116,12 +116,12 @@ static void on_runner_result(void *context, enum br_runner_status status, struct
         check->streak += step;
     }
     if (check->streak >= br_schema_number(check->definition, "success_before_passing"))
-        set_check_health(check, status == BR_RUNNER_PASSING ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING,
-                         output);
+        br_local_set_health(check, status == BR_RUNNER_PASSING ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING,
+                            output);
     else if (-check->streak >= br_schema_number(check->definition, "failures_before_critical"))
-        set_check_health(check, BRUIT_HEALTH_CRITICAL, output);
+        br_local_set_health(check, BRUIT_HEALTH_CRITICAL, output);
     else if (warning_after > 0 && -check->streak >= warning_after && !is_critical)
-        set_check_health(check, BRUIT_HEALTH_WARNING, output);
+        br_local_set_health(check, BRUIT_HEALTH_WARNING, output);
 }
 
 /* The arguments of a script, or the header lines of a request. NULL without memory. */
@@ -223,21 +223,29 @@ void br_local_start_check(struct br_local_check *check)
     br_runner_stop(check->runner);
     check->runner = NULL;
     check->streak = 0;
+    if (check->wrapper == NULL || !br_schema_has(check->definition, "wrapper"))
+        br_local_end_process(check);
     restart_ttl(check);
     schedule_deregistration(check, br_local_check_view(check)->health);
     br_local_review_aliases(check->local);
-    if (br_local_validate_check(check->definition, check->origin, &agent->options, why) == 0 &&
-        prepare_runner(check->definition, check, why) == 0)
+    if (br_local_is_process(check)) {
+        br_local_start_process(check);
         return;
+    }
+    if (br_local_validate_check(check->definition, check->origin, &agent->options, why) == 0 &&
+        prepare_runner(check->definition, check, why) == 0) {
+        br_local_hurry_checks(check->local, check->service);
+        return;
+    }
     BR_LOG(agent, ERROR, "Check %s cannot run: %s", BR_ESCAPED(br_bytes_string(check->id)), why);
-    set_check_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(why));
+    br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(why));
 }
 
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output)
 {
     BR_ASSERT(check->runner == NULL);
     restart_ttl(check);
-    set_check_health(check, health, br_bytes_string(output));
+    br_local_set_health(check, health, br_bytes_string(output));
 }
 
 /* ------------------------------------------------------------------ aliases */
@@ -274,7 +282,7 @@ static void review_alias(struct br_local_check *check, const struct br_catalog *
     if (node == NULL || (id[0] != 0 && service == NULL)) {
         (void)snprintf(output, sizeof output, "There is no %s %.200s",
                        node == NULL ? "node" : "service with the ID", node == NULL ? name : id);
-        set_check_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
+        br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
         return;
     }
     const struct bruit_check *worst =
@@ -285,7 +293,7 @@ static void review_alias(struct br_local_check *check, const struct br_catalog *
     if (worst != NULL)
         (void)snprintf(output, sizeof output, "Aliased check \"%.200s\" is %s", worst->id,
                        bruit_health_text(worst->health));
-    set_check_health(check, worst == NULL ? BRUIT_HEALTH_PASSING : worst->health, br_bytes_string(output));
+    br_local_set_health(check, worst == NULL ? BRUIT_HEALTH_PASSING : worst->health, br_bytes_string(output));
 }
 
 void br_local_review_aliases(struct br_local *local)
@@ -313,11 +321,13 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
         }
         if (check->expires_at <= now) {
             check->expires_at = BRUIT_NEVER;
-            set_check_health(check, BRUIT_HEALTH_CRITICAL,
-                             br_bytes_string(check->runner == NULL
-                                                 ? BR_LOCAL_TTL_EXPIRED
-                                                 : "No result since the restart of the agent"));
+            br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
+                                br_bytes_string(check->runner == NULL
+                                                    ? BR_LOCAL_TTL_EXPIRED
+                                                    : "No result since the restart of the agent"));
         }
+        if (check->deregister_at <= now && check->wrapper != NULL) /* its command is slow to start */
+            schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
         if (check->deregister_at <= now) {
             BR_LOG(local->agent, WARN,
                    "Check %s was critical for longer than deregister_critical_service_after",

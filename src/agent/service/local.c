@@ -336,6 +336,8 @@ static int apply_options(struct br_local *local, const struct br_options *option
     if (error != 0)
         return error;
     apply_script_switches(local, options);
+    json_decref(local->sources);
+    local->sources = json_incref(json_object_get(options->files.definitions, "sources"));
     return apply_change(local, &change, why);
 }
 
@@ -367,8 +369,11 @@ void br_local_stop(struct br_local *local)
     br_local_save_last_states(local);
     br_runners_close(local->runners);
     local->runners = NULL;
-    for (size_t i = 0; i < local->check_count; i++)
+    for (size_t i = 0; i < local->check_count; i++) {
         local->checks[i]->runner = NULL;
+        br_tie_stop(local->checks[i]->tie);
+        local->checks[i]->tie = NULL;
+    }
     if (local->store != NULL)
         local->store->waiters = NULL;
 }
@@ -382,6 +387,7 @@ void br_local_fini(struct br_local *local)
     free(local->services);
     free(local->checks);
     free(local->states);
+    json_decref(local->sources);
     free(local->store);
     local->store = NULL;
 }
@@ -432,28 +438,41 @@ static int validate_room(const struct br_local *local, const struct change *chan
     return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
 }
 
-int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
-                      char why[BR_WHY_MAX])
+int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX])
 {
     struct br_json_file file;
     struct br_schema_reader reader = {
         .file = &file, .error = br_definitions_parse_body(&file, body, why), .why = why};
-    json_t *set = NULL;
+    *set = NULL;
     if (key == NULL)
-        br_definitions_add_file(&set, &reader);
+        br_definitions_add_file(set, &reader);
     else
-        br_definitions_add(&set, &reader, key, file.root);
+        br_definitions_add(set, &reader, key, file.root);
+    br_json_file_release(&file);
+    return reader.error;
+}
+
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
+{
     struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
-    int error =
-        reader.error != 0 ? reader.error : validate_change(local, &change, &local->agent->options, why);
+    int error = br_local_identify_processes(set, why);
+    if (error == 0)
+        error = validate_change(local, &change, &local->agent->options, why);
     if (error == 0)
         error = validate_room(local, &change, why);
-    if (error == 0) {
-        error = apply_change(local, &change, why);
+    return error != 0 ? error : apply_change(local, &change, why);
+}
+
+int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
+                      char why[BR_WHY_MAX])
+{
+    json_t *set;
+    int error = br_local_read(&set, key, body, why);
+    if (error == 0)
+        error = br_local_apply(local, set, replaces_checks, why);
+    if (error == 0 || error == BRUIT_ENOMEM)
         br_local_publish(local);
-    }
     json_decref(set);
-    br_json_file_release(&file);
     return error;
 }
 
@@ -470,20 +489,16 @@ int br_local_register_check(struct br_local *local, struct bruit_bytes body, cha
 
 bool br_local_defines_script(const char *key, struct bruit_bytes body)
 {
-    struct br_json_file file;
     char why[BR_WHY_MAX];
-    struct br_schema_reader reader = {
-        .file = &file, .error = br_definitions_parse_body(&file, body, why), .why = why};
-    json_t *set = NULL, *check;
+    json_t *set, *check;
     const char *id;
-    br_definitions_add(&set, &reader, key, file.root);
-    bool has_script = reader.error == BRUIT_ENOMEM; /* the registration could read more */
+    bool has_script =
+        br_local_read(&set, key, body, why) == BRUIT_ENOMEM; /* the registration could read more */
     json_object_foreach(json_object_get(set, "checks"), id, check)
     {
         has_script |= br_schema_has(check, "args");
     }
     json_decref(set);
-    br_json_file_release(&file);
     return has_script;
 }
 

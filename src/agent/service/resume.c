@@ -2,14 +2,16 @@
  * Carries the states of checks over a restart, in DATA-DIR/checks.state:
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
- *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}}}
+ *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
+ *      "processes": {ID of a check: the identity of its process}}
  *
- * The last two count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
+ * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
  * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts.
  *
  * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
- * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life.
+ * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
+ * of a wrapper is pending too, until that has connected again.
  */
 #include "agent/service/state.h"
 
@@ -98,6 +100,11 @@ static void save_states(struct br_local_states *states)
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->valid_until != 0)
             print_check_state(&json, local->checks[i], now);
+    br_json_close(&json);
+    br_json_object(&json, "processes");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->tie != NULL && !br_schema_has(local->checks[i]->definition, "pid_identity"))
+            br_json_string(&json, local->checks[i]->id, br_tie_identity(local->checks[i]->tie));
     br_json_close_all(&json);
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
@@ -222,6 +229,11 @@ static void restore_saved_states(struct br_local *local, const char *path)
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     bruit_time age = time_since_save(file.root);
+    for (size_t i = 0; error == 0 && i < local->check_count; i++) {
+        const char *identity = br_schema_text(json_object_get(file.root, "processes"), local->checks[i]->id);
+        if (local->checks[i]->tie != NULL && identity[0] != 0)
+            br_tie_recall(local->checks[i]->tie, identity);
+    }
     for (size_t i = 0; error == 0 && i < local->check_count; i++)
         restore_check_state(local->checks[i],
                             json_object_get(json_object_get(file.root, "checks"), local->checks[i]->id), age);
@@ -233,7 +245,9 @@ static void restore_saved_states(struct br_local *local, const char *path)
 static void compare_with_record(struct br_local_check *check, const struct bruit_check *published)
 {
     const struct bruit_check *view = br_local_check_view(check);
-    if (check->is_alias || (check->runner != NULL && check->valid_until == 0)) {
+    if (br_local_is_process(check)) { /* the kernel or the wrapper knows better than the record */
+        check->is_pending = check->tie == NULL && published->health != BRUIT_HEALTH_CRITICAL;
+    } else if (check->is_alias || (check->runner != NULL && check->valid_until == 0)) {
         check->is_pending = published->health != BRUIT_HEALTH_CRITICAL;
         if (check->is_alias || !check->is_pending)
             br_local_resume_check(check, published->health, published->output);

@@ -1,7 +1,10 @@
 /*
- * Keeps what clients registered in DATA-DIR/services.state. It is a definition file with two more keys:
+ * Keeps what clients registered in DATA-DIR/services.state. It is a definition file with three more keys:
  *
- *     {"version": 1, "services": [...], "checks": [...], "maintenance": {service ID or "": reason}}
+ *     {"version": 1, "services": [...], "checks": [...], "processes": [...], "maintenance": {service ID or "": reason}}
+ *
+ * Checks of the type "process" have a list of their own, which releases before 0.4 ignore. Without any check their
+ * service would pass there for ever, so "checks" then has a stand-in with the same ID.
  *
  * The states of checks change more often, and have a file of their own (resume.c).
  */
@@ -36,6 +39,26 @@ static void end_list(struct br_blob *out, const char *next)
     br_blob_text(out, next);
 }
 
+/* The stand-in dials the port of the service. Without a port it is a TTL that nobody renews. */
+static void add_stand_in(struct br_blob *out, const struct br_local_check *check)
+{
+    const struct bruit_service *service = &check->service->view;
+    const char *host = service->address[0] == 0 ? "localhost" : service->address;
+    for (size_t i = 0; i < service->check_count; i++)
+        if (!br_word_is_one_of(service->checks[i].type, "process|maintenance"))
+            return;
+    json_t *stand_in = json_pack("{ssss}", "id", check->id, "service_id", service->id);
+    json_t *target = json_sprintf(strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, service->port);
+    if (service->port != 0)
+        out->failed |= json_object_set(stand_in, "tcp", target) != 0;
+    out->failed |=
+        json_object_set_new(stand_in, service->port != 0 ? "interval" : "ttl", json_string("10s")) != 0;
+    br_definitions_print(out, stand_in);
+    br_blob_text(out, ",");
+    json_decref(target);
+    json_decref(stand_in);
+}
+
 static struct br_blob print_saved_file(const struct br_local *local)
 {
     struct br_blob out = BR_BLOB_EMPTY;
@@ -52,9 +75,15 @@ static struct br_blob print_saved_file(const struct br_local *local)
             strcmp(br_check_definition_type(check->definition), "maintenance") == 0)
             out.failed |= json_object_set(maintenance, check->service->view.id,
                                           json_object_get(check->definition, "notes")) != 0;
+        else if (check->origin == BR_FROM_CLIENT && br_local_is_process(check))
+            add_stand_in(&out, check);
         else if (check->origin == BR_FROM_CLIENT)
             add_definition(&out, &check->saved_text, check->definition);
     }
+    end_list(&out, "],\"processes\":[");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->origin == BR_FROM_CLIENT && br_local_is_process(local->checks[i]))
+            add_definition(&out, &local->checks[i]->saved_text, local->checks[i]->definition);
     end_list(&out, "],\"maintenance\":");
     br_definitions_print(&out, maintenance);
     br_blob_text(&out, "}\n");
@@ -217,6 +246,8 @@ static int restore_file(struct br_local *local, struct br_json_file *file, const
         return br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     br_definitions_add(&set, &reader, "services", json_object_get(file->root, "services"));
     br_definitions_add(&set, &reader, "checks", json_object_get(file->root, "checks"));
+    reader.may_replace = true; /* the stand-ins */
+    br_definitions_add(&set, &reader, "checks", json_object_get(file->root, "processes"));
     if (reader.error == 0 && !restore_entries(local, set, json_object_get(file->root, "maintenance")))
         reader.error = br_why(why, BRUIT_ENOMEM, "out of memory");
     json_decref(set);

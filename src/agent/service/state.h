@@ -4,6 +4,7 @@
  *     local.c    requests and reloads: validates a set of definitions, and then applies it
  *     entry.c    adds, removes and publishes services and checks
  *     health.c   results, thresholds, TTLs, aliases, and the one timer
+ *     process.c  checks that tie a service to its process
  *     saved.c    the definitions of clients in -data-dir
  *     resume.c   the states of checks in -data-dir
  */
@@ -12,6 +13,7 @@
 
 #include "agent/catalog/catalog.h"
 #include "agent/check/runner.h"
+#include "agent/check/tie.h"
 #include "agent/config/definition.h"
 #include "agent/core/agent.h"
 #include "agent/service/local.h"
@@ -37,6 +39,7 @@ struct br_local_service {
     void *lists;                /* owned; of `view` */
     struct bruit_check *checks; /* owned; of `view`, sorted by ID */
     bruit_time publish_at;      /* BRUIT_NEVER: the cluster has all of it */
+    bool is_starting;           /* a wrapper's new service is published only once it is healthy */
 };
 
 struct br_local_check {
@@ -49,6 +52,9 @@ struct br_local_check {
     enum br_origin origin;
     char *output;             /* owned, or NULL */
     struct br_runner *runner; /* or NULL */
+    struct br_tie *tie;       /* or NULL */
+    struct br_call *wrapper;  /* the client that reports on the process, or NULL */
+    bool is_confirmed;        /* that client knows that its service is published and healthy */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
     bool is_pending;                      /* its first result after a restart decides what is published */
@@ -71,6 +77,7 @@ struct br_local {
     struct br_local_check **checks;                              /* sorted by ID */
     size_t service_count, check_count, alias_count;
     size_t definitions_size;        /* the sum of their `size` */
+    json_t *sources;                /* owned; that part of the files' set of definitions */
     struct br_runners *runners;     /* NULL until a check needs them */
     struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
@@ -93,6 +100,10 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 /* Registers `body`: the value of the key "service" or "check", or with `key` NULL a whole definition file. */
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
                       char why[BR_WHY_MAX]);
+
+/* The same in steps: reads `body` into a new set, and applies a client's set without publishing it. */
+int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX]);
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX]);
 
 /* Begins the maintenance of an existing service, without publishing it. Returns false without memory. */
 bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason);
@@ -126,6 +137,9 @@ int br_local_validate_check(json_t *definition, enum br_origin origin, const str
 /* Starts a check by its new definition. One that cannot run is critical, and its output says why. */
 void br_local_start_check(struct br_local_check *check);
 
+/* Sets the state and the output of a check, and plans their publication. */
+void br_local_set_health(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output);
+
 /* Takes the report of a TTL check. */
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
 
@@ -140,6 +154,36 @@ void br_local_wake(struct br_local *local, bruit_time time);
 
 /* The size of the longest start of `text` that has at most `max` bytes and splits no character. */
 size_t br_local_cut_output(struct bruit_bytes text, size_t max);
+
+/* ------------------------------------------------------------------ process.c */
+
+bool br_local_is_process(const struct br_local_check *check);
+
+/* Notes in each check with "pid" which process has that number now. Refuses a number that the agent cannot follow. */
+int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
+
+/* Begins and ends the watch of a process check. The second also dismisses a wrapper, and accepts any check. */
+void br_local_start_process(struct br_local_check *check);
+void br_local_end_process(struct br_local_check *check);
+
+void br_local_report_process(struct br_local_check *check, bool runs, const char *output);
+
+/* If the service is tied to a process that runs, its critical checks run in a hurry. */
+void br_local_hurry_checks(struct br_local *local, const struct br_local_service *service);
+
+/*
+ * Applies a set with one service, and adds the check `out` for a wrapper. With `resumes`, its process has been
+ * registered before, and the results of its checks still hold. The caller sets `wrapper`, and publishes.
+ */
+int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_local_check **out,
+                  char why[BR_WHY_MAX]);
+
+/* The connection of the check's wrapper has ended. This may remove the service. */
+void br_local_lose_wrapper(struct br_local_check *check);
+
+/* Before a publication: whether it must wait, which ends for good when the service is healthy. And after it. */
+bool br_local_is_starting(struct br_local_service *service);
+void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service);
 
 /* ------------------------------------------------------------------ saved.c */
 

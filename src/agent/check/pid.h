@@ -1,0 +1,29 @@
+/*
+ * A handle for one process of this host, which need not be our child. A process number is used again after its process
+ * has ended; a handle and an identity are not.
+ */
+#ifndef BR_AGENT_CHECK_PID_H
+#define BR_AGENT_CHECK_PID_H
+
+#include "text/value.h"
+
+#define BR_PID_IDENTITY_MAX 96
+
+struct br_pid {
+    int fd;                /* becomes readable when the process ends; the caller closes it */
+    bruit_time started_at; /* by the wall clock as it is set now; rounded down by at most 10 ms */
+    /* Differs between any two processes of one host, also across boots. */
+    char identity[BR_PID_IDENTITY_MAX];
+};
+
+/*
+ * Returns 0, or an error with a sentence in `why`:
+ *   BRUIT_ENOENT  no process with this number runs; a zombie does not
+ *   BRUIT_EIO     the system hides the process, or cannot watch it
+ */
+int br_pid_open(struct br_pid *out, int number, char why[BR_WHY_MAX]);
+
+/* Reads a process number, with optional blanks around it. Returns 0 if `text` is something else. */
+int br_pid_parse(const char *text);
+
+#endif

@@ -1,0 +1,40 @@
+/*
+ * A *tie* follows the process of a service, given by its number or by a file that holds the number. The kernel reports
+ * the end of the process and each change of the file, so nothing polls.
+ *
+ * A number is believed in two cases only: the process has the identity that is known already, or it is older than the
+ * file that names it. A process that merely reuses the number is neither.
+ */
+#ifndef BR_AGENT_CHECK_TIE_H
+#define BR_AGENT_CHECK_TIE_H
+
+#include "text/value.h"
+
+#include <uv.h>
+
+/* The texts are copied, and none is NULL. */
+struct br_tie_config {
+    int number;           /* 0: `path` is a PID file */
+    const char *path;     /* a PID file, which is absolute; or the file that gave `number`; or "" */
+    const char *identity; /* of the process (pid.h), or "" */
+};
+
+struct br_tie;
+
+/* Says whether the process runs. `output` is borrowed. The function must not stop this tie. */
+typedef void br_tie_fn(void *context, bool runs, const char *output);
+
+/* Reports the first result before it returns. Returns NULL without memory. */
+struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,
+                            void *context);
+
+/* The identity of the running process, or "". */
+const char *br_tie_identity(const struct br_tie *tie);
+
+/* Takes an identity from before the agent's restart, and looks again. It counts even if the wall clock has jumped. */
+void br_tie_recall(struct br_tie *tie, const char *identity);
+
+/* No result follows. The memory is freed on a later turn of the loop. NULL is allowed. */
+void br_tie_stop(struct br_tie *tie);
+
+#endif

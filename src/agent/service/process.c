@@ -1,0 +1,250 @@
+/*
+ * Checks of the type "process", which tie a service to its process; see state.h. There are two kinds:
+ *
+ *     `pid`, `pid_file`   the agent watches the process (agent/check/tie.h)
+ *     `wrapper`           the client that started the process reports on it, and holds a connection as long as it lives
+ *
+ * The results of the service's other checks belong to one process. They end with it, and are fetched in a hurry for the
+ * next. Otherwise a restarted server would pass on the strength of its predecessor, before it listens.
+ */
+#include "agent/service/state.h"
+
+#include "agent/check/pid.h"
+#include "agent/rpc/call.h"
+#include "codec/service.h"
+
+#include <unistd.h>
+
+/* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
+#define WRAPPER_DEREGISTER_AFTER "10m0s"
+
+bool br_local_is_process(const struct br_local_check *check)
+{
+    return strcmp(br_local_check_view(check)->type, "process") == 0;
+}
+
+static struct br_local_check *check_at(struct br_local *local, const struct br_local_service *service,
+                                       size_t index)
+{
+    return br_local_check(local, service->checks[index].id);
+}
+
+/* ------------------------------------------------------------------ results */
+
+static void void_other_results(struct br_local_check *process)
+{
+    for (size_t i = 0; i < process->service->view.check_count; i++) {
+        struct br_local_check *other = check_at(process->local, process->service, i);
+        if (other->runner == NULL && !br_schema_has(other->definition, "ttl"))
+            continue;
+        br_local_start_check(other);
+        br_local_set_health(other, BRUIT_HEALTH_CRITICAL,
+                            br_bytes_text("No result since the process has ended"));
+    }
+}
+
+void br_local_hurry_checks(struct br_local *local, const struct br_local_service *service)
+{
+    bool runs = false;
+    for (size_t i = 0; i < service->view.check_count; i++)
+        runs |= service->checks[i].health == BRUIT_HEALTH_PASSING &&
+                strcmp(service->checks[i].type, "process") == 0;
+    for (size_t i = 0; runs && i < service->view.check_count; i++)
+        if (service->checks[i].health == BRUIT_HEALTH_CRITICAL && check_at(local, service, i)->runner != NULL)
+            br_runner_hurry(check_at(local, service, i)->runner);
+}
+
+void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
+{
+    BR_ASSERT(br_local_is_process(check));
+    bool has_run = br_local_check_view(check)->health == BRUIT_HEALTH_PASSING;
+    check->is_pending = false;
+    br_local_set_health(check, runs ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
+    if (check->service->view.id[0] == 0 ||
+        runs == has_run) /* the checks of the node are not about one process */
+        return;
+    if (runs)
+        br_local_hurry_checks(check->local, check->service);
+    else
+        void_other_results(check);
+}
+
+/* ------------------------------------------------------------------ processes that the agent watches */
+
+static void on_tie_result(void *context, bool runs, const char *output)
+{
+    struct br_local_check *check = context;
+    if (strcmp(output, br_local_check_view(check)->output) == 0)
+        return;
+    br_local_report_process(check, runs, output);
+    br_local_note_state(check->local, true); /* the identity is saved */
+    check->service->publish_at = 0;
+    br_local_wake(check->local, 0);
+}
+
+void br_local_start_process(struct br_local_check *check)
+{
+    const json_t *definition = check->definition;
+    BR_ASSERT(check->tie == NULL);
+    if (br_schema_has(definition, "wrapper")) {
+        if (check->wrapper == NULL)
+            br_local_report_process(check, false,
+                                    "\"bruit service run\" has not reported since the agent started");
+        return;
+    }
+    struct br_tie_config config = {
+        .number = (int)json_integer_value(json_object_get(definition, "pid")),
+        .path = br_schema_text(definition, "pid_file"),
+        .identity = br_schema_text(definition, "pid_identity"),
+    };
+    if (config.number != 0 && check->origin == BR_FROM_FILE)
+        config.path = br_schema_text(check->local->sources, check->id);
+    check->tie = br_tie_start(&check->local->agent->loop, &config, on_tie_result, check);
+    if (check->tie == NULL)
+        br_local_report_process(check, false, "The agent has no memory to watch the process");
+}
+
+int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX])
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        struct br_pid pid;
+        int number = (int)json_integer_value(json_object_get(check, "pid"));
+        if (number == 0)
+            continue;
+        const char *claimed = br_schema_text(check, "pid_identity");
+        int error = br_pid_open(&pid, number, why);
+        if (error == 0)
+            (void)close(pid.fd);
+        if (claimed[0] != 0 && (error == BRUIT_ENOENT || (error == 0 && strcmp(claimed, pid.identity) != 0)))
+            return br_why(why, BRUIT_EINVAL,
+                          "The agent does not see that process under the number %d. If it runs in another "
+                          "container or on another host, start the service with \"bruit service run\"",
+                          number);
+        if (error != 0)
+            return error == BRUIT_ENOENT ? BRUIT_EINVAL : error;
+        if (json_object_set_new(check, "pid_identity", json_string(pid.identity)) != 0)
+            return br_why(why, BRUIT_ENOMEM, "out of memory");
+    }
+    return 0;
+}
+
+/* ------------------------------------------------------------------ wrappers */
+
+static struct br_local_check *find_wrapper_check(struct br_local *local,
+                                                 const struct br_local_service *service)
+{
+    for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
+        if (br_schema_has(check_at(local, service, i)->definition, "wrapper"))
+            return check_at(local, service, i);
+    return NULL;
+}
+
+static void tell_wrapper(struct br_call *wrapper, const char *state)
+{
+    struct br_blob record = BR_BLOB_EMPTY;
+    br_pack_map(&record, NULL, 1);
+    br_pack_string(&record, "State", state);
+    br_call_send(wrapper, &record);
+    br_blob_release(&record);
+}
+
+/* Adds the check of a wrapper to a set with one service. Returns its ID, or NULL with a sentence in `why`. */
+static const char *define_wrapper_check(json_t *set, char *why)
+{
+    json_t *services = json_object_get(set, "services"), *checks = json_object_get(set, "checks");
+    if (json_object_size(services) != 1) {
+        (void)br_why(why, BRUIT_EINVAL, "A process has one service: define exactly one");
+        return NULL;
+    }
+    json_t *check = br_process_check_new(json_object_iter_value(json_object_iter(services)));
+    const char *id = br_schema_text(check, "id");
+    if (br_schema_has(checks, id)) {
+        (void)br_why(why, BRUIT_EINVAL,
+                     "The service is tied to its command already: leave out pid and pid_file");
+        json_decref(check);
+        return NULL;
+    }
+    int error = json_object_set_new(check, "wrapper", json_true());
+    error |= json_object_set_new(check, "deregister_critical_service_after",
+                                 json_string(WRAPPER_DEREGISTER_AFTER));
+    if (json_object_set_new(checks, id, check) == 0 && error == 0)
+        return id;
+    (void)br_why(why, BRUIT_ENOMEM, "out of memory");
+    return NULL;
+}
+
+int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_local_check **out,
+                  char why[BR_WHY_MAX])
+{
+    const char *id = define_wrapper_check(set, why);
+    if (id == NULL)
+        return BRUIT_EINVAL;
+    const char *service_id = json_object_iter_key(json_object_iter(json_object_get(set, "services")));
+    const struct br_local_service *old = br_local_service(local, service_id);
+    const struct br_local_check *rival = find_wrapper_check(local, old);
+    bool is_new = old == NULL;
+    if (rival != NULL && rival->wrapper != NULL)
+        return br_why(
+            why, BRUIT_EBUSY,
+            "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
+            BR_ESCAPED(br_bytes_string(service_id)));
+    int error = br_local_apply(local, set, true, why);
+    if (error != 0)
+        return error;
+    struct br_local_check *check = *out = br_local_check(local, id);
+    check->service->is_starting = is_new;
+    check->service->publish_at = 0;
+    br_local_report_process(check, resumes, resumes ? "The command runs" : "The command is starting");
+    if (!resumes && !is_new)
+        void_other_results(check);
+    return 0;
+}
+
+bool br_local_is_starting(struct br_local_service *service)
+{
+    service->is_starting &= br_checks_health(service->checks, service->view.check_count,
+                                             BRUIT_HEALTH_PASSING) == BRUIT_HEALTH_CRITICAL;
+    return service->is_starting;
+}
+
+void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service)
+{
+    struct br_local_check *check = find_wrapper_check(local, service);
+    if (check == NULL || check->wrapper == NULL || check->is_confirmed ||
+        br_checks_health(service->checks, service->view.check_count, BRUIT_HEALTH_PASSING) ==
+            BRUIT_HEALTH_CRITICAL)
+        return;
+    check->is_confirmed = true;
+    tell_wrapper(check->wrapper, "registered");
+}
+
+void br_local_lose_wrapper(struct br_local_check *check)
+{
+    struct br_local *local = check->local;
+    BR_ASSERT(check->wrapper != NULL);
+    check->wrapper = NULL;
+    check->is_confirmed = false;
+    if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
+        return;
+    if (check->service->is_starting)
+        br_local_drop_service(local, check->service);
+    else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
+        br_local_report_process(check, false, "\"bruit service run\" has ended, or has lost its connection");
+    br_local_publish(local);
+}
+
+void br_local_end_process(struct br_local_check *check)
+{
+    br_tie_stop(check->tie);
+    check->tie = NULL;
+    if (check->wrapper == NULL)
+        return;
+    tell_wrapper(check->wrapper, "removed");
+    br_call_close(check->wrapper);
+    check->wrapper = NULL;
+    check->is_confirmed = false;
+    check->service->is_starting = false;
+}

@@ -1,0 +1,178 @@
+/* Starts a command and stands in for it; see child.h. */
+#include "cli/service/child.h"
+
+#include "base/check.h"
+#include "cli/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#if defined(__linux__)
+#include <sys/prctl.h>
+#elif defined(__FreeBSD__)
+#include <sys/procctl.h>
+#endif
+
+/* The first three are the wrapper's business. */
+static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
+#define OWN_SIGNAL_COUNT 3
+#define CAUGHT_COUNT (sizeof caught_signals / sizeof caught_signals[0])
+
+/* The handler writes the number of each signal into this pipe. */
+static int signal_pipe[2];
+static sigset_t caught_set;
+
+static void on_signal(int number)
+{
+    int saved = errno;
+    ssize_t size = write(signal_pipe[1], &(uint8_t){(uint8_t)number}, 1);
+    (void)size; /* a full pipe wakes the reader anyway */
+    errno = saved;
+}
+
+static bool open_pipe(int ends[2], int flags)
+{
+    if (pipe(ends) != 0)
+        return false;
+    for (int i = 0; i < 2; i++) {
+        (void)fcntl(ends[i], F_SETFD, FD_CLOEXEC);
+        (void)fcntl(ends[i], F_SETFL, flags);
+    }
+    return true;
+}
+
+/* A signal that is only passed on stays ignored if it is, as under nohup. `original` gets the earlier mask. */
+static void catch_signals(sigset_t *original)
+{
+    (void)sigemptyset(&caught_set);
+    for (size_t i = 0; i < CAUGHT_COUNT; i++) {
+        struct sigaction old;
+        if (i < OWN_SIGNAL_COUNT ||
+            (sigaction(caught_signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN))
+            (void)sigaddset(&caught_set, caught_signals[i]);
+    }
+    sigset_t blocked = caught_set;
+    (void)sigaddset(&blocked, SIGPIPE); /* a closed stderr must not end the wrapper */
+    (void)sigprocmask(SIG_BLOCK, &blocked, original);
+    for (size_t i = 0; i < CAUGHT_COUNT; i++)
+        if (sigismember(&caught_set, caught_signals[i]) == 1)
+            (void)sigaction(caught_signals[i], &(struct sigaction){.sa_handler = on_signal}, NULL);
+}
+
+/* After `kill -9` of the wrapper nobody could stop the command, and it would keep its port. macOS has no remedy. */
+static void end_with_parent(pid_t parent)
+{
+#if defined(__linux__)
+    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+#elif defined(__FreeBSD__)
+    (void)procctl(P_PID, 0, PROC_PDEATHSIG_CTL, &(int){SIGTERM});
+#endif
+    if (getppid() != parent)
+        _exit(1);
+}
+
+/* Runs in the new process. If the command cannot start, `report` gets the errno. */
+_Noreturn static void become_command(char *const *argv, const sigset_t *mask, pid_t parent, int report)
+{
+    for (size_t i = 0; i < CAUGHT_COUNT; i++)
+        if (sigismember(&caught_set, caught_signals[i]) == 1)
+            (void)signal(caught_signals[i], SIG_DFL);
+    (void)setsid();
+    end_with_parent(parent);
+    (void)sigprocmask(SIG_SETMASK, mask, NULL);
+    (void)execvp(argv[0], argv);
+    ssize_t size = write(report, &(int){errno}, sizeof(int));
+    (void)size; /* the exit code tells too */
+    _exit(127);
+}
+
+static int refuse_start(const char *program, int error, char *why)
+{
+    (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': %s", program, strerror(error));
+    return error == ENOENT ? 127 : 126;
+}
+
+int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
+{
+    sigset_t original;
+    int report[2], error = 0;
+    pid_t parent = getpid();
+    BR_ASSERT(argv[0] != NULL);
+    if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0))
+        return refuse_start(argv[0], errno, why);
+    catch_signals(&original);
+    *child = (struct br_child){.pid = fork()};
+    if (child->pid == 0)
+        become_command(argv, &original, parent, report[1]);
+    if (child->pid < 0)
+        error = errno;
+    (void)close(report[1]);
+    bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
+    (void)close(report[0]);
+    return has_failed ? refuse_start(argv[0], error, why) : 0;
+}
+
+/* As PID 1 we inherit all orphans of the container, and must collect them too. */
+static void collect_children(struct br_child *child)
+{
+    int status;
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (pid != child->pid)
+            continue;
+        child->has_ended = true;
+        child->status = status;
+        (void)kill(-pid, SIGTERM); /* what a shell has left behind would keep the port */
+    }
+}
+
+bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
+{
+    struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
+    BR_ASSERT(!child->has_ended);
+    (void)sigprocmask(SIG_UNBLOCK, &caught_set, NULL);
+    int count = poll(ready, 2, br_clock_poll_timeout(deadline));
+    (void)sigprocmask(SIG_BLOCK, &caught_set, NULL);
+    for (uint8_t number; !child->has_ended && read(signal_pipe[0], &number, 1) == 1;) {
+        if (number == SIGCHLD) {
+            collect_children(child);
+        } else if (number == SIGTERM || number == SIGINT) {
+            child->stop_count++;
+            child->stop_signal = number;
+        } else {
+            (void)kill(child->pid, number);
+        }
+    }
+    return count > 0 && ready[0].revents != 0;
+}
+
+void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(child->has_ended);
+    if (WIFSIGNALED(child->status))
+        (void)snprintf(why, BR_WHY_MAX, "The command was ended by signal %d", WTERMSIG(child->status));
+    else
+        (void)snprintf(why, BR_WHY_MAX, "The command has exited with code %d", WEXITSTATUS(child->status));
+}
+
+int br_child_imitate_end(const struct br_child *child)
+{
+    sigset_t only;
+    BR_ASSERT(child->has_ended);
+    if (!WIFSIGNALED(child->status))
+        return WEXITSTATUS(child->status);
+    int number = WTERMSIG(child->status);
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* our core would replace that of the command */
+    (void)signal(number, SIG_DFL);
+    (void)sigemptyset(&only);
+    (void)sigaddset(&only, number);
+    (void)sigprocmask(SIG_UNBLOCK, &only, NULL);
+    (void)kill(getpid(), number);
+    return 128 + number;
+}

@@ -1,0 +1,34 @@
+/*
+ * The command that `service run` starts, and the signals that are meant for it.
+ *
+ * The command gets a session of its own. Ctrl-C therefore reaches only the wrapper, which passes it on after the drain.
+ * Signals are blocked except in br_child_wait(), so they interrupt no call to the agent.
+ */
+#ifndef BR_CLI_SERVICE_CHILD_H
+#define BR_CLI_SERVICE_CHILD_H
+
+#include "text/value.h"
+
+#include <sys/types.h>
+
+struct br_child {
+    pid_t pid;
+    bool has_ended;
+    int status;      /* of waitpid(), once it has ended */
+    int stop_count;  /* how often SIGTERM or SIGINT came. Other signals are passed on at once */
+    int stop_signal; /* the latest of them */
+};
+
+/* Starts `argv`, which is searched in PATH. Returns 0, or a shell's exit code (126, 127) with a sentence in `why`. */
+int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX]);
+
+/* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
+bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
+
+/* Says how the command ended. */
+void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX]);
+
+/* Ends this process by the signal that ended the command. Otherwise, and as PID 1, returns the exit code. */
+int br_child_imitate_end(const struct br_child *child);
+
+#endif

@@ -1,0 +1,50 @@
+/* How `service register` and `service run` describe a service: by flags or by files. */
+#ifndef BR_CLI_SERVICE_DEFINITION_H
+#define BR_CLI_SERVICE_DEFINITION_H
+
+#include "agent/config/definition.h"
+#include "cli/command.h"
+
+struct br_service_flags {
+    const char *name, *id, *address, *http, *tcp, *grpc;
+    int64_t port;
+    bruit_time ttl, interval;
+    struct br_values tags, meta;
+    int pid;              /* these two have no row below */
+    const char *pid_file; /* absolute */
+};
+
+/* Rows for a table of flags. The options of the command must begin with a struct br_service_flags. */
+/* clang-format off */
+#define BR_SERVICE_FLAGS \
+    {"address", BR_FLAG_TEXT, offsetof(struct br_service_flags, address), "addr", NULL, \
+     "The IP address or host name of the service. Default: that of the node."}, \
+    {"grpc", BR_FLAG_TEXT, offsetof(struct br_service_flags, grpc), "addr:port", NULL, \
+     "Check with gRPC's health protocol."}, \
+    {"http", BR_FLAG_TEXT, offsetof(struct br_service_flags, http), "url", NULL, \
+     "Check that this URL answers with 2xx."}, \
+    {"id", BR_FLAG_TEXT, offsetof(struct br_service_flags, id), "text", NULL, \
+     "Tells two instances on one agent apart. Default: the name."}, \
+    {"interval", BR_FLAG_DURATION, offsetof(struct br_service_flags, interval), "10s", NULL, \
+     "The time between two checks by -http, -tcp or -grpc."}, \
+    {"meta", BR_FLAG_LIST, offsetof(struct br_service_flags, meta), "key=value", NULL, "Metadata; may be repeated."}, \
+    {"name", BR_FLAG_TEXT, offsetof(struct br_service_flags, name), "service", NULL, \
+     "The name by which clients find the service."}, \
+    {"port", BR_FLAG_INT, offsetof(struct br_service_flags, port), "number", NULL, "The port of the service."}, \
+    {"tag", BR_FLAG_LIST, offsetof(struct br_service_flags, tags), "text", NULL, "A tag; may be repeated."}, \
+    {"tcp", BR_FLAG_TEXT, offsetof(struct br_service_flags, tcp), "addr:port", NULL, \
+     "Check that this address accepts connections."}, \
+    {"ttl", BR_FLAG_DURATION, offsetof(struct br_service_flags, ttl), "duration", NULL, \
+     "Expect \"bruit check pass service:ID\" at least this often."}
+/* clang-format on */
+
+bool br_cli_has_service_flags(const struct br_service_flags *flags);
+
+/* These add to a set (agent/config/definition.h). They return 0, or an error with a sentence in `why`. */
+int br_cli_read_service_flags(json_t **set, const struct br_service_flags *options, char why[BR_WHY_MAX]);
+int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX]);
+
+/* Prints a set as the "Definitions" of an RPC command. */
+int br_cli_print_definitions(struct br_blob *body, const json_t *set, char why[BR_WHY_MAX]);
+
+#endif

@@ -1,0 +1,316 @@
+/*
+ * bruit service run: the *wrapper* of a command, which keeps its registration true.
+ *
+ *     from        to          when
+ *     STARTING    SERVING     the port accepts; at once if the service has a check, which the agent then awaits
+ *     STARTING    STOPPING    SIGTERM or SIGINT
+ *     SERVING     DRAINING    the same: the instance is removed
+ *     DRAINING    STOPPING    -drain is over, or a second signal comes: the command gets the signal
+ *
+ * The agent is told each step, and takes the end of the connection for the end of the command. Without an agent the
+ * command runs all the same, and the wrapper dials until one answers.
+ */
+#include "cli/service/child.h"
+#include "cli/service/definition.h"
+
+#include "cli/dial.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+/* How long the agent may take for an answer. Signals wait meanwhile. */
+#define AGENT_PATIENCE (2 * BRUIT_SECOND)
+
+/* Bounds of the pause between two attempts to dial. A restarted agent waits 2 s for its wrappers. */
+#define PAUSE_MIN (10 * BRUIT_MILLISECOND)
+#define PAUSE_MAX (500 * BRUIT_MILLISECOND)
+
+/* After this time the user hears why the service is not registered yet. */
+#define START_PATIENCE (10 * BRUIT_SECOND)
+
+struct options {
+    struct br_service_flags service;
+    bruit_time drain;
+    const char *file;
+    bool skips_port;
+};
+
+static const struct br_flag flags[] = {
+    BR_SERVICE_FLAGS,
+    {"drain", BR_FLAG_DURATION, offsetof(struct options, drain), "5s", "5s",
+     "How long the command keeps serving after the instance was taken out."},
+    {"file", BR_FLAG_TEXT, offsetof(struct options, file), "path", NULL,
+     "Read the service from this definition file instead of from flags."},
+    {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
+     "Do not wait until the port accepts: for UDP, or a port that is mapped."},
+};
+
+enum phase { STARTING, SERVING, DRAINING, STOPPING };
+
+struct wrapper {
+    struct br_cli *cli;
+    struct br_child child;
+    struct br_blob definitions;
+    const char *id;
+    char port[300]; /* "host:port" to wait for, or "" */
+    enum phase phase;
+    int stops_passed;
+    bruit_time started_at, drained_at;
+    bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
+    bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
+    bool agent_knows;              /* that the command serves */
+    bool was_known;  /* to this agent or an earlier one, so clients may have found the instance */
+    bool is_removed; /* by us or by somebody else; we do not register again */
+    char last_trouble[BR_WHY_MAX]; /* so that each is said once */
+};
+
+/* Short at first, so that a quick start or restart is followed closely. */
+static bruit_time next_attempt(bruit_time since)
+{
+    bruit_time now = br_clock_now();
+    return now + br_time_min(br_time_max(br_time_since(since, now) / 8, PAUSE_MIN), PAUSE_MAX);
+}
+
+/* ------------------------------------------------------------------ the agent */
+
+static void on_agent_record(void *context, struct br_reply record)
+{
+    struct wrapper *w = context;
+    if (br_reply_is(record, "State", "registered")) {
+        br_cli_warn(w->cli, "%s is registered", w->id);
+        w->complain_at = BRUIT_NEVER;
+    } else if (br_reply_is(record, "State", "removed")) {
+        if (w->phase < DRAINING)
+            br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running",
+                        w->id);
+        w->is_removed = true;
+    }
+}
+
+static int call_agent(struct wrapper *w, const char *command, struct br_reply *reply)
+{
+    w->cli->session.deadline = br_clock_now() + AGENT_PATIENCE;
+    return br_session_request(&w->cli->session, command, &w->cli->request, reply);
+}
+
+static int connect_to_agent(struct wrapper *w)
+{
+    struct br_cli *cli = w->cli;
+    int error =
+        br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + AGENT_PATIENCE);
+    if (error != 0)
+        return error;
+    cli->session.on_record = on_agent_record;
+    cli->session.context = w;
+    w->agent_knows = w->was_known && w->phase == SERVING;
+    br_pack_map(&cli->request, NULL, 2);
+    br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
+    br_pack_bool(&cli->request, "Resume", w->agent_knows);
+    return call_agent(w, "service-wrap", NULL);
+}
+
+static void lose_agent(struct wrapper *w)
+{
+    struct br_session *session = &w->cli->session;
+    if (!w->is_removed && strcmp(session->why, w->last_trouble) != 0)
+        br_cli_warn(w->cli, "the agent at %s does not have %s (%s); trying again until it does",
+                    w->cli->rpc_addr, w->id, session->why);
+    memcpy(w->last_trouble, session->why, sizeof w->last_trouble);
+    br_session_close(session);
+    w->lost_at = br_time_min(w->lost_at, br_clock_now());
+    w->redial_at = w->is_removed ? BRUIT_NEVER : next_attempt(w->lost_at);
+}
+
+static int report_process(struct wrapper *w, bool runs, const char *output)
+{
+    br_pack_map(&w->cli->request, NULL, 2);
+    br_pack_string(&w->cli->request, "Output", output);
+    br_pack_bool(&w->cli->request, "Runs", runs);
+    return call_agent(w, "service-process", NULL);
+}
+
+/* Connects if that is due, and tells the agent what it does not know yet. */
+static void update_agent(struct wrapper *w)
+{
+    bool is_connected = w->cli->session.state == BR_SESSION_OPEN;
+    if (w->is_removed || (!is_connected && br_clock_now() < w->redial_at))
+        return;
+    int error = is_connected ? 0 : connect_to_agent(w);
+    if (error == 0 && w->phase >= DRAINING) {
+        br_pack_map(&w->cli->request, NULL, 1);
+        br_pack_string(&w->cli->request, "ID", w->id);
+        error = call_agent(w, "service-deregister", NULL);
+    } else if (error == 0 && w->phase == SERVING && !w->agent_knows) {
+        error = report_process(w, true, "The command runs");
+        w->was_known |= w->agent_knows = error == 0;
+    }
+    if (error != 0) {
+        lose_agent(w);
+        return;
+    }
+    w->lost_at = w->redial_at = BRUIT_NEVER;
+    w->last_trouble[0] = 0;
+}
+
+static bool has_unread_record(const struct br_session *session)
+{
+    return session->state == BR_SESSION_OPEN && session->input_used < session->input.size;
+}
+
+static void read_agent_record(struct wrapper *w)
+{
+    struct br_reply record;
+    uint64_t seq;
+    w->cli->session.deadline = br_clock_now() + AGENT_PATIENCE;
+    if (br_session_read_record(&w->cli->session, &seq, &record) == 0)
+        on_agent_record(w, record);
+    else
+        lose_agent(w);
+}
+
+/* ------------------------------------------------------------------ the command */
+
+static bool does_port_accept(const struct wrapper *w)
+{
+    char why[BR_WHY_MAX];
+    int fd = br_dial(w->port, br_clock_now() + PAUSE_MAX, why);
+    if (fd >= 0)
+        (void)close(fd);
+    return fd >= 0;
+}
+
+static void complain_of_slow_start(struct wrapper *w)
+{
+    w->complain_at = BRUIT_NEVER;
+    if (w->phase == STARTING)
+        br_cli_warn(w->cli,
+                    "%s is not registered yet, because %s does not accept. If the command listens elsewhere, "
+                    "give -address, a check, or -no-wait",
+                    w->id, w->port);
+    else if (w->phase == SERVING && w->agent_knows && !w->is_removed)
+        br_cli_warn(w->cli, "%s is not registered yet, because a check fails: \"bruit check list\" says why",
+                    w->id);
+}
+
+static void follow_stop_signals(struct wrapper *w)
+{
+    const struct options *options = w->cli->options;
+    if (w->child.stop_count == w->stops_passed)
+        return;
+    if (w->phase == SERVING && w->was_known && options->drain > 0) {
+        char drain[32];
+        br_duration_format(options->drain, drain);
+        br_cli_warn(w->cli, "taking %s out; the command gets the signal in %s, or at the next one", w->id,
+                    drain);
+        w->phase = DRAINING;
+        update_agent(w);
+        w->drained_at = br_time_add(br_clock_now(), options->drain);
+    }
+    if (w->phase == DRAINING && w->child.stop_count == 1 && br_clock_now() < w->drained_at)
+        return;
+    w->phase = STOPPING;
+    w->drained_at = BRUIT_NEVER;
+    w->stops_passed = w->child.stop_count;
+    if (w->cli->session.state == BR_SESSION_OPEN)
+        update_agent(w);
+    (void)kill(w->child.pid, w->child.stop_signal);
+}
+
+static void supervise(struct wrapper *w)
+{
+    const struct br_session *session = &w->cli->session;
+    while (!w->child.has_ended) {
+        follow_stop_signals(w);
+        if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
+            w->phase = SERVING;
+        update_agent(w);
+        while (has_unread_record(session))
+            read_agent_record(w);
+        if (w->complain_at <= br_clock_now())
+            complain_of_slow_start(w);
+        bruit_time deadline = br_time_min(br_time_min(w->drained_at, w->redial_at), w->complain_at);
+        if (w->phase == STARTING)
+            deadline = br_time_min(deadline, next_attempt(w->started_at));
+        if (br_child_wait(&w->child, session->state == BR_SESSION_OPEN ? session->fd : -1, deadline))
+            read_agent_record(w);
+    }
+}
+
+/* A mistake that the agent finds ends the run before the command has started. An absent agent does not. */
+static int run_command(struct wrapper *w)
+{
+    struct br_cli *cli = w->cli;
+    char why[BR_WHY_MAX];
+    int error = connect_to_agent(w);
+    if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL)
+        return br_cli_session_error(cli);
+    if (error != 0)
+        lose_agent(w);
+    int code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
+    if (code != 0) {
+        (void)br_cli_error(cli, "%s", why);
+        return code;
+    }
+    w->started_at = br_clock_now();
+    w->complain_at = w->started_at + START_PATIENCE;
+    supervise(w);
+    br_child_describe_end(&w->child, why);
+    if (cli->session.state == BR_SESSION_OPEN && !w->is_removed)
+        (void)report_process(w, false, why); /* the end of the connection says the same, without the reason */
+    return br_child_imitate_end(&w->child);
+}
+
+/* ------------------------------------------------------------------ the command line */
+
+static int read_service(struct wrapper *w, json_t **set, char *why)
+{
+    const struct options *options = w->cli->options;
+    int error = options->file != NULL ? br_cli_read_service_file(set, options->file, why)
+                                      : br_cli_read_service_flags(set, &options->service, why);
+    if (error != 0)
+        return error;
+    json_t *services = json_object_get(*set, "services");
+    if (json_object_size(services) != 1)
+        return br_why(why, BRUIT_EINVAL, "A command has one service, but '%.300s' defines %zu", options->file,
+                      json_object_size(services));
+    const json_t *service = json_object_iter_value(json_object_iter(services));
+    const char *host = br_schema_has(service, "address") ? br_schema_text(service, "address") : "localhost";
+    uint16_t port = br_schema_number(service, "port");
+    w->id = br_schema_text(service, "id");
+    if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
+        (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
+    return br_cli_print_definitions(&w->definitions, *set, why);
+}
+
+static int run_service(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    struct wrapper w = {
+        .cli = cli, .drained_at = BRUIT_NEVER, .lost_at = BRUIT_NEVER, .redial_at = BRUIT_NEVER};
+    char why[BR_WHY_MAX];
+    json_t *set = NULL;
+    BR_ASSERT(cli->word_count > 0);
+    if (options->file == NULL ? options->service.name == NULL : br_cli_has_service_flags(&options->service))
+        return br_cli_usage_error(
+            cli, "Before the command, give either -file, or flags such as -name=web -port=8080.");
+    int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w);
+    br_blob_release(&w.definitions);
+    json_decref(set);
+    return code;
+}
+
+const struct br_command br_command_service_run = {
+    .name = "service run",
+    .synopsis = "Runs a command as a service that ends with it",
+    .usage = "Usage: bruit service run -name=web -port=8080 [options] -- command [args...]\n\n"
+             "  Starts the command, and registers the service once its checks pass or, without\n"
+             "  checks, once its port accepts. The service is critical as soon as the command\n"
+             "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal after\n"
+             "  -drain. Exits as the command did.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},
+    .completes = "path",
+    .failure = "Error registering",
+    .run = run_service,
+};

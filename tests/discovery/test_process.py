@@ -1,0 +1,335 @@
+"""Services that are tied to their process: `bruit service run`, -pid and -pid-file."""
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from typing import Any
+
+from harness import SECONDS, Node, becomes, cluster, discovery, folder, same, write_file
+from programs import start
+from support import Failure, Skip, until
+
+PORT = 8080
+
+# Listens once the file `go` exists, and notes in files of its folder what happens to it.
+SERVER = """
+import os, signal, socket, sys, time
+os.chdir(sys.argv[1])
+def note(name, text=""):
+    with open("new", "w") as file:
+        file.write(str(text))
+    os.rename("new", name)
+def end(number, _):
+    note("signal", number)
+    os._exit(7)
+signal.signal(signal.SIGTERM, end)
+signal.signal(signal.SIGINT, end)
+signal.signal(signal.SIGHUP, lambda *_: note("hangup"))
+note("pid", os.getpid())
+while not os.path.exists("go"):
+    time.sleep(0.01)
+server = socket.create_server((sys.argv[2], 8080))
+while True:
+    server.accept()[0].close()
+"""
+
+
+class Wrapped:
+    """The server under `bruit service run`, as the service web of `node`."""
+
+    def __init__(self, lab: Any, node: Node, *flags: str, listens: bool = True, prefix: tuple[str, ...] = ()) -> None:
+        self.folder, self.address = folder(lab), lab.block.address(9)
+        if listens:
+            self.listen()
+        with open(self.path("log"), "w", encoding="utf-8") as log:
+            self.wrapper = start(lab, *prefix, *command(node, "run"), "-name=web", f"-address={self.address}",
+                                 f"-port={PORT}", *flags, "--", sys.executable, "-IS", "-c", SERVER, self.folder,
+                                 self.address, stderr=log)
+        lab.cleanup.callback(self.stop)
+        self.pid = int(self.await_note("pid"))
+
+    def stop(self) -> None:
+        """The server must be gone before its folder is removed. The second signal ends the drain."""
+        self.wrapper.send_signal(signal.SIGTERM)
+        self.wrapper.send_signal(signal.SIGINT)
+        self.wrapper.wait(SECONDS)
+
+    def path(self, name: str) -> str:
+        return os.path.join(self.folder, name)
+
+    def listen(self) -> None:
+        write(self.path("go"), "")
+
+    def read(self, name: str) -> str:
+        with open(self.path(name), encoding="utf-8") as file:
+            return file.read()
+
+    def await_note(self, name: str) -> str:
+        until(lambda: os.path.exists(self.path(name)), SECONDS, lambda: f"the server notes {name}: {self.read('log')}")
+        return self.read(name)
+
+    def await_log(self, words: str) -> None:
+        until(lambda: words in self.read("log"), SECONDS, lambda: f"the log has {words!r}: {self.read('log')}")
+
+
+def write(path: str, text: object) -> None:
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(str(text))
+
+
+def command(node: Node, verb: str) -> list[str]:
+    return [node.program, "service", verb, "-rpc-addr=" + node.rpc_text]
+
+
+def run(*argv: str) -> tuple[int, str]:
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=SECONDS, check=False)
+    return done.returncode, done.stderr
+
+
+def refused(argv: list[str], words: str, code: int = 1) -> None:
+    got = run(*argv)
+    if got[0] != code or words not in got[1]:
+        raise Failure(f"{argv[1:]} gives {got}, wanted code {code} and {words!r}")
+
+
+def sleeper(lab: Any) -> Any:
+    return start(lab, "sleep", "1000")
+
+
+def end(process: Any) -> None:
+    process.kill()
+    process.wait()
+
+
+def tie(node: Node) -> tuple[str, str] | None:
+    """The process check of web, as the cluster has it."""
+    checks = [check for check in node.read("health/checks/web") if check["Type"] == "process"]
+    return (checks[0]["Status"], checks[0]["Output"]) if checks else None
+
+
+def await_passing(node: Node) -> None:
+    becomes(lambda: node.instances("web?passing"), ["web"])
+
+
+def restart(node: Node, number: signal.Signals = signal.SIGTERM) -> None:
+    node.agent.stop(number)
+    node.start()
+
+
+def need_pid_namespaces() -> tuple[str, ...]:
+    """The prefix that runs a command as PID 1."""
+    prefix = ("unshare", "-rpf", "--mount-proc", "--kill-child")
+    if shutil.which("unshare") is None or run(*prefix, "true")[0] != 0:
+        raise Skip("no PID namespaces")
+    return prefix
+
+
+# ---------------------------------------------------------------------------------------------------------- the wrapper
+
+
+@discovery({"port": {"has_check": False}, "check": {"has_check": True}})
+def test_run_registers_when_ready_and_reports_a_crash_with_its(lab: Any, has_check: bool) -> None:
+    alpha, beta = cluster(lab, 2)
+    flags = [f"-tcp={lab.block.address(9)}:{PORT}", "-interval=1h"] if has_check else []
+    web = Wrapped(lab, alpha, *flags, listens=False)
+    same(alpha.instances("web"), [])
+    web.listen()
+    await_passing(beta)
+    os.kill(web.pid, signal.SIGKILL)
+    becomes(lambda: tie(beta), ("critical", "The command was ended by signal 9"))
+    same(web.wrapper.wait(SECONDS), -signal.SIGKILL)
+
+    again = Wrapped(lab, alpha, *flags, listens=False)
+    if has_check:   # its last result is not an hour old, but belongs to the process that is gone
+        becomes(lambda: tie(alpha), ("passing", "The command runs"))
+    same(alpha.instances("web?passing"), [])
+    again.listen()
+    await_passing(beta)
+
+
+@discovery()
+def test_run_takes_the_instance_out_before_it_passes_a_stop_on(lab: Any) -> None:
+    node = Node(lab)
+    for drain in ("1h", "50ms"):
+        web = Wrapped(lab, node, "-drain=" + drain)
+        await_passing(node)
+        web.wrapper.send_signal(signal.SIGTERM)
+        becomes(lambda: node.instances("web"), [])
+        if drain == "1h":
+            web.wrapper.send_signal(signal.SIGHUP)
+            web.await_note("hangup")
+            socket.create_connection((web.address, PORT)).close()
+            web.wrapper.send_signal(signal.SIGINT)
+        same(web.wrapper.wait(SECONDS), 7)
+        same(int(web.read("signal")), signal.SIGINT if drain == "1h" else signal.SIGTERM)
+
+
+@discovery()
+def test_a_killed_wrapper_is_noticed_and_leaves_no_command(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node)
+    await_passing(node)
+    end(web.wrapper)
+    becomes(lambda: tie(node), ("critical", '"bruit service run" has ended, or has lost its connection'))
+    same(int(web.await_note("signal")), signal.SIGTERM)
+
+
+@discovery()
+def test_run_waits_for_an_agent_and_registers_again(lab: Any) -> None:
+    node = Node(lab)
+    node.agent.kill()
+    web = Wrapped(lab, node)
+    web.await_log("connection refused")
+    node.start()
+    await_passing(node)
+    restart(node, signal.SIGKILL)
+    await_passing(node)
+
+
+@discovery()
+def test_a_restart_of_the_agent_keeps_a_wrapped_service_in_but_no_dead_one(lab: Any) -> None:
+    alpha = Node(lab, flags=["-data-dir=" + folder(lab)])
+    beta = Node(lab, "beta", join=alpha)
+    web = Wrapped(lab, alpha, f"-tcp={lab.block.address(9)}:{PORT}", "-interval=1h")
+    await_passing(beta)
+    index = beta.get("health/service/web?passing").index
+    restart(alpha)
+    until(lambda: web.read("log").count("is registered") == 2, SECONDS, "the wrapper registers again")
+    alpha.put("kv/barrier", "1")
+    becomes(lambda: beta.get("kv/barrier").status, 200)
+    same(beta.get("health/service/web?passing").index, index)
+
+    alpha.agent.stop(signal.SIGTERM)
+    os.kill(web.pid, signal.SIGKILL)
+    web.wrapper.wait(SECONDS)
+    alpha.start()
+    becomes(lambda: tie(beta), ("critical", '"bruit service run" has not reported since the agent started'))
+
+
+@discovery()
+def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
+    prefix = need_pid_namespaces()
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=50ms", prefix=prefix)
+    await_passing(node)
+    with open(f"/proc/{web.wrapper.pid}/task/{web.wrapper.pid}/children", encoding="ascii") as children:
+        os.kill(int(children.read()), signal.SIGTERM)
+    same((web.wrapper.wait(SECONDS), node.instances("web")), (7, []))
+    leaves_orphan = 'orphan=$(sh -c "true & echo \\$!"); while [ -e /proc/$orphan ]; do sleep 0.01; done; kill -9 $$'
+    same(run(*prefix, *command(node, "run"), "-name=job", "--", "sh", "-c", leaves_orphan)[0], 128 + signal.SIGKILL)
+    refused([*prefix, *command(node, "register"), "-name=web", "-pid=1"], "another container")
+
+
+@discovery()
+def test_run_refuses_mistakes_before_the_command_starts(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node)
+    await_passing(node)
+    touch = ["--", "touch", web.path("started")]
+    refused([*command(node, "run"), "-name=web", *touch], "its own -id")
+    refused([*command(node, "run"), "-name=api", "-tcp=nowhere", *touch], "not a host with a port")
+    refused([*command(node, "run"), *touch], "-name=web")
+    refused([*command(node, "run"), "-name=api"], "The command is missing")
+    refused([*command(node, "run"), "-name=api", "--", "/no/such/program"], "Cannot start", 127)
+    same(run(*command(node, "run"), "-name=api", "-port=1", "--", "sh", "-c", "exit 3", "-h", "-v")[0], 3)
+    same(os.path.exists(web.path("started")), False)
+    becomes(lambda: list(node.read("agent/services")), ["web"])
+
+    run(*command(node, "register"), "-name=web")    # the stop of the old wrapper must not remove its replacement
+    web.await_log("deregistered or replaced")
+    web.wrapper.send_signal(signal.SIGTERM)
+    same((web.wrapper.wait(SECONDS), node.instances("web?passing")), (7, ["web"]))
+
+
+# ---------------------------------------------------------------------------------------------------- numbers and files
+
+
+@discovery()
+def test_a_pid_is_followed_across_a_restart_of_the_agent(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    process = sleeper(lab)
+    same(run(*command(node, "register"), "-name=web", "-ttl=1h", f"-pid={process.pid}"), (0, ""))
+    node.put("agent/check/pass/service:web")
+    restart(node)
+    same(node.instances("web?passing"), ["web"])
+    process.kill()      # and not collected: a zombie serves nobody
+    becomes(lambda: tie(node), ("critical", f"Process {process.pid} does not run"))
+    for flag, words in ((f"-pid={process.pid}", "does not run"), ("-pid=", "Invalid -pid"), ("-pid=0", "Invalid -pid"),
+                        ("-pid-file=", "Invalid -pid-file")):
+        refused([*command(node, "register"), "-name=web", flag], words)
+    for fields in ({"Pid": process.pid}, {"Pid": -1}, {"PidFile": "web.pid"}, {"Pid": 1, "PidFile": "/run/web.pid"}):
+        same(node.request("PUT", "agent/service/register", {"Name": "web", **fields}).status, 400)
+
+
+@discovery()
+def test_a_pid_file_is_followed_through_folders_that_come_and_go(lab: Any) -> None:
+    top = os.path.join(folder(lab), "run")
+    path = os.path.join(top, "web", "web.pid")
+    node = Node(lab, config={"service": {"name": "web", "pid_file": path}})
+    for _ in range(2):
+        becomes(lambda: tie(node), ("critical", f"Cannot read {path}: No such file or directory"))
+        first, second = sleeper(lab), sleeper(lab)
+        os.makedirs(os.path.dirname(path))
+        write(path, "secret")
+        becomes(lambda: tie(node), ("critical", path + " holds no process number"))
+        write(path, f"{first.pid}\r\nmore\n")
+        becomes(lambda: tie(node), ("passing", f"Process {first.pid} runs"))
+        write(path + ".new", second.pid)
+        os.rename(path + ".new", path)
+        becomes(lambda: tie(node), ("passing", f"Process {second.pid} runs"))
+        end(second)
+        becomes(lambda: tie(node), ("critical", f"Process {second.pid} does not run"))
+        shutil.rmtree(top)
+
+
+@discovery()
+def test_a_process_that_is_younger_than_its_file_counts_only_if_it_is_remembered(lab: Any) -> None:
+    process = sleeper(lab)
+    path = write_file(lab, "web.pid", str(process.pid))
+    config = {"service": {"name": "web", "pid_file": path}}
+    for flags, state in ((["-data-dir=" + folder(lab)], "passing"), ([], "critical")):
+        os.utime(path)
+        node = Node(lab, state, flags=flags, config=config)
+        await_passing(node)
+        node.agent.stop(signal.SIGTERM)
+        os.utime(path, (1e9, 1e9))  # as if the clock had been set forward
+        node.start()
+        same(node.read("agent/checks")["service:web:process"]["Status"], state)
+
+
+# In a PID namespace of its own, the script can choose the number of the next process.
+REUSE = """
+start() { "$bruit" agent -node=a -bind=$ip -rpc-addr=$ip:7373 -data-dir=data -config-file=a.json >>log & agent=$!
+          "$bruit" wait -members=1 >>log; }
+bruit=$1 ip=$2
+export BRUIT_RPC_ADDR=$ip:7373
+sleep 1000 & old=$!
+echo $old >web.pid
+echo '{"services": [{"name": "file", "pid_file": "'$PWD'/web.pid"}, {"name": "number", "pid": '$old'}]}' >a.json
+start
+"$bruit" service register -name=client -pid=$old >>log
+"$bruit" check list -format=json >before
+kill $agent; wait $agent
+kill -9 $old; wait $old
+echo $((old - 1)) >/proc/sys/kernel/ns_last_pid
+sleep 1000 &
+[ $! = $old ] || exit 77
+echo 1000 >/proc/sys/kernel/ns_last_pid
+start
+"$bruit" check list -format=json >after
+"""
+
+
+@discovery()
+def test_a_reused_number_is_not_taken_for_the_service(lab: Any) -> None:
+    prefix, place = need_pid_namespaces(), folder(lab)
+    done = subprocess.run([*prefix, "sh", "-c", REUSE, "sh", os.path.abspath(Node(lab).program), lab.block.address(9)],
+                          cwd=place, capture_output=True, text=True, timeout=SECONDS, check=False)
+    if done.returncode == 77:
+        raise Skip("the next process number cannot be set")
+    for name, state in (("before", "passing"), ("after", "critical")):
+        with open(os.path.join(place, name), encoding="utf-8") as file:
+            same([check["status"] for check in json.load(file)["checks"]], [state] * 3)
