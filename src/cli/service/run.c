@@ -305,8 +305,8 @@ const struct br_command br_command_service_run = {
     .usage = "Usage: bruit service run -name=web -port=8080 [options] -- command [args...]\n\n"
              "  Starts the command, and registers the service once its checks pass or, without\n"
              "  checks, once its port accepts. The service is critical as soon as the command\n"
-             "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal after\n"
-             "  -drain. Exits as the command did.\n",
+             "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal\n"
+             "  after -drain. Exits as the command did.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},
