@@ -15,7 +15,6 @@
 #include "engine/engine.h"
 #include "engine/veto.h"
 #include "member/cause.h"
-#include "member/reach.h"
 #include "member/transition.h"
 
 /* ---- who belongs ---- */
@@ -191,7 +190,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
 
 /*
  * May this name move to another address (section 6.3 step 5)? At once if its holder left or crashed, and after a while
- * if it failed otherwise. A minority cannot tell a failure from a cut.
+ * if it failed otherwise. That holds in a minority too, or the last of two could never take its partner back.
  */
 static bool may_move(const struct br_core *core, uint32_t slot)
 {
@@ -200,8 +199,7 @@ static bool may_move(const struct br_core *core, uint32_t slot)
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
     enum bruit_cause cause = br_cause_kind(core->view.cause[slot]);
-    return (is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED) &&
-           !br_view_is_outnumbered(core);
+    return is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED;
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */

@@ -137,6 +137,7 @@ struct br_link_report {
     enum br_link_purpose purpose;
     enum br_link_end end;
     int error;
+    bruit_time age;    /* how long it was up */
     uint16_t channels; /* by bit: those that were told that it is up, or that want it */
     bool was_up;
 };

@@ -251,6 +251,7 @@ static void end_link(struct br_links *links, struct br_link *link, enum br_link_
                                     .purpose = (enum br_link_purpose)link->purpose,
                                     .end = end,
                                     .error = error,
+                                    .age = was_up ? br_time_since(link->since, core->now) : 0,
                                     .channels = was_up ? link->common : link->resumed,
                                     .was_up = was_up};
     link->slot = 0;

@@ -4,8 +4,8 @@
  *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
  *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
- * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. So does one that
- * refuses, if we have seen a crash: a mass crash closes links, and a firewall that rejects our traffic closes none.
+ * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. One that refuses has
+ * either ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off.
@@ -24,9 +24,12 @@ enum mark {
     DIALLING,
     DIALLED, /* without an answer */
     REFUSED,
+    ENDED, /* it refuses, and our links show that this is a crash */
     ACCEPTS,
     PRESENT,
 };
+
+#define ABSENT_MARK br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT)
 
 /* At 30 % loss, a member misses four pings once in fifteen calls. */
 #define PASSES_MIN 4
@@ -35,8 +38,10 @@ enum mark {
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
-/* A crash explains refusals for this long and a window. */
-#define CRASH_MEMORY (5 * BRUIT_SECOND)
+/* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
+#define CRASH_MEMORY (30 * BRUIT_SECOND)
+/* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
+#define YOUNG_LINK (500 * BRUIT_MILLISECOND)
 
 static bool is_calling(const struct br_watch *w)
 {
@@ -53,8 +58,7 @@ static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != REFUSED)
         return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
-    return w->roll.stage == BR_ROLL_CALL_SAMPLE ||
-           !(w->roll.has_seen_crash || br_process_is_restarting(w->core, slot));
+    return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
 }
 
 void br_roll_call_stop(struct br_watch *w)
@@ -125,7 +129,6 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
         return;
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
-    roll->has_seen_crash = false;
     if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
         call_all(w);
         return;
@@ -224,35 +227,49 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
         dial_silent(w);
 }
 
+/* ---- refusals ---- */
+
+void br_watch_link_closed(struct br_watch *w)
+{
+    if (w->core->now >= w->roll.firewall_until)
+        w->roll.crashes_until = br_time_add(w->core->now, CRASH_MEMORY);
+}
+
+void br_watch_link_broken(struct br_watch *w, bruit_time age)
+{
+    if (age < YOUNG_LINK)
+        return;
+    w->roll.crashes_until = 0;
+    w->roll.firewall_until = br_time_add(w->core->now, 3 * w->window);
+}
+
+/* A link that is still open to a member that refuses shows a firewall before keepalive does. */
+static void explain_refusals(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(is_calling(w));
+    if (roll->stage != BR_ROLL_CALL_ALL || w->core->now >= roll->crashes_until)
+        return;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
+        if (roll->marks[slot] == REFUSED && br_links_find_up(w->links, slot, BR_LINK_WATCH) != NULL)
+            return;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
+        if (roll->marks[slot] == REFUSED && !br_watch_is_absent(w, slot))
+            roll->marks[slot] = ENDED;
+}
+
 /* ---- counting ---- */
 
 /* Members that were lost in this incident still count, or a minority would shrink the cluster until it is none. */
-static bool was_just_lost(const struct br_watch *w, uint32_t slot)
-{
-    return br_standing_in_view(w->core, slot, 3 * w->window) == BR_OUT_OF_REACH &&
-           !br_watch_is_absent(w, slot);
-}
-
-/*
- * After a crash, verdicts with a refusal count too, because those about a large one outlast CRASH_MEMORY. If nobody
- * answers us, only our own links count: a firewall may have followed the crash of one member.
- */
-static bool has_seen_crash(const struct br_watch *w)
+static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
-    bool has_crash = false, has_verdict = false, has_answer = false;
-    for (uint32_t i = 0; i < w->exam_count; i++)
-        if (w->exams[i].slot != 0 && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED)
-            return true;
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        bruit_time age = br_time_since(view->since[slot], w->core->now);
-        uint8_t cause = view->state[slot] == BRUIT_DEAD ? view->cause[slot] : 0;
-        has_crash |= br_cause_kind(cause) == BRUIT_CAUSE_CRASHED && age < 4 * (CRASH_MEMORY + w->window);
-        has_verdict |= br_cause_evidence(cause) & BRUIT_EVIDENCE_REFUSED && age < CRASH_MEMORY + w->window;
-        has_answer |= mark_of(w, slot) == PRESENT;
-    }
-    return has_crash && has_verdict && has_answer;
+    bool is_live = br_view_is_live(view, slot);
+    bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED ||
+                      (!is_live && (w->roll.stage != BR_ROLL_CALL_ALL || br_watch_is_absent(w, slot) ||
+                                    br_time_since(view->since[slot], w->core->now) >= 3 * w->window));
+    uint8_t cause = !is_live ? view->cause[slot] : is_silent(w, slot) ? ABSENT_MARK : 0;
+    return br_standing_of((enum bruit_state)view->state[slot], cause, is_settled);
 }
 
 static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)
@@ -260,10 +277,9 @@ static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *to
     const struct br_view *view = &w->core->view;
     *present = *total = 0;
     for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        bool is_live = br_view_is_live(view, slot);
-        *present += is_live && !is_silent(w, slot);
-        *total += is_live || (w->roll.stage == BR_ROLL_CALL_ALL && was_just_lost(w, slot));
+        enum br_standing standing = standing_in_call(w, view->order[place]);
+        *present += standing == BR_REACHED;
+        *total += standing != BR_UNCOUNTED;
     }
 }
 
@@ -274,7 +290,7 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
             br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
             continue;
-        view->cause[slot] ^= br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT);
+        view->cause[slot] ^= ABSENT_MARK;
         return slot;
     }
     if (w->roll.stage == BR_ROLL_CALL_IDLE)
@@ -325,12 +341,10 @@ static void end_pass(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     uint32_t present, total;
-    roll->has_seen_crash = roll->has_seen_crash || has_seen_crash(w);
+    explain_refusals(w);
     count_roll(w, &present, &total);
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
-    bool is_last_of_two = total == 2; /* Its verdict reaches nobody. */
-    bool is_majority =
-        is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total) || is_last_of_two;
+    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
     bool is_over = br_time_since(roll->started, w->core->now) >= w->window;
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
@@ -348,7 +362,7 @@ static void examine_absent(struct br_watch *w)
     struct br_roll_call *roll = &w->roll;
     for (; roll->cursor < roll->mark_capacity; roll->cursor++) {
         uint32_t slot = roll->cursor;
-        if ((!is_silent(w, slot) && mark_of(w, slot) != REFUSED) || !br_watch_takes_part(w, slot))
+        if ((!is_silent(w, slot) && mark_of(w, slot) != ENDED) || !br_watch_takes_part(w, slot))
             continue;
         if (w->exam_count >= BR_EXAMS_MAX / 2 ||
             !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))

@@ -66,6 +66,8 @@ struct br_roll_call {
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
+    bruit_time crashes_until;  /* a link was closed: until then, members that refuse have ended too */
+    bruit_time firewall_until; /* a link broke: until then, a closed one explains no refusal */
     uint8_t *marks;            /* by slot: roll_call.c */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; 0 if there are several */
@@ -75,7 +77,6 @@ struct br_roll_call {
     uint32_t dial_cursor; /* the same for connections */
     uint8_t stage;        /* enum br_roll_call_stage */
     bool is_follower;     /* we call only to learn whether we are cut off */
-    bool has_seen_crash;  /* then a member that refuses counts as present */
 };
 
 #define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
@@ -169,6 +170,9 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+/* A watch link has ended without a bye: the member's kernel has closed it, or it broke after it was up for `age`. */
+void br_watch_link_closed(struct br_watch *w);
+void br_watch_link_broken(struct br_watch *w, bruit_time age);
 /* Returns false if the ack is for no ping of ours. */
 bool br_watch_ack(struct br_watch *w, uint32_t seq);
 /* Our ping `seq` has come back with "port unreachable". */

@@ -21,8 +21,10 @@ static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
     enum bruit_state state = member.status == BRUIT_STATUS_ALIVE    ? BRUIT_ALIVE
                              : member.status == BRUIT_STATUS_FAILED ? BRUIT_DEAD
                                                                     : BRUIT_LEFT;
-    return br_standing_of(state, br_cause_make(member.cause, member.evidence),
-                          s->roll.entries[entry].is_settled);
+    bool is_settled = state == BRUIT_ALIVE
+                          ? !member.is_self && br_host_is_restarting(s->host, s->roll.entries[entry].node)
+                          : s->roll.entries[entry].is_settled;
+    return br_standing_of(state, br_cause_make(member.cause, member.evidence), is_settled);
 }
 
 /* Returns how many of the reached have answered in the present tally, ourselves included. */
@@ -188,9 +190,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return s->reach.is_minority;
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    /* A member that refuses connections does not count towards a cut. But a firewall around us refuses them too. */
-    bool is_settled = s->roll.entries[br_roll_find(&s->roll, name)].is_settled;
-    bool is_lost = bruit_status_is_out_of_reach(engine, name) ||
-                   (member.evidence & BRUIT_EVIDENCE_REFUSED && !is_settled);
+    /* A sole survivor infers the crash of members that refuse it, but has not seen it. */
+    bool is_lost = bruit_status_is_out_of_reach(engine, name) || member.evidence & BRUIT_EVIDENCE_REFUSED;
     return s->reach.is_minority || (has_acks(s) && is_lost && !(member.evidence & BRUIT_EVIDENCE_WITNESSED));
 }

@@ -178,7 +178,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         struct br_remembered member = describe_previous(s, i);
         bool was_alive = !member.has_failed;
         member.has_failed = true;
-        if (was_alive && member.fate.cause == BRUIT_CAUSE_NONE)
+        if (was_alive)
             member.fate.cause = BRUIT_CAUSE_SILENT;
         int status = br_status_list_failed(s, &member);
         uint32_t entry = br_roll_find(&s->roll, member.name);
@@ -202,22 +202,6 @@ void br_rejoin_note_sync(struct br_status *s)
         s->rejoin->listing_at = 0; /* not at once, because a hook must not call the other modules */
 }
 
-/* A member that went away while we were down has no fate yet. Its host, or its successor there, has just given one. */
-static void note_refusal(struct br_status *s, struct br_remembered *member)
-{
-    if (member->has_failed || member->fate.evidence != 0)
-        return;
-    member->fate = (struct br_fate){.cause = BRUIT_CAUSE_UNREACHABLE, .evidence = BRUIT_EVIDENCE_REFUSED};
-    uint32_t entry = br_roll_find(&s->roll, member->name);
-    struct br_roll_copy *copy = entry == BR_ROLL_NONE ? NULL : s->roll.entries[entry].copy;
-    if (copy == NULL || s->roll.entries[entry].status != BRUIT_STATUS_FAILED)
-        return;
-    copy->cause = member->fate.cause;
-    copy->evidence = member->fate.evidence;
-    br_stored_note(s, entry);
-    br_reach_review_soon(s);
-}
-
 /* ------------------------------------------------------------------ rounds */
 
 static void on_attempt_ended(void *self, uint32_t number, int error)
@@ -227,11 +211,9 @@ static void on_attempt_ended(void *self, uint32_t number, int error)
     BR_ASSERT(rejoin != NULL);
     BR_ASSERT(number < rejoin->count);
     BR_ASSERT(rejoin->attempt_count > 0);
-    struct br_remembered *member = &rejoin->members[number].member;
+    const struct br_remembered *member = &rejoin->members[number].member;
     rejoin->attempt_count--;
     rejoin->attempt_at = 0;
-    if (error == BRUIT_EREFUSED)
-        note_refusal(s, member);
     if (error != 0 || !is_in_company(s))
         return;
     rejoin->has_joined = true;
