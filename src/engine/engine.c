@@ -98,6 +98,7 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     br_seeds_init(engine);
     br_name_init(engine);
     br_ring_init(&engine->user_sends, &core->alloc, sizeof(struct br_user_send), BR_USER_SENDS_MAX);
+    br_ring_init(&engine->raw_sends, &core->alloc, sizeof(struct br_user_send), BR_RAW_SENDS_MAX);
     br_ring_init(&engine->events, &core->alloc, sizeof(struct br_queued_event), UINT32_MAX / 2);
     br_ring_init(&engine->spent, &core->alloc, sizeof(struct br_queued_event), UINT32_MAX / 2);
     br_ring_init(&engine->store, &core->alloc, sizeof(struct br_store_write), BR_STORE_WRITES_MAX);
@@ -234,6 +235,13 @@ int br_engine_new(struct bruit_engine **out, const struct bruit_config *config, 
 
 /* ---- death ---- */
 
+static void free_sends(struct br_alloc *alloc, struct br_ring *sends)
+{
+    for (struct br_user_send *s; (s = br_ring_front(sends)) != NULL; br_ring_pop(sends))
+        br_buf_drop(alloc, s->message);
+    br_ring_fini(sends);
+}
+
 static void free_queues(struct bruit_engine *engine)
 {
     struct br_alloc *alloc = &engine->core.alloc;
@@ -242,14 +250,12 @@ static void free_queues(struct bruit_engine *engine)
     for (struct br_queued_event *e; (e = br_ring_front(&engine->events)) != NULL;
          br_ring_pop(&engine->events))
         br_buf_drop(alloc, e->data);
-    for (struct br_user_send *s; (s = br_ring_front(&engine->user_sends)) != NULL;
-         br_ring_pop(&engine->user_sends))
-        br_buf_drop(alloc, s->message);
     br_ring_fini(&engine->events);
     br_ring_fini(&engine->spent);
     br_ring_fini(&engine->forgotten);
     br_store_fini(engine);
-    br_ring_fini(&engine->user_sends);
+    free_sends(alloc, &engine->user_sends);
+    free_sends(alloc, &engine->raw_sends);
 }
 
 /* The last one first. To those before it, it is then as if it had never been there: their fini may use services. */

@@ -14,6 +14,7 @@
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
  *      carry.c     datagram or stream for a module's message
+ *      hearsay.c   stale news of members that the view has forgotten
  *      search.h    the search for the cluster after a start
  *      verify.c    whole-structure checks               link.c      links, for modules and for watching
  *
@@ -65,6 +66,9 @@
  */
 #define BR_EVENTS_MAX 4096
 
+/* The most raw messages that wait to be sent. Drivers read all that is in their socket before they pull answers. */
+#define BR_RAW_SENDS_MAX 256
+
 /* A module's write to disk. It is kept until the driver has reported its result. */
 struct br_store_write {
     struct br_buf *key;
@@ -115,6 +119,7 @@ struct bruit_host {
     struct bruit_hooks hooks;
     struct br_rng rng;
     size_t (*verify)(const void *self); /* or NULL */
+    br_recall_fn recall;                /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
 };
@@ -154,7 +159,6 @@ struct bruit_engine {
     /* Of the heartbeat detector: */
     struct br_heartbeat heartbeat;
     struct br_digest digest;
-    struct br_ring heartbeat_sends; /* struct br_user_send: answers */
     /* Of SWIM: */
     struct br_awareness awareness;
     struct br_suspicion suspicion;
@@ -188,6 +192,7 @@ struct bruit_engine {
     struct br_carrier carrier;  /* of modules' questions, or all zero */
 
     struct br_ring user_sends; /* struct br_user_send */
+    struct br_ring raw_sends;  /* struct br_user_send, with whole messages of the detector */
     struct br_ring events;     /* struct br_queued_event */
     struct br_untold untold;   /* what found no place there */
     struct br_ring spent;      /* struct br_queued_event that were fetched; freed after the next input */
@@ -323,6 +328,19 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
+/* ---- hearsay.c ---- */
+
+/*
+ * Another member tells of one that is not in the view. Returns true if we know of its end, so that the alive must be
+ * ignored. It may correct the alive as br_claim_alive() does.
+ */
+bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive);
+
+/* ---- output.c ---- */
+
+/* Sends a copy of a message, which begins with its type byte, in a datagram of its own. Without room it is dropped. */
+void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message);
+
 /* ---- watch.c ---- */
 
 /* Carries out what watching has decided. Call it after each input to engine->watch. */
@@ -392,8 +410,9 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
  * Merges the body of a push/pull, which has been read to its end once: `header` and `versions` are from there.
  * `active`: this is the answer to a join of ours. 0, BRUIT_EVERSION, BRUIT_EFORMAT or BRUIT_ENOMEM.
  */
-int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_header *header,
-                      struct bruit_bytes body, struct br_versions *versions, bool active);
+int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
+                      const struct br_pushpull_header *header, struct bruit_bytes body,
+                      struct br_versions *versions, bool active);
 
 /*
  * Writes the message of a partial sync (spread/partial.h) with `sum_count` sums, as br_exchange_write() does. `theirs`

@@ -7,6 +7,7 @@
  * taken as left.
  */
 #include "base/check.h"
+#include "codec/addr.h"
 #include "engine/document.h"
 #include "engine/engine.h"
 
@@ -177,8 +178,19 @@ static uint32_t skip_agreed(const struct br_core *core, uint32_t slot, struct br
     return count;
 }
 
+/* A state does not say who sent it. A whole one of bruit's begins with its sender; otherwise the host must tell. */
+static bool is_senders_entry(const struct br_pushpull_header *header, uint32_t index, const struct br_entry *entry,
+                             const struct bruit_addr *peer)
+{
+    struct bruit_addr addr;
+    if (header->lives.size > 0 && header->sums.size == 0)
+        return index == 0;
+    return br_addr_make(&addr, entry->alive.addr, entry->alive.port) == 0 && br_addr_same_host(&addr, peer);
+}
+
 /* Step by step through a body that was read to its end before. */
-static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, struct bruit_bytes *state)
+static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, struct bruit_bytes body,
+                         struct bruit_bytes *state)
 {
     struct br_pushpull_reader reader;
     struct br_entry entry;
@@ -203,9 +215,11 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
         entry.alive.life = life.word;
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
-        int status = known == 0 && is_worth_adding(engine, &reader.header, &entry)
-                         ? br_claim_alive_of(engine, 0, &entry.alive)
-                         : 0;
+        bool is_added = known == 0 && is_worth_adding(engine, &reader.header, &entry);
+        if (known == 0 && (is_added || entry.state == BR_ENTRY_ALIVE) &&
+            !is_senders_entry(&reader.header, index, &entry, peer) && br_hearsay_is_stale(engine, &entry.alive))
+            continue;
+        int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry);
         if (status != 0)
@@ -216,8 +230,9 @@ static int merge_entries(struct bruit_engine *engine, struct bruit_bytes body, s
     return 0;
 }
 
-int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_header *header,
-                      struct bruit_bytes body, struct br_versions *versions, bool active)
+int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
+                      const struct br_pushpull_header *header, struct bruit_bytes body,
+                      struct br_versions *versions, bool active)
 {
     BR_ASSERT_SLOW(engine->core.config.detector == BRUIT_DETECTOR_SWIM);
     struct bruit_bytes state = {0};
@@ -228,7 +243,7 @@ int br_exchange_merge(struct bruit_engine *engine, const struct br_pushpull_head
     engine->is_repairing = !header->join;
     engine->is_catching_up = header->nodes >= engine->core.view.count + BR_PARTIAL_MEMBERS_MIN;
     engine->suspicion.members_min = header->nodes;
-    int status = merge_entries(engine, body, &state);
+    int status = merge_entries(engine, peer, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     if (header->join)

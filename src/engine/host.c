@@ -281,6 +281,11 @@ const struct br_tracer *br_host_tracer(const struct bruit_host *host)
     return &host->engine->core.tracer;
 }
 
+bool br_host_has_capabilities(const struct bruit_host *host)
+{
+    return host->engine->core.capabilities != 0;
+}
+
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self))
 {
     host->verify = verify;

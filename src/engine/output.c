@@ -312,25 +312,34 @@ static size_t encode_heartbeat(struct bruit_engine *engine, const struct br_send
     return finish_packet(engine, &builder, send, out);
 }
 
-/* Answers, which were written when the question came, and then this round's messages. */
-static size_t next_heartbeat(struct bruit_engine *engine, uint8_t *buffer, size_t capacity,
-                             struct bruit_datagram *out)
+/* ---- raw messages ---- */
+
+void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
+    struct br_user_send *send = copy == NULL ? NULL : br_ring_push(&engine->raw_sends);
+    if (send == NULL) {
+        br_core_drop(&engine->core, BRUIT_DROP_ANSWERS_FULL);
+        br_buf_drop(&engine->core.alloc, copy);
+        return;
+    }
+    *send = (struct br_user_send){br_addr_unmapped(to), copy};
+}
+
+static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capacity, struct bruit_datagram *out)
 {
     size_t size = 0;
     struct br_user_send *answer;
-    struct br_send send;
-    while (size == 0 && (answer = br_ring_front(&engine->heartbeat_sends)) != NULL) {
+    while (size == 0 && (answer = br_ring_front(&engine->raw_sends)) != NULL) {
         struct br_packet_builder builder;
-        send = (struct br_send){.kind = BR_SEND_HEARTBEAT, .to = answer->to};
+        struct br_send send = {.kind = BR_SEND_HEARTBEAT, .to = answer->to};
         br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity, false);
         if (br_packet_add(&builder, br_buf_bytes(answer->message)) == 0)
             size = finish_packet(engine, &builder, &send, out);
         br_digest_spend(&engine->digest, size);
         br_buf_drop(&engine->core.alloc, answer->message);
-        br_ring_pop(&engine->heartbeat_sends);
+        br_ring_pop(&engine->raw_sends);
     }
-    while (size == 0 && br_digest_next(&engine->digest, &send))
-        size = encode_heartbeat(engine, &send, buffer, capacity, out);
     return size;
 }
 
@@ -370,7 +379,9 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
     while (size == 0 && br_path_next(&engine->path, &send))
         size = encode_path_ping(engine, &send, buffer, capacity, out);
     if (size == 0)
-        size = next_heartbeat(engine, buffer, capacity, out);
+        size = next_raw(engine, buffer, capacity, out);
+    while (size == 0 && br_digest_next(&engine->digest, &send))
+        size = encode_heartbeat(engine, &send, buffer, capacity, out);
     if (size == 0)
         size = next_user(engine, buffer, capacity, out);
     while (size == 0 && br_gossip_next(&engine->gossip, &send))

@@ -220,7 +220,8 @@ static int merge_state(struct bruit_engine *engine, struct br_stream *stream,
     bool is_our_join = stream->purpose == BR_STREAM_JOIN;
     if (state->heartbeats != NULL)
         return br_heartbeat_state_merge(engine, state->heartbeats, state->body, is_our_join);
-    return br_exchange_merge(engine, &stream->pushpull.header, state->body, &stream->versions, is_our_join);
+    return br_exchange_merge(engine, &stream->peer, &stream->pushpull.header, state->body, &stream->versions,
+                             is_our_join);
 }
 
 /* Warns at 60 % of a limit, as memberlist does: above the limit nobody can join any more. */

@@ -112,10 +112,22 @@ static int take_nack(struct bruit_engine *engine, struct bruit_bytes body)
     return 0;
 }
 
+static bool is_about_sender(const struct bruit_engine *engine, const struct br_alive *alive)
+{
+    struct bruit_addr addr;
+    return br_addr_make(&addr, alive->addr, alive->port) == 0 && addr.port == engine->packet_from->port &&
+           br_addr_same_host(&addr, engine->packet_from);
+}
+
 static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_alive alive;
-    return br_alive_decode(&alive, body) != 0 ? malformed(engine) : br_claim_alive(engine, &alive);
+    if (br_alive_decode(&alive, body) != 0)
+        return malformed(engine);
+    uint32_t slot = br_view_find_text(&engine->core.view, alive.node);
+    if (slot == 0 && !is_about_sender(engine, &alive) && br_hearsay_is_stale(engine, &alive))
+        return 0;
+    return br_claim_alive_of(engine, slot, &alive);
 }
 
 static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)

@@ -133,6 +133,11 @@ uint32_t br_process_number(const struct br_core *core, uint32_t slot)
     return br_core_watches(core) ? br_life_number(br_core_life(core, slot).word) : 0;
 }
 
+bool br_process_is_another(uint32_t number, struct br_life heard)
+{
+    return number != 0 && br_life_number(heard.word) != 0 && br_life_number(heard.word) != number;
+}
+
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));

@@ -58,6 +58,8 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
 bool br_process_follow_version(struct br_core *core, uint32_t slot);
 /* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
+/* Do both have a number, and is that of `heard` not `number`? */
+bool br_process_is_another(uint32_t number, struct br_life heard);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
 

@@ -64,6 +64,17 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
 /* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */
 int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_set);
 
+/* What a member was when the view forgot it. */
+struct br_former {
+    uint32_t incarnation;
+    uint32_t life; /* as in struct bruit_member */
+};
+/* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
+typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
+void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
+/* Does the engine carry a module that other members must know of, such as replicated state? */
+bool br_host_has_capabilities(const struct bruit_host *host);
+
 /* Adds the module's state to the checks of engine/verify.c. `verify` asserts, and returns how many items it visited. */
 void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self));
 

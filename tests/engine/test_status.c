@@ -1233,10 +1233,12 @@ static void test_a_left_member_that_old_news_revives_stays_left(void **state)
     assert_int_equal(peer_send(p), 0);
     peer_live(p, 3 * S); /* it answers probes */
     say_alive(p, "ghost", 0, 1);
-    say_alive(p, "joins", 1, 1);
+    assert_int_equal(status_of(w, 0, "ghost"), BRUIT_STATUS_LEFT);
+    say_alive(p, "ghost", 0, 2); /* an incarnation that we have missed is believed */
+    say_alive(p, "joins", 1, 2);
     say_join(p, 9, "joins");
     for (uint8_t i = 0; i < 3; i++) {
-        say_dead(p, names[i], 1, "n0");
+        say_dead(p, names[i], 2, "n0");
         assert_int_equal(status_of(w, 0, names[i]), i == 0 ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     }
     peer_free(p);

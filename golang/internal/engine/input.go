@@ -16,6 +16,7 @@ package engine
 // #include "engine/engine.c"
 // #include "engine/event.c"
 // #include "engine/exchange.c"
+// #include "engine/hearsay.c"
 // #include "engine/heartbeat/answer.c"
 // #include "engine/heartbeat/api.c"
 // #include "engine/heartbeat/claim.c"

@@ -134,7 +134,7 @@ static size_t answer_room(struct bruit_engine *engine)
     size_t room = br_packet_budget(&engine->wire, engine->core.config.packet_size_max);
     size_t afford = br_digest_afford(&engine->digest, engine->core.now);
     size_t around = engine->core.config.packet_size_max - room;
-    if (br_ring_is_full(&engine->heartbeat_sends) || afford < around)
+    if (br_ring_is_full(&engine->raw_sends) || afford < around)
         return 0;
     room = room < afford - around ? room : afford - around;
     return room < BR_HEARTBEAT_ANSWER_MAX ? room : BR_HEARTBEAT_ANSWER_MAX;
@@ -167,18 +167,6 @@ static void add_news(struct br_heartbeat_exchange *x)
     x->is_news |= br_writer_size(&x->answer) > before;
 }
 
-static void queue(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes answer)
-{
-    struct br_buf *message = br_buf_new(&engine->core.alloc, answer);
-    struct br_user_send *send = message == NULL ? NULL : br_ring_push(&engine->heartbeat_sends);
-    if (send == NULL) {
-        br_core_drop(&engine->core, BRUIT_DROP_ANSWERS_FULL);
-        br_buf_drop(&engine->core.alloc, message);
-        return;
-    }
-    *send = (struct br_user_send){br_addr_unmapped(to), message};
-}
-
 /*
  * Sends it to where the message came from, even if we know another address of the sender: it has to learn about that.
  */
@@ -191,5 +179,5 @@ void br_heartbeat_answer_send(struct br_heartbeat_exchange *x)
     if (!x->is_wanting && !x->is_news)
         return;
     br_write_u8_at(&x->answer, 2, (uint8_t)answer_kind(x)); /* which depends on what is in it */
-    queue(engine, engine->packet_from, br_writer_bytes(&x->answer));
+    br_engine_send_raw(engine, engine->packet_from, br_writer_bytes(&x->answer));
 }

@@ -7,9 +7,6 @@
 #include "engine/heartbeat/core.h"
 #include "member/transition.h"
 
-/* The most answers that wait to be sent. Drivers read all that is in their socket before they pull answers. */
-#define ROUND_ANSWERS_MAX 256
-
 /*
  * The heartbeat of members that a simulation preloads: a day of one a second. So the numbers take as many bytes as in a
  * cluster that has been up for a while.
@@ -27,17 +24,12 @@ void br_engine_heartbeat_init(struct bruit_engine *engine, bruit_time now)
     br_heartbeat_init(&engine->heartbeat, core);
     br_heartbeat_start(&engine->heartbeat, config->generation > 1, now);
     br_digest_init(&engine->digest, core, now);
-    br_ring_init(&engine->heartbeat_sends, &core->alloc, sizeof(struct br_user_send), ROUND_ANSWERS_MAX);
     if (br_heartbeat_is_on(engine))
         core->incarnation = config->generation == 0 ? 1 : (uint32_t)config->generation;
 }
 
 void br_engine_heartbeat_fini(struct bruit_engine *engine)
 {
-    for (struct br_user_send *s; (s = br_ring_front(&engine->heartbeat_sends)) != NULL;
-         br_ring_pop(&engine->heartbeat_sends))
-        br_buf_drop(&engine->core.alloc, s->message);
-    br_ring_fini(&engine->heartbeat_sends);
     br_digest_fini(&engine->digest);
     br_heartbeat_fini(&engine->heartbeat);
     br_items_fini(&engine->core.items);

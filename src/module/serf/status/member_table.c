@@ -172,6 +172,8 @@ static struct br_roll_copy *copy_member(struct br_roll *roll, const struct bruit
     copy->meta_size = (uint16_t)member->meta.size;
     copy->name_size = (uint8_t)member->name.size;
     copy->addr = member->addr;
+    copy->incarnation = member->incarnation;
+    copy->life = member->life;
     copy->cause = (uint8_t)member->cause;
     copy->evidence = (uint8_t)member->evidence;
     memcpy(copy->versions, member->versions, sizeof copy->versions);

@@ -16,6 +16,8 @@
 /* The identity of a member that the engine has forgotten. */
 struct br_roll_copy {
     struct bruit_addr addr;
+    uint32_t incarnation; /* 0 for a member that we know only from before our restart */
+    uint32_t life;
     uint16_t meta_size;
     uint8_t name_size;
     uint8_t versions[6];

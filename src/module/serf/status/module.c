@@ -615,6 +615,7 @@ static int status_init(void *self, struct bruit_host *host)
     s->tracer = br_host_tracer(host);
     bruit_status_options_default(&s->options);
     br_host_set_verify(host, br_status_verify);
+    br_host_set_recall(host, br_reach_recall);
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);

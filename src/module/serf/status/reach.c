@@ -179,6 +179,18 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
     return entry != BR_ROLL_NONE && standing_of(s, entry) == BR_OUT_OF_REACH;
 }
 
+/* Of those that we have lost together with the majority, the others know more than we do. */
+bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out)
+{
+    const struct br_status *s = self;
+    uint32_t entry = br_roll_kept(&s->roll) == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry) || standing_of(s, entry) != BR_UNCOUNTED)
+        return false;
+    const struct br_roll_copy *copy = s->roll.entries[entry].copy;
+    *out = (struct br_former){copy->incarnation, copy->life};
+    return true;
+}
+
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {

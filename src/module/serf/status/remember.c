@@ -19,6 +19,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     struct bruit_member member = br_host_self(s->host); /* for the versions */
     member.name = remembered->name;
     member.addr = remembered->addr;
+    member.incarnation = member.life = 0;
     member.meta = br_bytes_text("\xff\x80"); /* no tags */
     member.cause = (enum bruit_cause)remembered->fate.cause;
     member.evidence = remembered->fate.evidence;

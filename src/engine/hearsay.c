@@ -1,0 +1,56 @@
+/*
+ * Stale news of members that the view has forgotten.
+ *
+ * The view keeps a member that has failed or left for gossip_to_the_dead, and ignores older alives meanwhile. A member
+ * that was paused for longer still lists it, and would bring it back. So we ask the module that remembers former
+ * members, and go on ignoring such alives unless they come from the member itself. In case it does run, we send it the
+ * suspicion that it has to refute: its next incarnation is news to everybody.
+ */
+#include "base/check.h"
+#include "codec/addr.h"
+#include "engine/engine.h"
+
+/* Type byte, three keys, an incarnation and two names, rounded up. */
+#define SUSPECT_SIZE_MAX (2 * BRUIT_NAME_MAX + 64)
+
+void br_host_set_recall(struct bruit_host *host, br_recall_fn recall)
+{
+    host->recall = recall;
+}
+
+static bool recall_former(const struct bruit_engine *engine, struct bruit_bytes name, struct br_former *out)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].recall != NULL && engine->hosts[i].recall(engine->hosts[i].state, name, out))
+            return true;
+    return false;
+}
+
+static void ask_for_refutation(struct bruit_engine *engine, const struct br_alive *alive, uint32_t incarnation)
+{
+    uint8_t buffer[SUSPECT_SIZE_MAX];
+    struct bruit_addr to;
+    struct br_writer w;
+    int status = br_addr_make(&to, alive->addr, alive->port);
+    BR_ASSERT(status == 0);
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_suspect_encode(&w, &(struct br_suspect){incarnation, alive->node, engine->core.config.name, 0});
+    BR_ASSERT(!w.failed);
+    br_engine_send_raw(engine, &to, br_writer_bytes(&w));
+}
+
+bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
+{
+    struct br_former former;
+    BR_ASSERT_SLOW(br_view_find_text(&engine->core.view, alive->node) == 0);
+    /* Nobody can refute the highest incarnation. */
+    if (!recall_former(engine, alive->node, &former) || alive->incarnation > former.incarnation ||
+        former.incarnation == UINT32_MAX)
+        return false;
+    /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
+    if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))
+        return false;
+    if (br_claim_is_fit(engine, alive))
+        ask_for_refutation(engine, alive, former.incarnation);
+    return true;
+}
