@@ -19,6 +19,12 @@ struct br_fate {
     bool is_discounted; /* it did not count as out of reach */
 };
 
+/* Such a member is remembered however long ago it failed, because a cut may outlast reconnect_timeout. */
+static inline bool br_fate_counts(struct br_fate fate)
+{
+    return fate.cause != 0 && !fate.is_discounted;
+}
+
 struct br_remembered {
     struct bruit_bytes name;
     struct bruit_addr addr;

@@ -215,7 +215,8 @@ bruit_time br_snapshot_age(uint64_t failed_at_s)
 void br_snapshot_reap(struct br_snapshot *s, bruit_time timeout)
 {
     for (uint32_t i = s->count; i-- > 0;)
-        if (s->nodes[i]->failed_at_s != 0 && br_snapshot_age(s->nodes[i]->failed_at_s) > timeout)
+        if (s->nodes[i]->failed_at_s != 0 && br_snapshot_age(s->nodes[i]->failed_at_s) > timeout &&
+            !br_fate_counts(s->nodes[i]->fate))
             forget(s, br_snapshot_name(s, i));
 }
 

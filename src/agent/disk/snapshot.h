@@ -67,7 +67,7 @@ struct br_fate br_snapshot_fate(const struct br_snapshot *snapshot, size_t index
 /* The time since such a failure, by the wall clock. */
 bruit_time br_snapshot_age(uint64_t failed_at_s);
 
-/* Forgets the members that failed more than `timeout` ago. Their lines stay until the next rewrite. */
+/* Forgets those that failed over `timeout` ago, unless br_fate_counts(). Their lines stay until the next rewrite. */
 void br_snapshot_reap(struct br_snapshot *snapshot, bruit_time timeout);
 
 /* What happens. After br_snapshot_leave only the member clock is kept. */

@@ -105,6 +105,8 @@ void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
 void br_reach_member_answered(struct br_status *s, uint32_t entry);
+/* Does this member stay on the roll beyond reconnect_timeout? */
+bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
 /* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */

@@ -490,14 +490,15 @@ static bruit_time status_deadline(const void *self)
     return next;
 }
 
-/* How long a member that has failed or left stays in the table. */
+/* How long a member that has failed or left stays in the table. A time that the program chooses always holds. */
 static bruit_time retention_of(const struct br_status *s, uint32_t entry)
 {
     const struct bruit_env *env = br_host_env(s->host);
     bool has_left = s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
     bruit_time usual = has_left ? s->options.tombstone_timeout : s->options.reconnect_timeout;
+    bruit_time kept = br_reach_must_remember(s, entry) ? BRUIT_NEVER : usual;
     if (env->reconnect_timeout == NULL)
-        return usual;
+        return kept;
     struct bruit_status_member gone = describe_status(s, entry);
     struct bruit_member member = {.state = has_left ? BRUIT_LEFT : BRUIT_DEAD,
                                   .since = gone.leave_time,
@@ -506,7 +507,8 @@ static bruit_time retention_of(const struct br_status *s, uint32_t entry)
                                   .addr = gone.addr,
                                   .is_self = gone.is_self};
     memcpy(member.versions, gone.versions, sizeof member.versions);
-    return env->reconnect_timeout(env->context, &member, usual);
+    bruit_time chosen = env->reconnect_timeout(env->context, &member, usual);
+    return chosen == usual ? kept : chosen;
 }
 
 static bool is_expired(const struct br_status *s, uint32_t index)

@@ -179,6 +179,15 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
     return entry != BR_ROLL_NONE && standing_of(s, entry) == BR_OUT_OF_REACH;
 }
 
+/*
+ * Once it had forgotten the others, a minority would take itself for the cluster and delete what they own. An engine
+ * that carries only Serf's modules has nothing to delete, and forgets as Serf does.
+ */
+bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
+{
+    return s->reach.is_minority && br_host_has_capabilities(s->host) && standing_of(s, entry) == BR_OUT_OF_REACH;
+}
+
 /* Of those that we have lost together with the majority, the others know more than we do. */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out)
 {

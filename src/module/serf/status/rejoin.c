@@ -113,8 +113,8 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
         return BRUIT_ENOMEM;
     if (rejoin->has_begun)
         return BRUIT_EBUSY;
-    if (is_former_self(s, member) || member->age > s->options.reconnect_timeout ||
-        rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
+    bool is_too_old = member->age > s->options.reconnect_timeout && !br_fate_counts(member->fate);
+    if (is_former_self(s, member) || is_too_old || rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
         return BRUIT_ECHANGED;
     struct br_buf *name = reserve_previous(alloc, rejoin) ? br_buf_new(alloc, member->name) : NULL;
     if (name == NULL)
