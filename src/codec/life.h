@@ -43,6 +43,12 @@ struct br_life {
     uint32_t more; /* "More" */
 };
 
+/*
+ * Serf drops "Life" when it passes an alive on, but keeps the versions. So a process that announces its restart also
+ * names this as its highest protocol version.
+ */
+#define BR_VERSION_RESTARTING 8
+
 #define BR_TRAITS 255u
 #define BR_PATIENCE_SHIFT 3
 #define BR_LIFE_NUMBER_MAX 0xffffffu

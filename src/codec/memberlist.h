@@ -125,6 +125,8 @@ struct br_alive {
 
 static inline struct br_life br_alive_life(const struct br_alive *alive)
 {
+    if (alive->life == 0 && alive->vsn.size > BR_VSN_PMAX && alive->vsn.data[BR_VSN_PMAX] == BR_VERSION_RESTARTING)
+        return (struct br_life){.word = BR_TRAIT_RESTARTING};
     return (struct br_life){alive->life, alive->more};
 }
 

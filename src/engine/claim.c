@@ -304,7 +304,7 @@ static int alive_about_self(struct bruit_engine *engine, const struct br_alive *
 {
     const struct br_core *core = &engine->core;
     enum br_relation relation = br_relation_of(alive->incarnation, core->incarnation);
-    bool is_predecessor = relation != BR_OLDER && br_life_meet_predecessor(engine, alive->life);
+    bool is_predecessor = relation != BR_OLDER && br_life_meet_predecessor(engine, br_alive_life(alive).word);
     bool differs = is_predecessor || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
     enum br_verdict verdict = br_transition_self(
         BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[core->self], core->leaving, differs);

@@ -70,6 +70,10 @@ int br_life_announce(struct bruit_engine *engine, struct br_life life)
 {
     struct br_core *core = &engine->core;
     struct br_alive self = br_fragment_alive(br_core_fragment(core, core->self), 0);
+    uint8_t versions[BR_VSN_SIZE];
+    memcpy(versions, self.vsn.data, sizeof versions);
+    versions[BR_VSN_PMAX] = br_process_version_with(life, versions[BR_VSN_PMAX]);
+    self.vsn = br_bytes(versions, sizeof versions);
     int status = br_claim_self(engine, &self);
     if (status == 0)
         br_process_set_own(core, life); /* The rumour reads it when it is sent. */

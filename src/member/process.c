@@ -92,6 +92,8 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
                       br_life_number(life.word) != 0 && heard != BR_HEARD_MEMBER;
     if (life.word & BR_TRAIT_LINKS)
         hold_life(core, slot, life.word, is_relayed ? core->view.more[slot] : life.more);
+    else if (life.word & BR_TRAIT_RESTARTING)
+        br_process_expect_restart(core, slot);
     else if (!has_link)
         hold_life(core, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING), 0);
 }
@@ -185,6 +187,11 @@ uint8_t br_process_version(const struct br_core *core, uint8_t plain)
     return core->life == 0 ? plain : VERSION_OF_0_4;
 }
 
+uint8_t br_process_version_with(struct br_life life, uint8_t plain)
+{
+    return life.word & BR_TRAIT_RESTARTING ? BR_VERSION_RESTARTING : plain;
+}
+
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
 {
     return br_life_number(known) != 0 && br_life_number(known) != br_life_number(core->life);
@@ -192,10 +199,11 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
 
 bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
 {
-    if (!br_core_watches(core) || br_life_number(known) == 0 || core->life & BR_TRAIT_RESTARTING)
+    if (!br_core_watches(core) || core->life & BR_TRAIT_RESTARTING)
         return false;
     if (!(known & BR_TRAIT_RESTARTING))
         return br_process_is_mistaken(core, known);
-    core->life = (known & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
+    uint32_t number_from = br_life_number(known) != 0 ? known : core->life; /* Serf has relayed no number */
+    core->life = (number_from & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
     return true;
 }

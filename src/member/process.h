@@ -72,6 +72,8 @@ void br_process_set_own(struct br_core *core, struct br_life life);
 struct br_life br_process_restarting(const struct br_core *core);
 /* The highest protocol version that we announce with heartbeats. */
 uint8_t br_process_version(const struct br_core *core, uint8_t plain);
+/* The same with SWIM, for an alive that tells `life`. */
+uint8_t br_process_version_with(struct br_life life, uint8_t plain);
 /* Does `known`, the life that another member has for us, have another number than ours? */
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
 /*
