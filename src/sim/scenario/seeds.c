@@ -49,7 +49,7 @@ bool br_run_has_contact(const struct br_run *run, uint32_t node)
     for (uint32_t other = 0; other < run->count; other++) {
         if (!will_contact(run, node, other))
             continue;
-        if (br_truth_touch_since(run, node, other) == BRUIT_NEVER)
+        if (run->truth != NULL && br_truth_touch_since(run, node, other) == BRUIT_NEVER)
             return false; /* it may pick only those that it cannot reach */
         has_contact = true;
     }

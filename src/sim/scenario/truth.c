@@ -415,15 +415,19 @@ static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
     return scenario->config.link.loss <= loss && (!scenario->has_across || scenario->across.loss <= loss);
 }
 
+/* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one verdict. */
+bool br_truth_is_fair(const struct br_run *run)
+{
+    uint32_t loss_max = run->scenario->config.engine.retransmit_mult > 1 ? FAIR_LOSS : 0;
+    return run->has_fair_network && !run->is_forgeable && loses_at_most(run->scenario, loss_max);
+}
+
 static void read_scenario(const struct br_run *run)
 {
     const struct br_scenario *scenario = run->scenario;
     struct br_truth *truth = run->truth;
-    truth->is_lossless = run->has_fair_network && !run->is_forgeable && loses_at_most(scenario, 0);
-    /* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one verdict. */
-    truth->is_fair = truth->is_lossless || (run->has_fair_network && !run->is_forgeable &&
-                                            loses_at_most(scenario, FAIR_LOSS) &&
-                                            scenario->config.engine.retransmit_mult > 1);
+    truth->is_fair = br_truth_is_fair(run);
+    truth->is_lossless = truth->is_fair && loses_at_most(scenario, 0);
     /* A probe with the worst local health, the longest suspicion, and the gossip of the verdict. */
     truth->memory = (run->limits.awareness_max + 1) * run->limits.probe_interval + br_run_suspicion_max(run) +
                     25 * run->limits.gossip_interval;

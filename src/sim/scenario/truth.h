@@ -9,7 +9,8 @@
  * others.
  *
  * The truth costs time in the square of the number of nodes for each simulated second. So a run with more than
- * BR_TRUTH_NODES_MAX nodes has none, and the checks that need it do not apply there.
+ * BR_TRUTH_NODES_MAX nodes has none. There the checks "accuracy" and "answers" judge only between faults, and the
+ * others that need it do not apply.
  */
 #ifndef BR_SIM_SCENARIO_TRUTH_H
 #define BR_SIM_SCENARIO_TRUTH_H
@@ -72,6 +73,9 @@ struct br_truth {
 /* Sets run->truth, or leaves it NULL for a large run. Returns 0 or BRUIT_ENOMEM. */
 int br_truth_begin(struct br_run *run);
 void br_truth_end(struct br_run *run);
+
+/* The field `is_fair`, for a run of any size. */
+bool br_truth_is_fair(const struct br_run *run);
 
 /* What the runner tells. Each does nothing in a run without truth. */
 void br_truth_update(struct br_run *run); /* after each action, and before each look */

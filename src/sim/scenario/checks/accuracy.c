@@ -5,8 +5,30 @@
  * sound, or a node that may speak for a majority has trouble to reach it, or either was so a suspicion ago. A minority
  * that watches exposes nobody, and neither does an announced restart whose successor comes in time. An observer whose
  * own path to the subject has a fault may believe what it likes.
+ *
+ * A run that is too large for a truth is judged only while nothing at all has been wrong for a long time.
  */
+#include "base/time.h"
 #include "sim/scenario/truth.h"
+
+/* Old news has expired by then, and the last accused member has refuted. */
+static bruit_time memory_of_trouble(const struct br_run *run)
+{
+    return 2 * br_run_suspicion_max(run) + run->limits.gossip_to_the_dead + 2 * run->limits.push_pull_interval +
+           30 * BRUIT_SECOND;
+}
+
+static bool is_long_calm(const struct br_run *run)
+{
+    return br_truth_is_fair(run) && br_truth_has_lasted(run, br_run_calm_since(run), memory_of_trouble(run));
+}
+
+static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    bruit_time started = br_time_max(run->nodes[observer].started, run->nodes[subject].started);
+    return br_run_is_member(run, subject) && !run->nodes[subject].is_odd &&
+           br_truth_has_lasted(run, started, memory_of_trouble(run)) && is_long_calm(run);
+}
 
 static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -18,10 +40,11 @@ static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subjec
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     (void)state;
-    if (run->truth == NULL || !(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
-        !is_owed(run, node, told->about))
+    if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
+        !(run->truth != NULL ? is_owed : is_owed_without_truth)(run, node, told->about))
         return;
-    bool has_announced = run->nodes[told->about].has_announced || run->truth->nodes[told->about].is_quiet_restart;
+    bool has_announced = run->nodes[told->about].has_announced ||
+                         (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);
     br_run_find(run, &br_check_accuracy, "n%u was told that n%u failed, which %s", (unsigned)node,
                 (unsigned)told->about,
                 has_announced ? "announced its restart and was not late" : "runs, and which no majority has lost");
@@ -30,6 +53,8 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 static void look(struct br_run *run, void *state)
 {
     (void)state;
+    if (run->truth == NULL && is_long_calm(run))
+        br_run_applies(run, &br_check_accuracy);
     for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++)
             if (br_truth_pair(run, observer, subject)->lists && is_owed(run, observer, subject)) {

@@ -9,8 +9,11 @@
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
  * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
  * nothing once another has ended or has started alone, since that may have been its source.
+ *
+ * In a run that is too large for a truth, any fault ends all debts, and a verdict ends those about its subject.
  */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/scenario/checks/offers.h"
 
 #include <bruit/kv.h>
@@ -19,32 +22,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* By observer, then by subject. */
-static bool *debts_of(const struct br_run *run, void *state, uint32_t observer)
+struct debts {
+    bool is_calm; /* there is no fault now; only for a run without truth */
+    bool owes[];  /* by observer, then by subject */
+};
+
+static bool *debts_of(const struct br_run *run, struct debts *debts, uint32_t observer)
 {
-    return (bool *)state + (size_t)observer * run->capacity;
+    return debts->owes + (size_t)observer * run->capacity;
 }
 
 static int begin(struct br_run *run, void **state)
 {
-    if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
+    if (!br_scenario_carries(run->scenario, &bruit_service_module))
         return 0;
-    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
+    *state = calloc(1, sizeof(struct debts) + (size_t)run->capacity * run->capacity * sizeof(bool));
     return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static bool is_sound(const struct br_run *run, const struct debts *debts, uint32_t node)
+{
+    if (run->truth != NULL)
+        return run->truth->nodes[node].is_sound;
+    return debts->is_calm && br_run_is_member(run, node) && !run->nodes[node].is_odd;
 }
 
 /* ------------------------------------------------------------------ debts end */
 
 static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    return br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
+    return run->truth != NULL && br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
            br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
            br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
            br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED;
 }
 
-static bool does_debt_last(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)
 {
+    if (run->truth == NULL)
+        return is_sound(run, debts, observer) && is_sound(run, debts, subject);
     const struct br_truth_node *truth = &run->truth->nodes[observer];
     if (!truth->is_sound && truth->paused_since == BRUIT_NEVER)
         return false;
@@ -57,11 +73,27 @@ static bool does_debt_last(const struct br_run *run, uint32_t observer, uint32_t
 
 static void follow_faults(struct br_run *run, void *state)
 {
-    for (uint32_t observer = 0; state != NULL && observer < run->count; observer++) {
+    struct debts *debts = state;
+    if (debts == NULL)
+        return;
+    debts->is_calm = run->truth == NULL && run->has_fair_network && !run->is_forgeable &&
+                     br_run_calm_since(run) < br_run_now(run);
+    for (uint32_t observer = 0; observer < run->count; observer++) {
         bool *owes = debts_of(run, state, observer);
         for (uint32_t subject = 0; subject < run->count && br_truth_runs(run, observer); subject++)
-            owes[subject] = owes[subject] && does_debt_last(run, observer, subject);
+            owes[subject] = owes[subject] && does_debt_last(run, state, observer, subject);
     }
+}
+
+/* The check "accuracy" judges the verdict. */
+static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
+{
+    (void)node;
+    if (state == NULL || run->truth != NULL || told->about == BRUIT_SIM_NOBODY ||
+        !(told->changes & BRUIT_CHANGE_FAILED))
+        return;
+    for (uint32_t observer = 0; observer < run->count; observer++)
+        debts_of(run, state, observer)[told->about] = false;
 }
 
 static void release_unsynced(const struct br_run *run, void *state)
@@ -86,24 +118,19 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 static bool is_handed_on(const struct br_run *run, uint32_t node, uint32_t other, uint32_t subject)
 {
     int belief = bruit_sim_belief(run->sim, other, subject);
-    return belief == BRUIT_ALIVE || (belief == BRUIT_SUSPECT && run->truth->nodes[node].watches);
+    return belief == BRUIT_ALIVE ||
+           (belief == BRUIT_SUSPECT && br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch));
 }
 
-static bool do_all_sources_owe(const struct br_run *run, void *state, uint32_t node, uint32_t subject)
+/* Ends the debts of a new process that this possible source cannot pass on. */
+static void narrow_debts(const struct br_run *run, void *state, uint32_t node, uint32_t source)
 {
-    bool has_source = false;
-    for (uint32_t other = 0; other < run->count; other++) {
-        if (!br_run_may_be_source(run, node, other))
-            continue;
-        if (!is_handed_on(run, node, other, subject))
-            return false;
-        if (!br_offers_are_read_by(run, other))
-            continue;
-        if (!debts_of(run, state, other)[subject] || br_truth_touch_since(run, node, other) == BRUIT_NEVER)
-            return false;
-        has_source = true;
-    }
-    return has_source;
+    bool *owes = debts_of(run, state, node), is_reader = br_offers_are_read_by(run, source);
+    bool is_in_touch = run->truth == NULL || br_truth_touch_since(run, node, source) != BRUIT_NEVER;
+    for (uint32_t subject = 0; subject < run->count; subject++)
+        owes[subject] = owes[subject] && (is_behind_cut(run, node, subject) ||
+                                          (is_handed_on(run, node, source, subject) &&
+                                           (!is_reader || (is_in_touch && debts_of(run, state, source)[subject]))));
 }
 
 /* What its predecessor owed behind a cut is on its disk, and a restart changes no answer. */
@@ -111,13 +138,17 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 {
     if (state == NULL)
         return;
-    bool *owes = debts_of(run, state, node), has_contact = br_run_has_contact(run, node);
+    bool *owes = debts_of(run, state, node), has_contact = br_run_has_contact(run, node), has_source = false;
     follow_faults(run, state);
     if (!has_contact)
         release_unsynced(run, state);
+    for (uint32_t other = 0; other < run->count && has_contact && !has_source; other++)
+        has_source = br_offers_are_read_by(run, other) && br_run_may_be_source(run, node, other);
     for (uint32_t subject = 0; subject < run->count; subject++)
-        owes[subject] = subject != node && ((owes[subject] && is_behind_cut(run, node, subject)) ||
-                                            (has_contact && do_all_sources_owe(run, state, node, subject)));
+        owes[subject] = subject != node && (is_behind_cut(run, node, subject) ? owes[subject] : has_source);
+    for (uint32_t other = 0; other < run->count && has_source; other++)
+        if (br_run_may_be_source(run, node, other))
+            narrow_debts(run, state, node, other);
 }
 
 /* ------------------------------------------------------------------ asking */
@@ -141,14 +172,15 @@ static const char *find_fault(const struct br_run *run, uint32_t observer, uint3
     return NULL;
 }
 
-static void ask(struct br_run *run, bool *owes, uint32_t observer, uint32_t subject)
+static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t subject)
 {
+    bool *owes = &debts_of(run, state, observer)[subject];
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
     if (*owes)
         br_run_applies(run, &br_check_answers);
     if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING &&
         bruit_service_is_synced(bruit_sim_engine(run->sim, observer))) {
-        *owes = (*owes || br_offer_is_established(run, subject)) && does_debt_last(run, observer, subject);
+        *owes = (*owes || br_offer_is_established(run, subject)) && does_debt_last(run, state, observer, subject);
         return;
     }
     const char *fault = *owes ? find_fault(run, observer, subject) : NULL;
@@ -161,10 +193,10 @@ static void ask(struct br_run *run, bool *owes, uint32_t observer, uint32_t subj
 
 static void ask_node(struct br_run *run, void *state, uint32_t observer)
 {
-    if (!br_offers_are_read_by(run, observer) || !run->truth->nodes[observer].is_sound)
+    if (!br_offers_are_read_by(run, observer) || !is_sound(run, state, observer))
         return;
     for (uint32_t subject = 0; subject < run->count; subject++)
-        ask(run, &debts_of(run, state, observer)[subject], observer, subject);
+        ask(run, state, observer, subject);
 }
 
 /* A look each second would miss the wrong answers that begin at a sync or a verdict, and last milliseconds. */
@@ -189,6 +221,7 @@ const struct br_check br_check_answers = {
     .begin = begin,
     .on_start = on_start,
     .on_stop = on_stop,
+    .on_told = on_told,
     .on_act = follow_faults,
     .on_event = on_event,
     .look = look,
