@@ -278,15 +278,19 @@ static void reject_near_crash(struct br_fleet *f)
     say_length(f, between(f->draw, 500, 10000));
 }
 
-/* Three zones, and the line between two of them is down. */
+/*
+ * Three zones, and the line between two of them is down. The smaller the third zone is, the more often all witnesses
+ * of an examination are on one side.
+ */
 static void cut_one_line(struct br_fleet *f)
 {
-    uint32_t first = pick(f), size = f->count < 3 ? 1 : f->count / 3;
+    uint32_t first = pick(f), third = one_in(f->draw, 3) ? f->count / 3 : 1;
+    uint32_t size = f->count < 3 ? 1 : (f->count - third) / 2;
     say(f->draw, "at %ums cut between ", f->now);
     say_group(f, first, size);
     say(f->draw, " and ");
     say_group(f, first + size, size);
-    say_length(f, 3000 + draw_length(f->draw));
+    say_length(f, one_in(f->draw, 2) ? between(f->draw, 30000, 90000) : 3000 + draw_length(f->draw));
 }
 
 /* With an odd number, one agent leaves first. */
@@ -347,5 +351,9 @@ void br_draw_incident(struct br_fleet *f)
         split_in_halves,    isolate_briefly,    isolate_for_long,   meet_any_fault,
         meet_any_fault,
     };
-    incidents[below(f->draw, sizeof incidents / sizeof incidents[0])](f);
+    /* Large clusters are rare, and only in them can all five witnesses miss the third zone. */
+    if (f->count > 8 && one_in(f->draw, 6))
+        cut_one_line(f);
+    else
+        incidents[below(f->draw, sizeof incidents / sizeof incidents[0])](f);
 }
