@@ -4,6 +4,7 @@
  *     an ack to anybody                                      alive: nothing is told
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
  *     FIN, a refusal and ICMP; a witness is refused too      crashed
+ *     the same, and no witness answers                       crashed
  *     the same without ICMP, for 200 ms at most witnesses    crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
@@ -106,7 +107,7 @@ void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding)
 void br_exams_abandon(struct br_watch *w)
 {
     for (uint32_t i = 0; i < w->exam_count; i++)
-        if (w->exams[i].slot != 0)
+        if (w->exams[i].slot != 0 && !(br_watch_is_on(w) && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED))
             end_exam(w, &w->exams[i], BR_FOUND_NO_REPORT);
 }
 
@@ -255,12 +256,19 @@ static bool do_most_confirm(const struct br_exam *exam, enum br_testimony findin
     return exam->witness_count == 0 || 2 * count_witnesses(exam, finding, silence) > exam->witness_count;
 }
 
+/* The witnesses may have crashed as well, or be behind a cut. */
+static bool is_without_witnesses(const struct br_watch *w, const struct br_exam *exam)
+{
+    return exam->witness_count == 0 || (count_witnesses(exam, BR_FOUND_NOTHING_YET, 0) == 0 &&
+                                        br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
+}
+
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
 {
     if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
         return false;
     if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
-        return exam->witness_count == 0 || count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0;
+        return count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam);
     return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
 }
@@ -306,7 +314,7 @@ static void judge(struct br_watch *w, struct br_exam *exam)
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
         return;
-    uint32_t evidence = exam->evidence | (exam->witness_count > 0 ? BRUIT_EVIDENCE_WITNESSED : 0);
+    uint32_t evidence = exam->evidence | (is_without_witnesses(w, exam) ? 0 : BRUIT_EVIDENCE_WITNESSED);
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w,
                        (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});

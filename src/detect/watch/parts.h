@@ -41,6 +41,7 @@ void br_watch_recall(struct br_watch *w);
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
 /* Ends the examination of this member, if there is one, and tells those who asked. */
 void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding);
+/* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);

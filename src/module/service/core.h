@@ -87,7 +87,6 @@ struct br_services {
     bruit_time grace;
     bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
-    bruit_time returned_at; /* when a member last joined */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */

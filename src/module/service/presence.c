@@ -178,7 +178,6 @@ static bool is_life_unknown(const struct br_services *services, const struct br_
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
     struct br_absence *absence = find_absence(services, member->name, NULL);
-    services->returned_at = bruit_host_now(services->host);
     if (absence == NULL)
         return;
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
@@ -210,15 +209,16 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         remove_absence(services, absence);
 }
 
+/* A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. */
 static void follow_cut(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
-    bool is_cut_off = bruit_is_cut_off(bruit_host_engine(services->host));
-    if (is_cut_off == (services->cut_until == BRUIT_NEVER))
+    struct bruit_reach reach;
+    bruit_reach_get(bruit_host_engine(services->host), &reach);
+    if (services->cut_until != BRUIT_NEVER && reach.reached == reach.total)
         return;
-    bool is_healing = br_time_since(services->returned_at, now) < BRUIT_SECOND;
     services->cut_since = br_time_min(services->cut_since, now);
-    services->cut_until = is_cut_off ? BRUIT_NEVER : now + (is_healing ? HEALING_TIME : 0);
+    services->cut_until = reach.is_cut_off ? BRUIT_NEVER : now + HEALING_TIME;
     services->review_at = br_time_min(services->review_at, services->cut_until);
     br_service_note_all_changed(services);
 }
@@ -228,11 +228,11 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
-    if (member.is_self)
+    if (member.is_self && changes & BRUIT_CHANGE_EVIDENCE)
         follow_cut(services);
-    else if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+    else if (!member.is_self && changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
         on_member_gone(services, &member);
-    else if (changes & BRUIT_CHANGE_JOINED)
+    else if (!member.is_self && changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);

@@ -42,8 +42,9 @@ static bool is_in_touch(const struct br_run *run, uint32_t a, uint32_t b)
 bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    return pair->lists ? br_time_max(pair->lists_since, br_truth_touch_since(run, observer, subject))
-                       : BRUIT_NEVER;
+    if (!pair->lists || pair->lists_old_address)
+        return BRUIT_NEVER;
+    return br_time_max(pair->lists_since, br_truth_touch_since(run, observer, subject));
 }
 
 bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer)
@@ -70,6 +71,12 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
     if (process->has_announced)
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone;
+}
+
+bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    return br_truth_saw_end(run, observer, subject) || (pair->is_witness && !pair->may_count);
 }
 
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
@@ -272,7 +279,7 @@ static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subj
         return false;
     if (truth->paused_since != BRUIT_NEVER)
         return run->truth->nodes[subject].exposed_until > truth->paused_since;
-    if (!truth->is_sound)
+    if (!truth->is_sound || pair->lists_old_address)
         return true;
     if (pair->path == BRUIT_SIM_PATH_CLEAR)
         return false;
@@ -340,11 +347,15 @@ void br_truth_update(struct br_run *run)
 static void read_belief(const struct br_run *run, uint32_t node, uint32_t about)
 {
     struct br_truth_pair *pair = br_truth_pair(run, node, about);
-    int state = bruit_sim_belief(run->sim, node, about);
-    bool lists = state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
-    if (lists != pair->lists)
+    struct bruit_member member;
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    bool lists = engine != NULL && bruit_member_get(engine, bruit_sim_find(run->sim, node, about), &member) == 0 &&
+                 member.state <= BRUIT_SUSPECT;
+    bool is_old = lists && !br_addr_equal(&member.addr, &run->truth->nodes[about].addr);
+    if (lists != pair->lists || is_old != pair->lists_old_address)
         pair->lists_since = br_run_now(run);
     pair->lists = lists;
+    pair->lists_old_address = is_old;
 }
 
 void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
@@ -402,7 +413,9 @@ void br_truth_started(struct br_run *run, uint32_t node)
     for (uint32_t i = 0; i < run->count; i++) {
         struct br_truth_pair *of_it = br_truth_pair(run, i, node), *own = br_truth_pair(run, node, i);
         of_it->was_witness = of_it->is_witness;
-        of_it->is_witness = own->is_witness = own->was_witness = own->lists = false;
+        of_it->is_witness = own->is_witness = own->was_witness = own->lists = own->lists_old_address = false;
+        if (of_it->lists)
+            read_belief(run, i, node);
         own->lists_since = br_run_now(run);
         own->must_count &= remembers && own->path == BRUIT_SIM_PATH_BLOCKED;
     }

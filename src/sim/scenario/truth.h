@@ -54,7 +54,8 @@ struct br_truth_pair {
     bruit_time clear_since;   /* BRUIT_NEVER while the path is not clear */
     bruit_time lost_at;       /* when they were last in touch */
     bool lists;               /* the observer takes the subject for alive or suspect */
-    bruit_time lists_since;   /* when that last changed */
+    bool lists_old_address;   /* but at an address that the subject has left */
+    bruit_time lists_since;   /* when either last changed */
     bool must_count;          /* nothing has happened that would let the observer write the subject off */
     bool may_count;           /* nothing has happened that would force it to */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
@@ -106,12 +107,14 @@ static inline bool br_truth_has_lasted(const struct br_run *run, bruit_time sinc
 
 /* Since when their present processes have been in touch, or BRUIT_NEVER. */
 bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b);
-/* The same, and the observer has listed the subject all that time. */
+/* The same, and the observer has listed the subject at its present address all that time. */
 bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Since when the observer has been in touch with everybody whom it lists, or BRUIT_NEVER. */
 bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer);
 /* Whether the subject's process has ended in a way that tells the observer so: a leave, SIGTERM, or a visible crash. */
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject);
+/* The same, or the observer has lost it while it was in the majority. Otherwise others may know better. */
+bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Whether the node is in a minority, and for a shorter time than cut_off_timeout. */
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
 /* Whether somebody may rightly say now that the node has failed. */

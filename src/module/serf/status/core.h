@@ -95,6 +95,8 @@ void br_status_arm_timers(struct br_status *s);
 void br_status_prune(struct br_status *s, uint32_t entry);
 /* Adds a live member of the engine to the table, or makes its entry alive, and reports the join. */
 void br_status_add_member(struct br_status *s, bruit_node node);
+/* Tries a state exchange with a failed member. */
+void br_status_reconnect(struct br_status *s, uint32_t entry);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 

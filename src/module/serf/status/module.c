@@ -530,6 +530,14 @@ static void reap(struct br_status *s)
         br_intents_expire(&s->intents, bruit_host_now(s->host) - s->options.intent_timeout);
 }
 
+void br_status_reconnect(struct br_status *s, uint32_t entry)
+{
+    BR_ASSERT(s->roll.entries[entry].status == BRUIT_STATUS_FAILED);
+    struct bruit_status_member member = describe_status(s, entry);
+    BR_TRACE(s->tracer, reconnecting, .name = member.name, .addr = member.addr);
+    (void)br_host_reconnect(s->host, member.name, &member.addr); /* there is a next time */
+}
+
 /* The nth of the failed members. */
 static uint32_t failed_at(const struct br_status *s, uint64_t n)
 {
@@ -551,10 +559,7 @@ static void reconnect(struct br_status *s)
     uint64_t rest = br_roll_count(&s->roll) - failed - s->roll.count[BRUIT_STATUS_LEFT];
     if (failed == 0 || (rest > 0 && bruit_host_random_below(s->host, rest) >= failed))
         return;
-    struct bruit_status_member member =
-        describe_status(s, failed_at(s, bruit_host_random_below(s->host, failed)));
-    BR_TRACE(s->tracer, reconnecting, .name = member.name, .addr = member.addr);
-    (void)br_host_reconnect(s->host, member.name, &member.addr); /* there is a next time */
+    br_status_reconnect(s, failed_at(s, bruit_host_random_below(s->host, failed)));
 }
 
 static bool is_due(bruit_time *timer, bruit_time now)

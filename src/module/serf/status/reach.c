@@ -12,6 +12,10 @@
 #include "base/time.h"
 #include "module/serf/status/core.h"
 
+/* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
+#define STRAGGLER_CALLS 8
+#define STRAGGLER_TIME (2 * BRUIT_SECOND)
+
 static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member;
@@ -79,7 +83,8 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
 void br_reach_member_answered(struct br_status *s, uint32_t entry)
 {
     struct bruit_reach count;
-    if (s->reach.answers_owed == 0 || s->roll.entries[entry].has_answered)
+    if (s->reach.answers_owed == 0 || s->roll.entries[entry].has_answered ||
+        bruit_host_now(s->host) < s->reach.tally_since)
         return;
     s->roll.entries[entry].has_answered = true;
     if (--s->reach.answers_owed > 0)
@@ -135,6 +140,21 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct bruit
     br_host_tell_modules(s->host, bruit_member_self(s->roll.engine), BRUIT_CHANGE_EVIDENCE);
 }
 
+/*
+ * Members return from a cut one by one, and those that were alone wait for a reconnect. Answers from before they had
+ * their chance say nothing of them.
+ */
+static void call_stragglers(struct br_status *s, uint32_t reached)
+{
+    BR_ASSERT(reached > 0);
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED && standing_of(s, entry) == BR_OUT_OF_REACH &&
+            bruit_host_random_below(s->host, reached) < STRAGGLER_CALLS)
+            br_status_reconnect(s, entry);
+    begin_tally(s);
+    s->reach.tally_since = br_time_add(s->reach.tally_since, STRAGGLER_TIME);
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -144,9 +164,8 @@ void br_reach_review(struct br_status *s)
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total) && !s->leaving;
     if (is_minority && !reach->is_minority)
         reach->since = now;
-    /* Members return from a cut one by one. Answers from before its end say nothing of those that are still away. */
-    if (!is_minority && reach->is_minority && reach->answers_owed > 0)
-        begin_tally(s);
+    if (!is_minority && reach->is_minority && count.reached < count.total && !s->leaving)
+        call_stragglers(s, count.reached);
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);

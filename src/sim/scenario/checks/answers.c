@@ -3,7 +3,8 @@
  *
  * A node *owes* a service once it has listed it as passing. The debt lasts while the service's process is not exposed
  * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
- * minority that watches: it must then refuse the read, and a stale read must still show the instance. The debt
+ * minority: it must then refuse the read, and a stale read must still show the instance. That needs both to watch,
+ * because "probes alone find a cut only one failure after the other". The debt
  * for a tied service ends with its process, however that ends, but never earlier.
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
@@ -52,6 +53,7 @@ static bool is_sound(const struct br_run *run, const struct debts *debts, uint32
 static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return run->truth != NULL && br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
+           run->truth->nodes[subject].watches &&
            br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
            br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
            br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED;

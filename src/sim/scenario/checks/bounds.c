@@ -2,6 +2,8 @@
  * Bounds: the memory of an engine depends on the number of members that it knows, not on its history. Pending
  * messages are sent and then removed.
  */
+#include "codec/lzw.h"
+#include "engine/engine.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
 
@@ -26,6 +28,8 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
     uint64_t members = bruit_member_count(engine), limit = BYTES_ALONE + members * BYTES_A_MEMBER;
     if (run->has_events)
         limit += BYTES_OF_EVENTS;
+    if (engine->core.config.compression)
+        limit += sizeof(struct br_lzw_encoder);
     limit += br_run_topic_memory_max(run, node);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,

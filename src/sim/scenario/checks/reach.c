@@ -64,7 +64,10 @@ const struct br_check br_check_majority = {
     .look = look_at_majority,
 };
 
-/* With watching, the manual promises 5 s for the default window. Probes have to fail one member after the other. */
+/*
+ * With watching, the manual promises 5 s for the default window. Probes have to fail one member after the other, also
+ * one whose proxy goes on accepting connections.
+ */
 static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
@@ -72,7 +75,7 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
                       br_time_since(run->nodes[node].started, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
-            is_watched = is_watched && run->truth->nodes[i].watches;
+            is_watched = is_watched && run->truth->nodes[i].watches && !run->truth->nodes[i].has_proxy;
     if (is_watched)
         return 2 * bruit_sim_engine(run->sim, node)->watch.window + 2 * run->limits.probe_interval;
     return br_run_detection_max(run) +

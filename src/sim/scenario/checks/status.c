@@ -2,7 +2,8 @@
  * What `bruit members` shows about a process that has ended, to the nodes that were in touch with it (truth.h).
  *
  * Causes: it is *left* after a leave and *failed* after anything else. A crash is known as such within seconds.
- * Revival: it is not shown as alive again while no process runs under its name.
+ * Revival: it is not shown as alive again while no process runs under its name. The manual's exception: "about
+ * the members that it has lost in a cut, a member believes the others".
  * Restarts: a restart that was not announced is one failure and one join.
  */
 #include "base/time.h"
@@ -46,12 +47,18 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
                     (unsigned)about);
 }
 
+/* Without rounds of gossip, news travels only with probes. */
+static bool does_gossip_reach_all(const struct br_run *run)
+{
+    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
+}
+
 /* NULL if the status is right, otherwise what really happened. */
 static const char *contradict(const struct br_run *run, uint32_t observer, uint32_t subject,
                               const struct bruit_status_member *member)
 {
     const struct br_run_node *process = &run->nodes[subject];
-    bool is_seen = br_truth_saw_end(run, observer, subject) && run->truth->is_lossless &&
+    bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
                    br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
     if (process->has_left)
         return is_seen && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
@@ -96,7 +103,7 @@ static void judge_join(struct br_run *run, void *state, uint32_t node, uint32_t 
 {
     (void)state;
     if (change == BRUIT_MEMBER_JOIN && is_witness_of_end(run, node, about) &&
-        br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
+        br_truth_is_sure_of_end(run, node, about) && br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
         br_run_find(run, &br_check_revival, "n%u reports that n%u has joined, although it saw it end %.1f s ago",
                     (unsigned)node, (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
 }

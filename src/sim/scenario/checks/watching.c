@@ -98,6 +98,15 @@ static void follow_faults(struct br_run *run, void *state)
     }
 }
 
+/* A process that ends has failed, even if the next one starts in the same instant. */
+static void on_stop(struct br_run *run, void *state, uint32_t node)
+{
+    struct watching *watching = state;
+    (void)run;
+    if (watching != NULL)
+        watching->subjects[node].reachable_since = BRUIT_NEVER;
+}
+
 static void look(struct br_run *run, void *state)
 {
     follow_faults(run, state);
@@ -158,6 +167,7 @@ const struct br_check br_check_watching = {
     .name = "watching",
     .sentence = "watching fails no more members that a majority reaches than probes alone do",
     .begin = begin,
+    .on_stop = on_stop,
     .on_act = follow_faults,
     .on_told = on_told,
     .look = look,
