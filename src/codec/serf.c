@@ -79,6 +79,7 @@ static const struct br_mp_field state_fields[] = {
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_LEFT_MEMBERS], "LeftMembers", BR_MP_RAW, 2, false),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_QUERY_LTIME], "QueryLTime", BR_MP_RAW, 5, false),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_STATUS_LTIMES], "StatusLTimes", BR_MP_RAW, 1, false),
+    BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_UNREACHED], "Unreached", BR_MP_RAW, BR_MP_NO_PLACE, true),
 };
 
 static const struct br_mp_field slot_fields[] = {
@@ -99,7 +100,14 @@ static const struct br_mp_field slot_event_fields[] = {
 void br_serf_state_begin(struct br_writer *w)
 {
     br_write_u8(w, BR_SERF_PUSHPULL);
-    br_mp_write_map(w, BR_SERF_STATE_KEYS);
+    br_mp_write_map(w, BR_SERF_STATE_UNREACHED);
+}
+
+/* A map of up to 15 pairs has its count in its first byte. */
+void br_serf_state_add_key(uint8_t *document)
+{
+    BR_ASSERT(document[0] == BR_SERF_PUSHPULL);
+    document[1]++;
 }
 
 void br_serf_state_write_key(struct br_writer *w, enum br_serf_state_key key)
@@ -188,6 +196,7 @@ int br_serf_state_check(enum br_serf_state_key key, struct bruit_bytes raw)
         (void)br_mp_read_uint(&r, UINT64_MAX);
         good = true;
         break;
+    case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_LEFT_MEMBERS: good = check_names(br_mp_read_list(&r)); break;
     case BR_SERF_STATE_STATUS_LTIMES: good = check_status(br_mp_read_pairs(&r)); break;
     case BR_SERF_STATE_EVENTS: good = check_events(br_mp_read_list(&r)); break;

@@ -48,7 +48,7 @@ void br_serf_leave_encode(struct br_writer *w, const struct br_serf_leave *leave
 #define BR_SERF_EVENT_SLOTS 512
 
 /*
- * Its six keys in the order in which they are written. Modules contribute values, the document is one: begin
+ * Its keys in the order in which they are written. Modules contribute values, the document is one: begin
  * it, then for each key in turn br_serf_state_write_key and exactly one value.
  */
 enum br_serf_state_key {
@@ -58,10 +58,13 @@ enum br_serf_state_key {
     BR_SERF_STATE_LEFT_MEMBERS,  /* array of names */
     BR_SERF_STATE_QUERY_LTIME,   /* uint */
     BR_SERF_STATE_STATUS_LTIMES, /* map of name to uint, every known member */
+    BR_SERF_STATE_UNREACHED,     /* bruit's own, and left out when empty: array of a key and a value for each record */
     BR_SERF_STATE_KEYS,
 };
 
-void br_serf_state_begin(struct br_writer *w); /* type byte and map header */
+void br_serf_state_begin(struct br_writer *w); /* type byte and map header, for Serf's six keys */
+/* Makes the header of a document that begins at `document` count the seventh key too. */
+void br_serf_state_add_key(uint8_t *document);
 void br_serf_state_write_key(struct br_writer *w, enum br_serf_state_key key);
 
 /* The value of Events when there are none: 512 nils behind dc 0200. */

@@ -15,6 +15,7 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_LEFT_MEMBERS] = "LeftMembers",
     [BR_SERF_STATE_QUERY_LTIME] = "QueryLTime",
     [BR_SERF_STATE_STATUS_LTIMES] = "StatusLTimes",
+    [BR_SERF_STATE_UNREACHED] = "Unreached",
 };
 
 enum br_serf_state_key br_document_key(const char *key)
@@ -50,6 +51,7 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_EVENTS: br_serf_state_write_no_events(w); break;
     case BR_SERF_STATE_LEFT_MEMBERS: br_mp_write_array(w, 0); break;
     case BR_SERF_STATE_STATUS_LTIMES: br_mp_write_map(w, 0); break;
+    case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_KEYS: break;
     }
 }
@@ -82,9 +84,17 @@ static int export_key(struct bruit_document *document, struct bruit_engine *engi
         write_default(&w, key);
     BR_ASSERT_SLOW(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
-    if (status != 0 || owner == NULL)
+    size_t value_start = document->size;
+    if (status == 0 && owner != NULL)
+        status = owner->module->export_section(owner->state, document, document_keys[key], join);
+    if (status != 0 || key != BR_SERF_STATE_UNREACHED)
         return status;
-    return owner->module->export_section(owner->state, document, document_keys[key], join);
+    /* Without this value, the document is exactly that of Serf. */
+    if (document->size == value_start)
+        document->size -= br_writer_size(&w);
+    else
+        br_serf_state_add_key(document->buffer.data);
+    return 0;
 }
 
 static int export_bare_state(struct bruit_document *document, const struct bruit_engine *engine)

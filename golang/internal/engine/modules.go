@@ -48,6 +48,7 @@ package engine
 // #include "module/serf/status/rejoin.c"
 // #include "module/serf/status/remember.c"
 // #include "module/serf/status/stored.c"
+// #include "module/serf/status/unreached.c"
 // #include "module/serf/status/verify.c"
 // #include "module/serf/vivaldi.c"
 // #include "module/service/module.c"

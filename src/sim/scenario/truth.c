@@ -220,12 +220,24 @@ static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t
            br_truth_has_lasted(run, br_time_max(pair->lists_since, truth->standing_since), round);
 }
 
+/* A node that knows nothing of the subject takes over what a minority that it has joined knows. */
+static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subject)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, heir, subject);
+    for (uint32_t i = 0; i < run->count && !pair->may_count; i++)
+        pair->may_count = i != subject && br_truth_pair(run, heir, i)->lists && br_truth_runs(run, i) &&
+                          run->truth->nodes[i].standing != BR_STANDING_MAJORITY &&
+                          br_truth_pair(run, i, subject)->may_count;
+}
+
 static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     update_witness(run, observer, subject);
     if (pair->lists && !br_truth_saw_end(run, observer, subject))
         pair->may_count = true;
+    if (!pair->lists && pair->lists_since == run->nodes[observer].started)
+        inherit_count(run, observer, subject);
     if (is_written_off(run, observer, subject))
         pair->may_count = false;
     if (!br_run_is_member(run, subject)) {

@@ -5,12 +5,14 @@
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
+ *     unreached.c  tells newcomers whom a minority has lost
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
  *     verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
 #define BR_MODULE_SERF_STATUS_CORE_H
 
+#include "codec/msgpack.h"
 #include "module/host.h"
 #include "module/remembered.h"
 #include "module/serf/status/recent_intents.h"
@@ -120,6 +122,12 @@ void br_reach_settle(struct br_status *s);
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered);
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
+
+/* ---- unreached.c ---- */
+
+/* The value of the key "Unreached" in a sync; nothing unless we are in a minority. Returns 0 or BRUIT_ENOMEM. */
+int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records);
 
 /* ---- rejoin.c ---- */
 

@@ -311,6 +311,8 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return br_lamport_export(&s->clock, document);
     if (strcmp(key, "LeftMembers") == 0)
         return write_left_members(s, document, join);
+    if (strcmp(key, "Unreached") == 0)
+        return br_status_write_unreached(s, document);
     return write_status_times(s, document, join);
 }
 
@@ -377,5 +379,6 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
+    br_status_merge_unreached(s, list_of(document, "Unreached", false));
     br_rejoin_note_sync(s);
 }

@@ -645,7 +645,7 @@ static void status_fini(void *self)
 }
 
 static const uint8_t status_message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
-static const char *const status_section_keys[] = {"LTime", "LeftMembers", "StatusLTimes"};
+static const char *const status_section_keys[] = {"LTime", "LeftMembers", "StatusLTimes", "Unreached"};
 
 const struct bruit_module bruit_status_module = {
     .struct_size = sizeof bruit_status_module,

@@ -1,0 +1,82 @@
+/*
+ * Tells newcomers whom a minority has lost.
+ *
+ * A sync brings a newcomer only the live members. In a minority it would take those for the whole cluster, deny the
+ * services of the others, and delete the keys that they own. So the syncs of a minority also carry the failed members
+ * that count as out of reach, as the records of module/remembered.h. The receiver lists those that it does not know,
+ * but only if that leaves it without a majority: what a minority believes must not reach the other side.
+ */
+#include "base/check.h"
+#include "codec/serf.h"
+#include "member/reach.h"
+#include "module/serf/status/core.h"
+
+static bool describe_unreached(const struct br_status *s, uint32_t entry, struct br_remembered *out)
+{
+    return s->roll.entries[entry].status == BRUIT_STATUS_FAILED && br_status_describe_remembered(s, entry, out) &&
+           !out->fate.is_discounted;
+}
+
+static int write_record(struct bruit_document *document, const struct br_remembered *member)
+{
+    uint8_t key_bytes[BR_REMEMBERED_KEY_MAX], value_bytes[BR_REMEMBERED_VALUE_MAX];
+    uint8_t piece[sizeof key_bytes + sizeof value_bytes + 8];
+    struct br_writer key, value, w;
+    br_writer_init(&key, key_bytes, sizeof key_bytes);
+    br_writer_init(&value, value_bytes, sizeof value_bytes);
+    br_writer_init(&w, piece, sizeof piece);
+    br_remembered_write_key(&key, member->name);
+    br_remembered_write_value(&value, member, BR_REMEMBERED_NO_WALL);
+    br_mp_write_str(&w, br_writer_bytes(&key));
+    br_mp_write_str(&w, br_writer_bytes(&value));
+    BR_ASSERT(!w.failed);
+    return bruit_document_write(document, br_writer_bytes(&w));
+}
+
+int br_status_write_unreached(const struct br_status *s, struct bruit_document *document)
+{
+    struct br_remembered member;
+    uint8_t header[5];
+    struct br_writer w;
+    uint32_t count = 0;
+    /* An engine that carries only Serf's modules has nothing to delete, and writes what Serf does. */
+    if (!s->reach.is_minority || !br_host_has_capabilities(s->host))
+        return 0;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        count += describe_unreached(s, entry, &member);
+    br_writer_init(&w, header, sizeof header);
+    br_mp_write_array(&w, 2 * count);
+    int status = bruit_document_write(document, br_writer_bytes(&w));
+    for (uint32_t entry = 0; entry < s->roll.used && status == 0; entry++)
+        if (describe_unreached(s, entry, &member))
+            status = write_record(document, &member);
+    return status;
+}
+
+/* The next failed member of the list that is not on our roll. */
+static bool next_unknown(const struct br_status *s, struct br_mp_list *records, struct br_remembered *out)
+{
+    struct bruit_bytes key, value;
+    while (br_serf_next_name(records, &key) && br_serf_next_name(records, &value))
+        if (br_remembered_read(out, key, value, BR_REMEMBERED_NO_WALL) && out->has_failed &&
+            br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
+            return true;
+    return false;
+}
+
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records)
+{
+    struct br_remembered member;
+    struct bruit_reach reach;
+    uint32_t unknown = 0;
+    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
+        unknown++;
+    if (unknown == 0)
+        return;
+    bruit_reach_get(s->roll.engine, &reach);
+    if (br_is_majority(reach.reached, reach.total + unknown))
+        return;
+    while (next_unknown(s, &records, &member))
+        if (br_status_list_failed(s, &member) == 0) /* else the next sync brings it again */
+            br_stored_note(s, br_roll_find(&s->roll, member.name));
+}
