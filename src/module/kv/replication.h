@@ -45,9 +45,10 @@ enum {
     BR_KV_NEW = 64,    /* the sender cannot know whether it does */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 
-    /* In answers, two of these bits have another meaning. */
+    /* In answers, three of these bits have another meaning. */
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
+    BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -380,7 +381,9 @@ struct br_kv_catchup {
     size_t contact_count;
     bruit_time round_at;
     bruit_time give_up_at;
-    bruit_time released_at; /* when is_expected became false */
+    bruit_time released_at; /* when we began, or is_expected became false */
+    bruit_node held_peer;   /* the last one that said that it is held back, */
+    bruit_time held_until;  /* and until when that holds us back too */
     bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
 };
 
@@ -395,7 +398,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
 /* The peer of the current comparison hides its state. */
 void br_kv_catchup_on_hidden(struct br_kv *kv);
-/* Those of BR_KV_UNSYNCED and BR_KV_HAS_SOURCE that apply to us. */
+/* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);

@@ -355,6 +355,26 @@ static void test_an_empty_store_waits_while_a_seed_refuses_it(void **state)
     world_free(w);
 }
 
+/* Its only seed is a newcomer that is refused. If it became synced, it would also end the wait of that one. */
+static void test_an_empty_store_waits_while_its_peer_is_refused(void **state)
+{
+    (void)state;
+    char why[BRUIT_KV_WHY_MAX];
+    struct world *w = kv_cluster(11, 1);
+    uint32_t refused = start_refused(w), second = start_expecting(w);
+    assert_int_equal(world_join(w, second, refused), 0);
+    for (unsigned round = 0; round < 10; round++) {
+        assert_int_equal(world_join(w, refused, 0), 0);
+        world_run(w, 20 * S);
+    }
+    assert_false(is_synced(w, refused) || is_synced(w, second));
+    assert_true(bruit_kv_is_held_back(w->nodes[second].engine, why, sizeof why));
+    assert_non_null(strstr(why, "cannot ask its own seeds"));
+    world_run(w, 200 * S);
+    assert_true(is_synced(w, refused) && is_synced(w, second));
+    world_free(w);
+}
+
 static void test_start_empty_overrides_a_refusal(void **state)
 {
     (void)state;
@@ -410,6 +430,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
+        cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),

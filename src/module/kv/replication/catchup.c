@@ -9,8 +9,8 @@
  *     it is alone, and neither the program nor the engine has anybody left to ask
  *     GIVE_UP has passed without progress, not counting the time for which its name was held at another address
  *
- * An empty store is *held back* while there is an obstacle (module/search.h). Neither time nor other newcomers end its
- * wait then: if it were ready, a rolling update would go on and end the members that have the state.
+ * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
+ * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
  *
  * *Progress* is keys that arrive, the first answer of a peer, or a peer that is fetching from a synced one.
  *
@@ -24,13 +24,14 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "module/kv/core.h"
-#include "module/kv/reserved.h"
 #include "module/search.h"
 
 #define GIVE_UP (30 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
 /* A store may be held back for hours. */
 #define HELD_ROUND BRUIT_SECOND
+/* A peer that is held back says so in each round. It may be restarting if it does not. */
+#define HELD_PEER_TIME (30 * BRUIT_SECOND)
 #define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
 /* The first answer to a list of seeds is often our own. A seed that answers at all does so within this time. */
 #define LAST_JOINS_TIME (3 * BRUIT_SECOND)
@@ -78,20 +79,11 @@ void br_kv_catchup_fini(struct br_kv *kv)
     c->contact_count = 0;
 }
 
-/* A member writes its own services at each start, so they are no state of a cluster. */
+/* Members write their services at each start, and newcomers exchange them. So they show no state of a cluster. */
 static bool is_store_empty(const struct br_kv *kv)
 {
     struct bruit_kv_entry entry;
-    struct bruit_bytes none = br_bytes_text(""), own = bruit_host_config(kv->host)->name;
-    for (struct bruit_bytes key = br_bytes_text(BR_KV_RESERVED); br_kv_reserved_exists(kv);) {
-        struct br_reader r;
-        if ((key = br_kv_reserved_next(kv, key, false)).size == 0)
-            break;
-        br_reader_init(&r, key);
-        (void)br_read_bytes(&r, BR_KV_RESERVED_SIZE);
-        if (!br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), own))
-            return false;
-    }
+    struct bruit_bytes none = br_bytes_text("");
     return !bruit_kv_list(bruit_host_engine(kv->host), none, none, &entry);
 }
 
@@ -104,6 +96,7 @@ static void begin_catchup(struct br_kv *kv)
                                 .is_active = true,
                                 .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
                                 .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
+                                .released_at = br_kv_now(kv),
                                 .round_at = BRUIT_NEVER};
 }
 
@@ -219,6 +212,11 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     contact->has_answered = true;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
+    bool is_held = !contact->is_synced && (flags & BR_KV_HELD_BACK);
+    if (is_held || kv->catchup.held_peer == from) {
+        kv->catchup.held_peer = is_held ? from : 0;
+        kv->catchup.held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : HELD_ROUND);
+    }
     if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
         kv->catchup.source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
@@ -271,8 +269,11 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_active)
         return 0;
-    return c->source != 0 && bruit_host_is_peer(kv->host, c->source) ? BR_KV_UNSYNCED | BR_KV_HAS_SOURCE
-                                                                     : BR_KV_UNSYNCED;
+    if (c->source != 0 && bruit_host_is_peer(kv->host, c->source))
+        return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
+    /* Only our own obstacle counts, or two peers would hold each other back for ever. */
+    bool is_held = c->is_ignorant && br_host_obstacle(kv->host).until > br_kv_now(kv);
+    return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
 
 /* ------------------------------------------------------------------ obstacles */
@@ -281,7 +282,13 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 static struct br_obstacle obstacle_of(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_awaited && c->is_ignorant ? br_host_obstacle(kv->host) : (struct br_obstacle){.until = 0};
+    if (!c->is_awaited || !c->is_ignorant)
+        return (struct br_obstacle){.until = 0};
+    struct br_obstacle own = br_host_obstacle(kv->host);
+    if (own.until > br_kv_now(kv) || own.until >= c->held_until)
+        return own;
+    return (struct br_obstacle){.until = c->held_until,
+                                .why = br_bytes_text("a member that it has joined cannot ask its own seeds")};
 }
 
 static bool is_held_back(const struct br_kv *kv)
@@ -335,7 +342,7 @@ static bool has_nobody_to_ask(const struct br_kv *kv)
     return c->is_awaited && !c->is_expected && !c->is_searching && !kv->has_joined;
 }
 
-/* When a store that has nobody to ask, and no peer, counts as synced. */
+/* When a store counts as synced that has nobody to ask, and no peer that knows more. */
 static bruit_time alone_synced_at(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -457,7 +464,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
         end_catchup(kv);
     } else if (!knows_others(kv)) {
         c->round_at = BRUIT_NEVER;
-    } else if (compare_with_next(kv) && !awaits_census(kv) && !is_held_back(kv)) {
+    } else if (compare_with_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
     } else if (c->round_at <= now) {
         c->round_at = br_time_add(now, obstacle_told_from(kv) <= now ? HELD_ROUND : ROUND);
