@@ -13,6 +13,7 @@ package engine
 // #include "module/kv/commit.c"
 // #include "module/kv/disk/outage.c"
 // #include "module/kv/disk/records.c"
+// #include "module/kv/disks.c"
 // #include "module/kv/early.c"
 // #include "module/kv/expiry.c"
 // #include "module/kv/fork.c"

@@ -7,6 +7,7 @@
  *     commit.c        every change of a key, ours or a peer's
  *     waits.c         writes and acknowledgements that wait for the disk
  *     request.c       our writes that the program waits for: durable here, held by k members
+ *     disks.c         how many members have a disk
  *     actors.c        our actor ID, and the archiving of idle actors
  *     fork.c          actors that have given a dot twice
  *     load.c          reads the records after a restart
@@ -32,6 +33,7 @@
 #include "module/kv/budget.h"
 #include "module/kv/commit.h"
 #include "module/kv/disk.h"
+#include "module/kv/disks.h"
 #include "module/kv/early.h"
 #include "module/kv/expiry.h"
 #include "module/kv/fork.h"
@@ -61,6 +63,7 @@ struct br_kv {
     struct br_kv_early early;
     struct br_kv_lives lives;
     struct br_kv_requests requests;
+    struct br_kv_disks disks;
     struct br_kv_gossip gossip;
     struct br_kv_log log;
     struct br_kv_feeds feeds;

@@ -74,6 +74,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
     br_kv_expiry_on_member(kv, node, changes);
+    br_kv_disks_on_member(kv, node, changes);
 }
 
 static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
@@ -309,6 +310,7 @@ static void kv_fini(void *self)
     struct br_kv *kv = self;
     BR_ASSERT_SLOW(br_kv_store_is_consistent(&kv->store));
     br_kv_requests_fini(kv);
+    br_kv_disks_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_handover_fini(kv);
     br_kv_sync_fini(kv);

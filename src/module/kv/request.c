@@ -174,18 +174,6 @@ static bool lacks_disk(const struct br_kv *kv, bruit_node node)
            !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
 }
 
-/* A failed member is among them: a write must not pass for safe because the disks are out of reach. */
-static uint32_t count_disks(const struct br_kv *kv, uint32_t most)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_member member;
-    uint32_t count = 0;
-    for (bruit_node node = 0; count < most && (node = bruit_member_next(engine, node)) != 0;)
-        count += bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK) &&
-                 bruit_member_get(engine, node, &member) == 0 && member.state != BRUIT_LEFT;
-    return count;
-}
-
 static bool would_count(const struct br_kv *kv, const struct br_kv_request *r, bruit_node node)
 {
     return r->memory_places > 0 || !lacks_disk(kv, node);
@@ -309,7 +297,7 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
         return;
     }
     r->held = 0;
-    r->memory_places = r->wanted - count_disks(kv, r->wanted);
+    r->memory_places = r->wanted - br_kv_disks_count(kv, r->wanted);
     count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
     r->asked = br_alloc_array(kv->alloc, ASKED_MAX, sizeof *r->asked);
     r->asked_capacity = r->asked == NULL ? 0 : ASKED_MAX;

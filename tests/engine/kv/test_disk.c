@@ -1116,9 +1116,53 @@ static void test_members_without_a_disk_do_not_stand_in_for_disks(void **state)
     }
 }
 
+static int write_to_two(struct world *w, uint32_t writer)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2};
+    uint32_t request;
+    assert_int_equal(kv_put_how(w, writer, "k", "v", &how, &request), 0);
+    world_run(w, 6 * S);
+    return kv_done(writer, request)->error;
+}
+
+/* n0 and n1 have disks. While n1 is away, no copy in memory takes its place, until the operator gives it up. */
+static void test_the_disk_of_a_failed_member_counts_until_it_is_removed(void **state)
+{
+    (void)state;
+    struct world *w = kv_world(1);
+    uint32_t request;
+    kv_options = NULL;
+    w->has_disks = true;
+    for (uint32_t i = 0; i < 5; i++) {
+        w->config.has_store = i < 2;
+        kv_start(w, world_add(w));
+    }
+    assert_true(world_wait_all_alive(w, 10 * S));
+    world_run(w, 10 * S);
+    world_kill(w, 4);
+    for (int round = 0; round < 2; round++) {
+        if (round > 0) {
+            kv_restart(w, 1, 0);
+            world_run(w, 10 * S);
+            assert_int_equal(write_to_two(w, 2), 0);
+        }
+        world_kill(w, 1);
+        world_run(w, 300 * S);
+        assert_int_equal(world_state(w, 0, 1), WORLD_UNKNOWN);
+        assert_int_equal(write_to_two(w, 0), BRUIT_ETIMEOUT);
+        assert_int_equal(write_to_two(w, 2), BRUIT_ETIMEOUT);
+    }
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, world_bytes("n1"), false, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 5 * S);
+    assert_int_equal(write_to_two(w, 2), 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_disk_of_a_failed_member_counts_until_it_is_removed),
         cmocka_unit_test(test_members_without_a_disk_do_not_stand_in_for_disks),
         cmocka_unit_test(test_nothing_is_told_before_it_is_durable),
         cmocka_unit_test(test_a_write_that_was_not_durable_never_happened),
