@@ -1,4 +1,5 @@
 /* The orderly stop: what a member has accepted reaches one that stays, or the stop says what does not. */
+#include "module/kv/core.h"
 #include "support/world.h"
 
 #include <setjmp.h>
@@ -115,6 +116,48 @@ static void test_heir_that_is_cut_off_says_what_stays_behind(void **state)
     assert_int_equal(await_end(w, 1, 10 * S), BRUIT_EUNSENT);
 }
 
+/* n0 answers first and is full, though it takes the small writes of n3. n1 has room, and answers a little later. */
+static void test_heir_that_takes_nothing_gives_way(void **state)
+{
+    struct world *w = *state;
+    struct bruit_kv_entry entry;
+    uint32_t writer = world_add(w);
+    assert_int_equal(world_start(w, writer), 0);
+    assert_int_equal(world_join(w, writer, 0), 0);
+    assert_true(world_wait_all_alive(w, 60 * S));
+    world_run(w, 5 * S);
+    assert_int_equal(bruit_kv_set_limits(ENGINE(0), 100, 1000), 0);
+    assert_int_equal(bruit_kv_set_limits(ENGINE(writer), 100, 1000), 0);
+    world_cut(w, 1, 2, true);
+    assert_int_equal(put(w, 2, "k", 60000), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    world_run(w, 2 * S);
+    world_cut(w, 1, 2, false);
+    for (int i = 0; i < 150 && world_last_event(w, 2, BRUIT_EVENT_STOP_DONE) == NULL; i++) {
+        assert_int_equal(put(w, writer, "busy", 1), 0);
+        world_settle(w, writer);
+        world_run(w, 100 * MS);
+    }
+    assert_int_equal(await_end(w, 2, 0), 0);
+    assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &entry), 0);
+}
+
+/* Only the last of 10,000 writes of a crashed member has spread, so every context has a hole that never closes. */
+static void test_write_that_nobody_has_does_not_hold_up_a_stop(void **state)
+{
+    struct world *w = *state;
+    struct br_kv_write write = {.key = bruit_text("k"), .dot = {.actor = 7, .counter = 10000}, .hlc = 1};
+    struct br_kv_merged merged;
+    for (uint32_t node = 0; node < 3; node++)
+        assert_int_equal(br_kv_commit_write(br_kv_of(ENGINE(node)), &write, &merged), 0);
+    write.dot.actor = 8; /* equal stores would not show their contexts */
+    for (uint32_t node = 0; node < 2; node++)
+        assert_int_equal(br_kv_commit_write(br_kv_of(ENGINE(node)), &write, &merged), 0);
+    assert_int_equal(put(w, 2, "mine", 1), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, 150 * MS); /* too short for a comparison that would make them equal */
+    assert_int_equal(await_end(w, 2, S), 0);
+}
+
 static void test_member_that_was_long_cut_off_says_what_stays_behind(void **state)
 {
     struct world *w = *state;
@@ -197,6 +240,8 @@ int main(void)
         TEST(test_idle_member_stops_at_once_and_accepts_nothing),
         TEST(test_heir_hands_over_in_its_turn),
         TEST(test_heir_that_is_cut_off_says_what_stays_behind),
+        TEST(test_heir_that_takes_nothing_gives_way),
+        TEST(test_write_that_nobody_has_does_not_hold_up_a_stop),
         TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),

@@ -24,8 +24,8 @@ struct br_kv_handover {
     bool is_done;
     struct br_kv_dot *owed; /* owned; the last write of each actor when the stop began */
     uint32_t owed_count;
-    uint8_t *stops_too; /* owned; by node */
-    uint32_t stops_too_capacity;
+    uint8_t *marks; /* owned; by node, what we have learnt of that peer */
+    uint32_t mark_capacity;
     uint32_t first_id; /* our questions have the numbers from here on, up to `next_id` */
     uint32_t next_id;
     uint64_t missing; /* the fewest writes that a peer that stays has lacked; UINT64_MAX: none answered */
@@ -33,6 +33,8 @@ struct br_kv_handover {
     uint64_t progress;
     bruit_node heir; /* the peer that fetches from us, or 0 */
     uint64_t heir_context;
+    uint64_t heir_missing; /* the fewest writes that it has lacked, */
+    uint32_t heir_fetches; /* and its fetches since then */
     bruit_time heir_moved_at;
     bruit_time ask_at;
     bruit_time pause; /* between rounds of questions */

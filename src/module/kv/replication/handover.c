@@ -5,6 +5,9 @@
  * all writes that we had at its start. If the peer lacks some, it becomes the *heir*: we give it the turn to compare
  * with us, and ask again. So the writes travel as they always do, and a peer of release 0.3 can be the heir.
  *
+ * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is full,
+ * gives way to a peer that has not been the heir yet.
+ *
  * We owe the writes of other actors too, because a member that stopped before us may have relied on us. A member that
  * has not written lately, and on which nobody has relied, owes nothing and asks nobody.
  */
@@ -18,18 +21,20 @@
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
 #define HANDOVER_ASKED_AT_ONCE 4
-/* An heir that has neither fetched nor merged anything for so long gives way to the next peer that answers. */
+/* An heir that has neither fetched nor taken any of our writes for so long gives way. */
 #define HANDOVER_HEIR_PATIENCE (3 * BRUIT_SECOND)
+/* So many fetches count as work before one must have had an effect. A slow link makes a peer ask as often for one key. */
+#define HANDOVER_FETCHES_MAX 4
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
-/* Above a peer's base we look at so many dots one by one. Any further ones count as missing. */
-#define HANDOVER_DOTS_MAX 4096
+
+enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2 };
 
 void br_kv_handover_fini(struct br_kv *kv)
 {
     struct br_kv_handover *h = &kv->handover;
     br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
-    br_alloc_free(kv->alloc, h->stops_too, h->stops_too_capacity);
+    br_alloc_free(kv->alloc, h->marks, h->mark_capacity);
 }
 
 /* ---- before a stop ---- */
@@ -81,23 +86,54 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     }
 }
 
+/* The dots of an actor (or NULL) as ascending runs, of which its base is the first. That one may be empty. */
+static bool get_dots(const struct br_kv_actor *actor, uint32_t index, struct br_kv_run *out)
+{
+    if (actor == NULL || index > actor->runs.count)
+        return false;
+    *out = index == 0 ? (struct br_kv_run){1, actor->base} : *br_kv_runs_at(&actor->runs, index - 1);
+    return true;
+}
+
+static uint64_t count_shared_dots(struct br_kv_run a, struct br_kv_run b)
+{
+    uint64_t from = a.from > b.from ? a.from : b.from, to = a.to < b.to ? a.to : b.to;
+    return from <= to ? to - from + 1 : 0;
+}
+
+/* How many dots up to `last` are in `ours` and not in `theirs`, which may be NULL. */
+static uint64_t count_lacking_dots(const struct br_kv_actor *ours, const struct br_kv_actor *theirs, uint64_t last)
+{
+    struct br_kv_run run, other;
+    uint64_t count = 0;
+    for (uint32_t i = 0, next = 0; get_dots(ours, i, &run) && run.from <= last; i++) {
+        run.to = run.to < last ? run.to : last;
+        count += count_shared_dots(run, run);
+        for (; get_dots(theirs, next, &other); next++) {
+            count -= count_shared_dots(run, other);
+            if (other.to > run.to) /* it may reach into our next run */
+                break;
+        }
+    }
+    return count;
+}
+
+static const struct br_kv_actor *listed_actor(const struct br_kv_context *context, uint64_t id)
+{
+    uint32_t slot = br_kv_context_find(context, id);
+    return slot == BR_KV_ACTOR_NONE ? NULL : &context->actors[slot];
+}
+
 static uint64_t count_unseen_of(const struct br_kv *kv, const struct br_kv_context *theirs,
                                 struct br_kv_dot last)
 {
-    const struct br_kv_context *ours = &kv->store.context;
-    uint32_t slot = br_kv_context_find(ours, last.actor);
+    const struct br_kv_context *context = &kv->store.context;
+    const struct br_kv_actor *ours = listed_actor(context, last.actor), *other = listed_actor(theirs, last.actor);
+    struct br_kv_actor archived = {.base = br_kv_context_base(context, last.actor)};
     /* A peer does not list the actors that it has archived, which are those without values. */
-    if (br_kv_context_find(theirs, last.actor) == BR_KV_ACTOR_NONE && last.actor != kv->store.actor &&
-        (slot == BR_KV_ACTOR_NONE || ours->actors[slot].sibling_count == 0))
+    if (other == NULL && last.actor != kv->store.actor && (ours == NULL || ours->sibling_count == 0))
         return 0;
-    uint64_t base = br_kv_context_base(theirs, last.actor), missing = 0;
-    if (last.counter > base && last.counter - base > HANDOVER_DOTS_MAX) {
-        missing = last.counter - base - HANDOVER_DOTS_MAX;
-        base += missing;
-    }
-    for (struct br_kv_dot dot = last; dot.counter > base; dot.counter--)
-        missing += br_kv_context_covers(ours, dot) && !br_kv_context_covers(theirs, dot);
-    return missing;
+    return count_lacking_dots(ours != NULL ? ours : &archived, other, last.counter);
 }
 
 static uint64_t count_unseen(const struct br_kv *kv, const struct br_kv_context *theirs)
@@ -111,11 +147,28 @@ static uint64_t count_unseen(const struct br_kv *kv, const struct br_kv_context 
 
 /* ---- asking ---- */
 
+static bool has_handover_mark(const struct br_kv_handover *h, bruit_node node, enum handover_mark mark)
+{
+    return node < h->mark_capacity && (h->marks[node] & mark) != 0;
+}
+
+/* Each new mark is a step of the search, and counts as progress. Returns false without memory. */
+static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_mark mark)
+{
+    struct br_kv_handover *h = &kv->handover;
+    uint8_t *marks = br_array_reserve(kv->alloc, h->marks, &h->mark_capacity, node + 1, 1);
+    if (marks == NULL)
+        return false;
+    h->marks = marks;
+    h->progress += (marks[node] & mark) == 0;
+    marks[node] |= (uint8_t)mark;
+    return true;
+}
+
 static bool may_inherit(void *self, bruit_node node)
 {
     const struct br_kv *kv = self;
-    const struct br_kv_handover *h = &kv->handover;
-    return bruit_host_is_staying(kv->host, node) && !(node < h->stops_too_capacity && h->stops_too[node]);
+    return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
 }
 
 static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, bool wants_names)
@@ -213,12 +266,8 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, struct br_reade
 static void pass_over_peer(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_handover *h = &kv->handover;
-    uint8_t *marks = br_array_reserve(kv->alloc, h->stops_too, &h->stops_too_capacity, peer + 1, 1);
-    if (marks == NULL) /* we ask it again */
+    if (!set_handover_mark(kv, peer, HANDOVER_STOPS_TOO)) /* we ask it again */
         return;
-    h->stops_too = marks;
-    h->progress += !marks[peer];
-    marks[peer] = true;
     h->ask_at = 0;
     if (h->heir == peer) {
         h->heir = 0;
@@ -226,18 +275,32 @@ static void pass_over_peer(struct br_kv *kv, bruit_node peer)
     }
 }
 
-static void let_fetch(struct br_kv *kv, bruit_node peer, uint64_t context)
+static void follow_heir(struct br_kv *kv, uint64_t context, uint64_t missing)
+{
+    struct br_kv_handover *h = &kv->handover;
+    BR_ASSERT(h->heir != 0);
+    /* An heir may be busy with other members that stop. Then its context changes, and the stop goes on for our turn. */
+    h->progress += context != h->heir_context;
+    h->heir_context = context;
+    if (missing >= h->heir_missing)
+        return;
+    h->heir_missing = missing;
+    h->heir_fetches = 0;
+    h->heir_moved_at = br_kv_now(kv);
+}
+
+/* While no heir is at work, former ones get their turns too, because they may only have been slow. */
+static void let_fetch(struct br_kv *kv, bruit_node peer, uint64_t context, uint64_t missing)
 {
     struct br_kv_handover *h = &kv->handover;
     if (peer != h->heir && is_heir_at_work(kv))
         return;
-    /* An heir may be busy with other members that stop. Then its context changes, and we wait for our turn. */
-    if (peer == h->heir && context != h->heir_context)
-        h->progress++;
-    if (peer != h->heir || context != h->heir_context)
-        h->heir_moved_at = br_kv_now(kv);
-    h->heir = peer;
-    h->heir_context = context;
+    if (!has_handover_mark(h, peer, HANDOVER_WAS_HEIR) && set_handover_mark(kv, peer, HANDOVER_WAS_HEIR)) {
+        h->heir = peer;
+        h->heir_missing = UINT64_MAX;
+    }
+    if (peer == h->heir)
+        follow_heir(kv, context, missing);
     send_digest(kv, peer, 0, BR_KV_TURN, false);
 }
 
@@ -264,7 +327,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0;
     if (!h->is_done)
-        let_fetch(kv, from, digest.context);
+        let_fetch(kv, from, digest.context, missing);
     return true;
 }
 
@@ -273,7 +336,10 @@ bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer)
     struct br_kv_handover *h = &kv->handover;
     if (h->is_done || peer != h->heir)
         return h->is_done || !is_heir_at_work(kv);
-    h->heir_moved_at = br_kv_now(kv);
-    h->progress++;
+    if (h->heir_fetches < HANDOVER_FETCHES_MAX) {
+        h->heir_fetches++;
+        h->heir_moved_at = br_kv_now(kv);
+        h->progress++;
+    }
     return true;
 }
