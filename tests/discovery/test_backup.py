@@ -127,6 +127,18 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 
+# An agent waits 30 s for its seeds.
+@discovery(long=True)
+def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
+    node = Node(lab, flags=[f"-retry-join={Node(lab, name='seed').agent.rpc_address[0]}:1"])
+    put(node, b"only", b"here")
+    until(lambda: call(node, "readiness")["Synced"], 60, "it gives up")
+    assert "-stale" in command(lab, node, "backup", "-", code=1)
+    assert "-stale" in consul(lab, node, "export")[2]
+    assert b"only" in command(lab, node, "backup", "-stale", "-")
+    assert b"only" in consul(lab, node, "export", "-stale")[1]
+
+
 @discovery()
 def test_an_export_has_every_key_or_fails(lab):
     node, other = Node(lab), Node(lab, name="other")

@@ -140,12 +140,19 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
 {
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_entry entry = {.key = after};
-    struct bruit_kv_stat stat;
+    struct bruit_kv_stat stat = {0};
     bool has_more = true;
     if (bruit_kv_stat(engine, &stat) == 0 && stat.is_incomplete) {
         br_http_fail(request, 500,
                      "This agent's store is incomplete, because it has refused keys of other members: ask another "
                      "agent, or raise the limit that \"bruit kv stat\" names");
+        return;
+    }
+    if (stat.has_given_up && br_http_param(request, "stale") == NULL) {
+        br_http_fail(
+            request, 500,
+            "No other member has answered this agent since its start, so it may lack keys: ask another agent, "
+            "or export what it has with -stale");
         return;
     }
     br_json_array(&request->json, NULL);

@@ -341,6 +341,8 @@ static const char *execute_kv_watch(struct br_request *request)
 static void write_faults(struct br_blob *out, const struct bruit_engine *engine,
                          const struct bruit_kv_stat *stat)
 {
+    if (stat->has_given_up)
+        br_pack_string(out, "seeds", "silent");
     if (stat->limit != BRUIT_KV_LIMIT_NONE)
         br_pack_string(out, "limit", limits[stat->limit]);
     if (stat->full_member != 0) {

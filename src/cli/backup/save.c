@@ -12,6 +12,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+struct options {
+    bool stale;
+};
+
+static const struct br_flag flags[] = {
+    {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
+     "Accept an agent that no other member has answered since its start, such as the last one of a cluster."},
+};
+
 struct saving {
     struct br_cli *cli;
     struct br_backup_source source;
@@ -86,8 +95,8 @@ static int save_key(struct saving *saving)
 }
 
 /*
- * An agent that has lost its disk, and whose seeds stay silent, counts as synced after a while. Its empty store must
- * not take the place of the backup from which it is to be restored.
+ * An agent without seeds, or of an older release, cannot tell that it has lost its keys. Its empty store must not take
+ * the place of the backup from which it is to be restored.
  */
 static int spare_former_backup(struct saving *saving)
 {
@@ -100,6 +109,17 @@ static int spare_former_backup(struct saving *saving)
                   saving->cli->words[0]);
 }
 
+static int check_agent(struct saving *saving)
+{
+    const struct options *options = saving->cli->options;
+    int error = br_backup_source_check(&saving->source, saving->cli, false);
+    if (error != 0 || !saving->source.has_given_up || options->stale)
+        return error;
+    return br_why(saving->source.why, BRUIT_EBUSY,
+                  "no other member has answered the agent since its start, so it may lack keys: ask another agent with "
+                  "-rpc-addr, or save what it has with -stale");
+}
+
 /* The agent is checked afterwards too, because it may refuse keys meanwhile. */
 static int save_keys(struct saving *saving)
 {
@@ -107,7 +127,7 @@ static int save_keys(struct saving *saving)
     bruit_time told_at = br_clock_now();
     int error = br_backup_source_open(source, saving->cli);
     if (error == 0)
-        error = br_backup_source_check(source, saving->cli, false);
+        error = check_agent(saving);
     if (error != 0)
         return error;
     saving->backup.file = open_output(saving, saving->cli->words[0]);
@@ -119,7 +139,7 @@ static int save_keys(struct saving *saving)
         br_backup_tell_progress(saving->cli, &told_at, saving->keys, source->key_count);
     }
     if (error == 0)
-        error = br_backup_source_check(source, saving->cli, false);
+        error = check_agent(saving);
     if (error != 0)
         return error;
     if (!br_backup_write_end(&saving->backup))
@@ -168,9 +188,10 @@ const struct br_command br_command_backup = {
     .usage = "Usage: bruit backup [options] file\n\n"
              "  Saves all keys of a running agent, with their values, flags, lifetimes and\n"
              "  owners, in a file that \"bruit restore\" reads; - is the standard output. It\n"
-             "  refuses an agent that is not synced, or whose store is incomplete. After an\n"
-             "  error, a file that existed is as it was.\n",
+             "  refuses an agent that is not synced, that has given up on its seeds, or whose\n"
+             "  store is incomplete. After an error, a file that existed is as it was.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},
     .completes = "path",
     .failure = "No backup was made",

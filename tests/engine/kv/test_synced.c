@@ -65,7 +65,8 @@ static void test_older_value_does_not_return_after_an_early_one(void **state)
 {
     (void)state;
     struct world *w = kv_cluster(1, 2);
-    struct bruit_kv_write expires = {.struct_size = sizeof expires, .lifetime = BRUIT_KV_EXPIRES, .ttl = 20 * S};
+    struct bruit_kv_write expires = {
+        .struct_size = sizeof expires, .lifetime = BRUIT_KV_EXPIRES, .ttl = 20 * S};
     struct bruit_kv_write owned = {.struct_size = sizeof owned, .lifetime = BRUIT_KV_OWNED};
     struct bruit_kv_write added = expires, brief = expires;
     added.mode = BRUIT_KV_SEEN;
@@ -96,6 +97,22 @@ static void test_older_value_does_not_return_after_an_early_one(void **state)
         assert_true(kv_has(w, i, "d", "old"));
         assert_true(kv_has(w, i, "e", "later"));
     }
+    world_free(w);
+}
+
+static void test_store_says_that_it_gave_up_until_a_member_syncs_it(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 2);
+    uint32_t node = start_expecting(w);
+    world_run(w, 29 * S);
+    assert_false(kv_stat(w, node).has_given_up);
+    world_run(w, 2 * S);
+    assert_true(is_synced(w, node));
+    assert_true(kv_stat(w, node).has_given_up);
+    assert_int_equal(world_join(w, 0, node), 0);
+    world_run(w, 5 * S);
+    assert_false(kv_stat(w, node).has_given_up);
     world_free(w);
 }
 
@@ -475,6 +492,7 @@ int main(void)
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),
         cmocka_unit_test(test_newcomers_sync_among_dead_members),
         cmocka_unit_test(test_older_value_does_not_return_after_an_early_one),
+        cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
         cmocka_unit_test(test_members_that_start_together_compare_with_each_other),
         cmocka_unit_test(test_silent_seeds_end_the_wait_with_a_warning),

@@ -93,6 +93,7 @@ static void begin_catchup(struct br_kv *kv)
     if (c->is_active || c->is_done || kv->options.sync_interval == 0)
         return;
     *c = (struct br_kv_catchup){.has_met_current = c->has_met_current,
+                                .has_given_up = c->has_given_up,
                                 .is_active = true,
                                 .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
                                 .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
@@ -456,10 +457,12 @@ void br_kv_catchup_tick(struct br_kv *kv)
         c->give_up_at = br_time_add(now, GIVE_UP);
     warn_of_obstacle(kv);
     if (is_only_store(kv)) {
+        c->has_given_up &= !knows_others(kv);
         end_catchup(kv);
     } else if (given_up_at(kv) <= now) {
         if (c->is_awaited)
             BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
+        c->has_given_up |= c->is_awaited;
         kv->has_joined = false;
         end_catchup(kv);
     } else if (!knows_others(kv)) {
