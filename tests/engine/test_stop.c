@@ -173,6 +173,33 @@ static void test_member_that_was_long_cut_off_says_what_stays_behind(void **stat
     assert_string_equal(text, "writes: 2; messages on topics: 1");
 }
 
+/* Starts a member whose only seed, n0 or itself, has been tried. It accepts a message, and leaves between two rounds. */
+static int leave_with_seed(struct world *w, bool is_own_seed, bool is_kept_by_engine)
+{
+    uint32_t node = world_add(w);
+    struct bruit_seed seed = {.addr = w->nodes[is_own_seed ? node : 0].addr, .is_literal = true};
+    assert_int_equal(world_start(w, node), 0);
+    if (is_kept_by_engine)
+        assert_int_equal(bruit_seeds_set(ENGINE(node), &seed, 1, 0, w->now), 0);
+    else
+        assert_int_equal(bruit_kv_expect_join(ENGINE(node), !is_own_seed, w->now), 0);
+    world_settle(w, node);
+    world_run(w, 45 * S);
+    assert_int_equal(publish(w, node, 1), 0);
+    begin(w, node, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    return await_end(w, node, 10 * S);
+}
+
+static void test_member_whose_seeds_are_silent_is_not_alone(void **state)
+{
+    struct world *w = *state;
+    world_kill(w, 0);
+    for (int is_kept_by_engine = 0; is_kept_by_engine < 2; is_kept_by_engine++) {
+        assert_int_equal(leave_with_seed(w, false, is_kept_by_engine), BRUIT_EUNSENT);
+        assert_int_equal(leave_with_seed(w, true, is_kept_by_engine), 0);
+    }
+}
+
 static void test_subscribers_get_the_count_of_what_the_limit_has_cut_off(void **state)
 {
     struct world *w = *state;
@@ -243,6 +270,7 @@ int main(void)
         TEST(test_heir_that_takes_nothing_gives_way),
         TEST(test_write_that_nobody_has_does_not_hold_up_a_stop),
         TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
+        TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
+#include "codec/addr.h"
 #include "engine/engine.h"
 #include "module/host.h"
 
@@ -134,6 +135,17 @@ bool br_handover_look(struct bruit_engine *engine)
 
 /* ---- the end ---- */
 
+/* Do we keep seeds, other than ourselves, of which none has ever answered? */
+static bool has_only_silent_seeds(const struct bruit_engine *engine)
+{
+    const struct br_seeds *seeds = &engine->seeds;
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    for (uint32_t i = 0; i < seeds->count && !seeds->had_company; i++)
+        if (!br_addr_equal(&seeds->items[i].last_seen.addr, &home))
+            return true;
+    return false;
+}
+
 /* We are alone only if we know that nobody stays. A member that has merely fallen silent may well run. */
 static bool is_alone_at_stop(const struct bruit_engine *engine)
 {
@@ -147,7 +159,7 @@ static bool is_alone_at_stop(const struct bruit_engine *engine)
         if (may_run || bruit_host_is_staying(host, node))
             return false;
     }
-    return !engine->stop.has_unreached && !br_host_awaits_members(host);
+    return !engine->stop.has_unreached && !br_host_awaits_members(host) && !has_only_silent_seeds(engine);
 }
 
 void br_handover_end(struct bruit_engine *engine)

@@ -71,6 +71,8 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     const struct br_kv_context *context = &kv->store.context;
     /* After a restart, the disk still has what no peer has seen. After a leave, nobody reads it again. */
     bool has_unspread_disk = kind == BRUIT_STOP_LEAVE && kv->is_loaded && kv->sync.equal_at == 0;
+    if (kv->catchup.is_expected && !kv->catchup.is_done && !kv->has_joined) /* the program still tries its seeds */
+        br_host_note_unreached(kv->host);
     kv->is_leaving = h->is_on = true;
     h->may_be_last_holder = has_unspread_disk || br_kv_now(kv) < h->relied_until;
     h->is_done = context->actor_count == 0 ||
