@@ -96,7 +96,9 @@ static void start(struct world *w, uint32_t node)
 {
     assert_int_equal(world_start(w, node), 0);
     memset(&readers[node], 0, sizeof readers[node]);
-    readers[node].cursor = bruit_topic_newest(w->nodes[node].engine);
+    struct bruit_topic_message
+        none; /* the reader replays: this call only moves its cursor from 0 to the log */
+    assert_false(bruit_topic_next(w->nodes[node].engine, &readers[node].cursor, bruit_text(""), &none));
     if (readers[node].cursor != 0)
         assert_int_equal(bruit_topic_configure(w->nodes[node].engine, &options), 0);
     assert_true(node == 0 || world_join(w, node, 0) == 0);
@@ -348,6 +350,33 @@ static void test_reader_on_a_new_member_gets_what_it_has_asked_for(void **state)
         assert_int_equal(read_sizes(w, 3, &subscriptions[i]), cases[i].after);
     assert_int_equal(bruit_topic_subscribe(engine, &replay, bruit_text(""), BRUIT_TOPIC_EXACT, w->now),
                      BRUIT_EINVAL);
+}
+
+/* A program of 0.3 takes a cursor on a member that has just started, and later reads from the cursor 0 too. */
+static void test_bare_cursor_on_a_new_member_gets_no_old_message(void **state)
+{
+    struct world *w = *state;
+    struct bruit_topic_message m;
+    grow(w, 2);
+    publish(w, 0, "a", 1);
+    world_run(w, S);
+    uint32_t node = world_add(w);
+    readers[node].is_asleep = true;
+    assert_int_equal(world_start(w, node), 0);
+    struct bruit_engine *engine = w->nodes[node].engine;
+    uint64_t cursor = bruit_topic_newest(engine), replay = 0;
+    publish(w, 0, "a", 2);
+    world_run(w, 10 * S);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, 2 * S);
+    (void)bruit_topic_newest(engine); /* a second reader takes nothing from the first */
+    assert_true(bruit_topic_next(engine, &cursor, bruit_text("a"), &m));
+    assert_int_equal(m.payload.size, 2);
+    assert_int_equal(cursor, bruit_topic_newest(engine));
+    for (size_t size = 1; size <= 2; size++) {
+        assert_true(bruit_topic_next(engine, &replay, bruit_text("a"), &m));
+        assert_int_equal(m.payload.size, size);
+    }
 }
 
 /* The reader's member gets all messages late, because its connections deliver nothing while it subscribes. */
@@ -668,6 +697,7 @@ int main(void)
         TEST(test_publisher_is_held_back_for_less_than_a_second),
         TEST(test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest),
         TEST(test_reader_on_a_new_member_gets_what_it_has_asked_for),
+        TEST(test_bare_cursor_on_a_new_member_gets_no_old_message),
         TEST(test_reader_gets_all_that_is_published_after_it_subscribed_and_nothing_older),
         TEST(test_cursor_is_overrun_only_by_its_own_topics_or_a_restart),
         TEST(test_reader_goes_on_in_order_after_each_overrun),

@@ -2,6 +2,9 @@
  * Readers of the log. The engine keeps nothing about a reader: it is a cursor, a name, and the time at which it
  * subscribed. Messages can arrive long after they were published, at a start or after a cut, so the place in the log
  * does not tell what is new to a reader. Their time of birth does.
+ *
+ * The readers of release 0.3 are bare cursors, which have no room for a time. So all of an engine's share the time of
+ * the first one, until one of them asks for a replay.
  */
 #include "base/check.h"
 #include "module/topic/state.h"
@@ -9,10 +12,13 @@
 #define READ_FLAGS (BRUIT_TOPIC_EXACT | BRUIT_TOPIC_REPLAY | BRUIT_TOPIC_NEWEST)
 /* The members on the way measure an age. Their clocks may run faster than ours by one part in this many. */
 #define READ_DRIFT 256
+/* Programs of 0.3 publish at one member and then subscribe at another, and expect the message if that is immediate. */
+#define READ_BARE_LEAD (250 * BR_TOPIC_MS)
 
 void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
                        struct bruit_topic_message *out)
 {
+    BR_ASSERT(entry != NULL);
     *out = (struct bruit_topic_message){.cursor = entry->cursor,
                                         .number = entry->number,
                                         .lost = entry->lost,
@@ -25,15 +31,6 @@ void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *en
         out->publisher = entry->feed->publisher->item.key;
         out->feed = entry->feed->id;
     }
-}
-
-uint64_t bruit_topic_newest(struct bruit_engine *engine)
-{
-    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
-    if (t == NULL)
-        return 0;
-    br_topic_arm(t, BRUIT_EVENT_TOPIC);
-    return t->evicted + t->log.count;
 }
 
 static bool is_selected(const struct br_topic_feed *feed, struct bruit_bytes name, uint32_t flags)
@@ -77,6 +74,8 @@ static const struct br_topic_entry *next_selected(const struct br_topic *t, uint
                                                   struct bruit_bytes name, uint32_t flags)
 {
     const struct br_topic_entry *entry;
+    BR_ASSERT(*cursor >= t->evicted);
+    BR_ASSERT(*cursor <= t->evicted + t->log.count);
     while ((entry = br_topic_entry_at(&t->log, (uint32_t)(*cursor - t->evicted))) != NULL) {
         ++*cursor;
         if (entry->feed == NULL || is_selected(entry->feed, name, flags))
@@ -85,15 +84,48 @@ static const struct br_topic_entry *next_selected(const struct br_topic *t, uint
     return entry;
 }
 
+/* An age lacks the time on the wire, so only the drift of clocks can make a message seem older than it is. */
+static bool is_born_before(const struct br_topic_entry *entry, int64_t since)
+{
+    return entry->born + br_topic_later(entry->arrived - since, 0) / READ_DRIFT < since;
+}
+
+/* ---- bare cursors ---- */
+
+uint64_t bruit_topic_newest(struct bruit_engine *engine)
+{
+    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    if (t == NULL)
+        return 0;
+    br_topic_arm(t, BRUIT_EVENT_TOPIC);
+    if (t->bare.first == 0) {
+        t->bare.first = t->evicted + t->log.count;
+        t->bare.since = br_topic_now(t) - READ_BARE_LEAD;
+    }
+    return t->evicted + t->log.count;
+}
+
+static bool is_before_bare_cursors(const struct br_topic *t, const struct br_topic_entry *entry)
+{
+    return t->bare.first != 0 && !t->bare.replays && entry->cursor > t->bare.first &&
+           is_born_before(entry, t->bare.since);
+}
+
 bool bruit_topic_next(struct bruit_engine *engine, uint64_t *cursor, struct bruit_bytes prefix,
                       struct bruit_topic_message *out)
 {
     struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    const struct br_topic_entry *entry;
+    BR_ASSERT(cursor != NULL);
     if (t == NULL)
         return false;
+    t->bare.replays |=
+        *cursor < t->origin || *cursor > t->evicted + t->log.count; /* 0, or of an earlier engine */
     if (catch_up_cursor(t, cursor, prefix, 0, out))
         return true;
-    const struct br_topic_entry *entry = next_selected(t, cursor, prefix, 0);
+    do
+        entry = next_selected(t, cursor, prefix, 0);
+    while (entry != NULL && is_before_bare_cursors(t, entry));
     if (entry != NULL)
         br_topic_describe(t, entry, out);
     return entry != NULL;
@@ -105,13 +137,15 @@ int bruit_topic_subscribe(struct bruit_engine *engine, struct bruit_topic_reader
                           struct bruit_bytes name, uint32_t flags, bruit_time now)
 {
     struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    BR_ASSERT(reader != NULL);
     if (t == NULL)
         return BRUIT_ENOENT;
     if (name.size > BRUIT_TOPIC_NAME_MAX || (flags & ~READ_FLAGS) != 0 ||
         (flags & BRUIT_TOPIC_EXACT && name.size == 0) ||
         (flags & BRUIT_TOPIC_REPLAY && flags & BRUIT_TOPIC_NEWEST))
         return BRUIT_EINVAL;
-    uint64_t newest = bruit_topic_newest(engine);
+    uint64_t newest = t->evicted + t->log.count;
+    br_topic_arm(t, BRUIT_EVENT_TOPIC);
     *reader =
         (struct bruit_topic_reader){.cursor = flags & (BRUIT_TOPIC_REPLAY | BRUIT_TOPIC_NEWEST) ? 0 : newest,
                                     .subscribed = newest,
@@ -123,19 +157,18 @@ int bruit_topic_subscribe(struct bruit_engine *engine, struct bruit_topic_reader
     return 0;
 }
 
-/* An age lacks the time on the wire, so only the drift of clocks can make a message seem older than it is. */
 static bool is_before_reader(const struct br_topic *t, const struct bruit_topic_reader *reader,
                              const struct br_topic_entry *entry)
 {
-    int64_t since = (int64_t)(reader->since - t->started);
     return entry->cursor <= reader->subscribed ||
-           entry->born + br_topic_later(entry->arrived - since, 0) / READ_DRIFT < since;
+           is_born_before(entry, (int64_t)(reader->since - t->started));
 }
 
 /* Does the topic have a later message, here or at a neighbour? */
 static bool is_outdated(const struct br_topic_entry *entry)
 {
     const struct br_topic_feed *feed = entry->feed;
+    BR_ASSERT(feed != NULL);
     uint64_t last = entry->number + (entry->lost > 0 ? entry->lost - 1 : 0);
     if (br_topic_got(feed) > br_topic_position(last, 0) || feed->goal > br_topic_position(last, 0))
         return true;
@@ -158,6 +191,7 @@ static bool is_for_reader(const struct br_topic *t, const struct bruit_topic_rea
 bool bruit_topic_read(struct bruit_engine *engine, struct bruit_topic_reader *reader,
                       struct bruit_topic_message *out, bruit_time now)
 {
+    BR_ASSERT(reader != NULL);
     struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
     struct bruit_bytes name = br_bytes(reader->name, reader->name_size);
     const struct br_topic_entry *entry;

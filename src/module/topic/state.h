@@ -234,6 +234,13 @@ struct br_topic {
     uint64_t written_off;   /* messages up to this cursor are no backlog */
     int64_t backlog_moved_at;
 
+    /* read.c */
+    struct {
+        uint64_t first; /* the first result of bruit_topic_newest(), or 0 */
+        int64_t since;  /* what was born earlier is old to all bare cursors */
+        bool replays;   /* one of them has asked for old messages */
+    } bare;
+
     /* verdict.c */
     struct br_ring tickets; /* struct br_topic_entry *, or NULL once it is judged */
     uint64_t ticket_first;

@@ -56,12 +56,14 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     if (topics == NULL)
         return;
     bruit_time now = br_run_now(run);
-    topics->readers[node] =
-        (struct br_true_reader){.cursor = bruit_topic_newest(bruit_sim_engine(run->sim, node)),
-                                .excused_at = now,
-                                .read_at = now,
-                                .looked_at = now,
-                                .least = topics->readers[node].least};
+    struct bruit_topic_message none;
+    uint64_t cursor = 0; /* a replay, because the check must also see the messages from before this start */
+    (void)bruit_topic_next(bruit_sim_engine(run->sim, node), &cursor, br_bytes(NULL, 0), &none);
+    topics->readers[node] = (struct br_true_reader){.cursor = cursor,
+                                                    .excused_at = now,
+                                                    .read_at = now,
+                                                    .looked_at = now,
+                                                    .least = topics->readers[node].least};
     for (uint32_t i = 0; i < topics->count; i++)
         topics->feeds[i].at[node] = (struct br_true_progress){0};
 }
