@@ -33,6 +33,7 @@ struct br_sqlite {
     size_t record_size_max;   /* of the largest record that was read or written */
     bool is_in_use;           /* it was opened without an error */
     bool is_sealed;           /* false for a file of 0.3 or earlier, until its seal is written */
+    bool is_unproven;         /* at the start: a file without a seal lay beside a write-ahead log */
     bool lacked_wal;          /* at the start, although the last user had not closed the file */
     struct br_seal seal;      /* as of the last commit */
     struct br_wal wal;

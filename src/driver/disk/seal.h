@@ -8,6 +8,9 @@
  *
  * Release 0.3 opens a sealed file, and knows nothing of the seal. Triggers keep it right for that release, and for
  * whoever edits the file by hand. We turn them off and add the totals ourselves, which is faster.
+ *
+ * A file without a seal that lies beside a log is *unproven*. A crash of an older release leaves just that, so it must
+ * open. It loses its context instead, which is the one record that can make a missing key count as deleted.
  */
 #ifndef BR_DRIVER_DISK_SEAL_H
 #define BR_DRIVER_DISK_SEAL_H

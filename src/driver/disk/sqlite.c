@@ -88,6 +88,11 @@ bool br_sqlite_lacked_wal(const struct br_sqlite *store)
     return store->lacked_wal;
 }
 
+bool br_sqlite_was_unproven(const struct br_sqlite *store)
+{
+    return store->is_unproven;
+}
+
 #ifdef BRUIT_STATIC
 static int load_library(struct br_sqlite *store, char *why)
 {
@@ -326,6 +331,13 @@ static int check_file(struct br_sqlite *store, int64_t format, uint64_t serial_m
     return code;
 }
 
+/* Until its first checkpoint a file has one page, and all records are in the log, which is then from one moment. */
+static bool has_own_records(const struct br_sqlite *store)
+{
+    struct stat about;
+    return stat(store->path, &about) != 0 || about.st_size > store->wal.page_size;
+}
+
 /*
  * Nothing is changed before the owner is known, so that somebody else's file stays as it is. A file that was closed
  * needs no walk here: br_sqlite_read() compares it with its seal.
@@ -346,11 +358,12 @@ static int open_file(struct br_sqlite *store, char *why)
         code = br_tables_walk(store, NULL, NULL, &error);
     store->lacked_wal = store->seal.is_open && !has_wal;
     if (code == SQLITE_OK)
-        code = br_wal_keep_at_close(store, false);
-    if (code == SQLITE_OK)
         code = br_wal_begin(store);
+    store->is_unproven = has_wal && !store->is_sealed && has_own_records(store);
     if (code == SQLITE_OK)
         code = br_tables_begin(store);
+    if (code == SQLITE_OK)
+        code = br_wal_keep_at_close(store, false);
     store->is_in_use = code == SQLITE_OK;
     return code == SQLITE_OK ? 0 : explain_start(store, code, has_wal, why);
 }

@@ -51,6 +51,9 @@ const char *br_sqlite_path(const struct br_sqlite *store);
  */
 bool br_sqlite_lacked_wal(const struct br_sqlite *store);
 
+/* Whether nothing proved at this start that the file and its write-ahead log belong together (seal.h). */
+bool br_sqlite_was_unproven(const struct br_sqlite *store);
+
 /* One record, borrowed for the call. Not 0 ends the walk. */
 typedef int (*br_sqlite_record_fn)(void *context, struct bruit_bytes space, struct bruit_bytes key,
                                    struct bruit_bytes value);

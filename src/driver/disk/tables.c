@@ -398,9 +398,9 @@ static int prepare_statement(struct br_sqlite *store, const char *sql, sqlite3_s
 /* The checkpoint brings the mark to state.db itself. A member starts without it on a disk that refuses writes. */
 int br_tables_begin(struct br_sqlite *store)
 {
+    struct bruit_store_op drop_context = {
+        .space = br_bytes_text("kv"), .key = br_bytes_text("c"), .is_delete = true};
     int64_t size = 0;
-    if (mark_seal(store, true) == SQLITE_OK)
-        (void)br_wal_checkpoint(store, false);
     int code = br_database_query(store, "SELECT total(length(batch)) FROM log", &size, 1);
     store->log_size = (size_t)size;
     if (code == SQLITE_OK)
@@ -411,6 +411,10 @@ int br_tables_begin(struct br_sqlite *store)
         code = prepare_statement(store, "DELETE FROM state WHERE space = ?1 AND key = ?2", &store->del);
     if (code == SQLITE_OK)
         code = prepare_statement(store, "INSERT INTO log (batch, sum) VALUES (?1, ?2)", &store->append);
+    if (code == SQLITE_OK && store->is_unproven) /* first, because the seal vouches for what is left */
+        code = br_tables_write(store, &drop_context, 1);
+    if (code == SQLITE_OK && mark_seal(store, true) == SQLITE_OK)
+        (void)br_wal_checkpoint(store, false);
     return code;
 }
 

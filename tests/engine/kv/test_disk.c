@@ -1116,6 +1116,47 @@ static void test_members_without_a_disk_do_not_stand_in_for_disks(void **state)
     }
 }
 
+/*
+ * The disk driver drops the context of files that may not belong together. Here they do not, and the record of a key is
+ * missing. That key stays, and so does a delete that the member made shortly before, while it was cut off.
+ */
+static void test_a_store_without_its_context_deletes_only_what_it_has_deleted(void **state)
+{
+    (void)state;
+    struct world *w = disk_cluster(41, 3);
+    kv_put(w, 1, "missing", "v");
+    kv_put(w, 1, "deleted", "v");
+    for (uint32_t i = 0; i < 600; i++) {
+        kv_put(w, 1, "busy", "v");
+        world_run(w, 10 * MS);
+    }
+    world_run(w, 60 * S);
+    world_partition(w, 1, true);
+    kv_delete(w, 0, "deleted");
+    world_run(w, S);
+    world_kill(w, 0);
+    uint32_t dropped = 0;
+    for (size_t i = w->nodes[0].record_count; i-- > 0;) {
+        struct world_record *record = &w->nodes[0].records[i];
+        struct bruit_bytes key = br_bytes(record->bytes, record->key_size);
+        if (!br_bytes_equal(key, world_bytes("c")) && !br_bytes_equal(key, world_bytes("kmissing")))
+            continue;
+        free(record->bytes);
+        *record = w->nodes[0].records[--w->nodes[0].record_count];
+        dropped++;
+    }
+    assert_int_equal(dropped, 2);
+    world_partition(w, 1, false);
+    kv_restart(w, 0, 1);
+    world_run(w, 60 * S);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_true(kv_has(w, i, "missing", "v"));
+        assert_null(kv_get(w, i, "deleted"));
+        assert_int_equal(kv_siblings(w, i, "busy"), 1);
+    }
+    world_free(w);
+}
+
 static int write_to_two(struct world *w, uint32_t writer)
 {
     struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2};
@@ -1162,6 +1203,7 @@ static void test_the_disk_of_a_failed_member_counts_until_it_is_removed(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_store_without_its_context_deletes_only_what_it_has_deleted),
         cmocka_unit_test(test_the_disk_of_a_failed_member_counts_until_it_is_removed),
         cmocka_unit_test(test_members_without_a_disk_do_not_stand_in_for_disks),
         cmocka_unit_test(test_nothing_is_told_before_it_is_durable),
