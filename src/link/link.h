@@ -19,7 +19,8 @@
  * Timers: each stage before UP; the rest of a link that nobody wants; the bye; the pause of each want; the receipt that
  * we owe; the one that we wait for; the next invitation.
  *
- *     table.c     wants, the stages, and what the driver is told      greeting.c  the hellos
+ *     table.c     the stages and their timers                        wants.c     what we want, and when we dial
+ *     stream.c    what the driver reports, and is told               greeting.c  the hellos
  *     traffic.c   records, channels and credit                       wire.c      the bytes
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  */

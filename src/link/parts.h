@@ -24,11 +24,12 @@ static inline bool br_link_is_later(uint32_t count, uint32_t other)
 /* ---- table.c ---- */
 
 void br_link_set_timer(struct br_links *links, bruit_time *timer, bruit_time delay);
+/* A link with this member in a stage from `first` to UP, or NULL. */
+struct br_link *br_links_find(const struct br_links *links, uint32_t slot, unsigned purpose,
+                              enum br_link_stage first);
 /* A link with this member that is not up yet, or NULL. */
 struct br_link *br_links_find_unfinished(const struct br_links *links, uint32_t slot,
                                          enum br_link_purpose purpose);
-/* The next pause before we dial this member is the shortest one. */
-void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Begins a link with a live member; NULL without room or memory. */
 struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Adds a link in the stage OWED; NULL without room or memory. */
@@ -39,12 +40,30 @@ void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_st
 void br_link_confirm(struct br_links *links, struct br_link *link, const struct br_link_resume *resume);
 /* Starts or stops the timer of a link that is up, after a change of wants or some traffic. */
 void br_link_review(struct br_links *links, struct br_link *link);
+/* Detaches the link from its member, and tells the listener unless another link stands in for it. */
+void br_link_detach(struct br_links *links, struct br_link *link, enum br_link_stage stage,
+                    enum br_link_end end, int error);
+/* Takes the link out of the table. The driver has no stream of it any more. */
+void br_link_free(struct br_links *links, struct br_link *link);
 /* We close it: says bye if the other side can read one, and tells the listener. */
 void br_link_close(struct br_links *links, struct br_link *link, enum br_link_end end, int error);
 /* Closes the data link of this direction that has been idle for longest. False if each is wanted or busy. */
 bool br_links_close_idle(struct br_links *links, bool is_dialled);
 /* The same as br_link_close() for what the other side did wrong, which is counted. */
 void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop reason);
+
+/* ---- wants.c ---- */
+
+struct br_link_want *br_links_find_want(const struct br_links *links, uint32_t slot, unsigned purpose);
+/* A link or a dial for this want has ended with `error`. */
+void br_links_plan_redial(struct br_links *links, struct br_link_want *want, int error);
+/* The next pause before we dial this member is the shortest one. */
+void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
+/* Dials for each want whose pause is over. */
+void br_links_dial_wants(struct br_links *links);
+
+/* ---- stream.c ---- */
+
 /* Adds bytes to `in`: 0, or BRUIT_ENOMEM. */
 int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
 

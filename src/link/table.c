@@ -1,4 +1,4 @@
-/* The wants and the stages of links, and what the driver is told; see link.h. */
+/* The table of links, their stages and their timers; see link.h. */
 #include "base/array.h"
 #include "base/check.h"
 #include "base/time.h"
@@ -7,10 +7,6 @@
 /* A data link that nobody wants stays this long, so that a module with a request now and then does not dial each
  * time. */
 #define DATA_LINGER (10 * BRUIT_SECOND)
-
-/* The pause before a want dials again doubles from the first value, with each link that did not last. */
-#define REDIAL_FIRST (100 * BRUIT_MILLISECOND)
-#define REDIAL_DOUBLINGS_MAX 7
 
 void br_links_init(struct br_links *links, struct br_core *core, const struct br_wire *wire,
                    struct br_scratch *scratch, const struct br_link_listener *listener, void *context)
@@ -24,7 +20,7 @@ void br_links_init(struct br_links *links, struct br_core *core, const struct br
     br_rng_init(&links->rng, core->config.seed, "links");
 }
 
-static void free_link(struct br_links *links, struct br_link *link)
+void br_link_free(struct br_links *links, struct br_link *link)
 {
     struct br_alloc *alloc = &links->core->alloc;
     uint32_t index = 0;
@@ -41,7 +37,7 @@ static void free_link(struct br_links *links, struct br_link *link)
 void br_links_fini(struct br_links *links)
 {
     while (links->count > 0)
-        free_link(links, links->items[0]);
+        br_link_free(links, links->items[0]);
     br_alloc_free(&links->core->alloc, (void *)links->items, links->capacity * sizeof(struct br_link *));
     br_alloc_free(&links->core->alloc, links->wants, links->want_capacity * sizeof *links->wants);
 }
@@ -65,9 +61,8 @@ static const char *purpose_text(unsigned purpose)
     return purpose == BR_LINK_WATCH ? "watch" : "data";
 }
 
-/* A link with this member in a stage from `first` to UP. */
-static struct br_link *find_link(const struct br_links *links, uint32_t slot, unsigned purpose,
-                                 enum br_link_stage first)
+struct br_link *br_links_find(const struct br_links *links, uint32_t slot, unsigned purpose,
+                              enum br_link_stage first)
 {
     for (uint32_t i = 0; i < links->count && slot != 0; i++) {
         struct br_link *link = links->items[i];
@@ -79,7 +74,7 @@ static struct br_link *find_link(const struct br_links *links, uint32_t slot, un
 
 struct br_link *br_links_find_up(const struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
 {
-    return find_link(links, slot, purpose, BR_LINK_UP);
+    return br_links_find(links, slot, purpose, BR_LINK_UP);
 }
 
 struct br_link *br_links_find_unfinished(const struct br_links *links, uint32_t slot,
@@ -98,14 +93,6 @@ struct br_link *br_links_find_stream(const struct br_links *links, uint32_t numb
     for (uint32_t i = 0; i < links->count && number != 0; i++)
         if (links->items[i]->number == number)
             return links->items[i];
-    return NULL;
-}
-
-static struct br_link_want *find_want(const struct br_links *links, uint32_t slot, unsigned purpose)
-{
-    for (uint32_t i = 0; i < links->want_count; i++)
-        if (links->wants[i].slot == slot && links->wants[i].purpose == purpose)
-            return &links->wants[i];
     return NULL;
 }
 
@@ -130,7 +117,7 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
     struct br_link *link = br_alloc_new(alloc, sizeof *link);
     if (link == NULL)
         return NULL;
-    struct br_link_want *want = find_want(links, slot, purpose);
+    struct br_link_want *want = br_links_find_want(links, slot, purpose);
     if (want != NULL)
         want->dial_at = BRUIT_NEVER;
     link->receipt_at = link->stall_at = link->stalled_since = link->invite_at = BRUIT_NEVER;
@@ -188,7 +175,7 @@ void br_link_review(struct br_links *links, struct br_link *link)
 /* The dialler offers to resume, and the other side decides: it agrees if it still has the older link. */
 static void replace_link(struct br_links *links, struct br_link *link, const struct br_link_resume *resume)
 {
-    struct br_link *older = find_link(links, link->slot, link->purpose, BR_LINK_UP);
+    struct br_link *older = br_links_find(links, link->slot, link->purpose, BR_LINK_UP);
     bool resumes =
         resume != NULL && older != NULL && older->has_receipts && resume->older == br_link_id(older);
     if (resume != NULL && link->is_dialled && !(resumes && older->is_superseded)) {
@@ -224,25 +211,8 @@ void br_link_confirm(struct br_links *links, struct br_link *link, const struct 
     links->listener->up(links->context, link);
 }
 
-static void plan_redial(struct br_links *links, struct br_link_want *want, int error)
-{
-    uint32_t doublings = want->failures < REDIAL_DOUBLINGS_MAX ? want->failures : REDIAL_DOUBLINGS_MAX;
-    bruit_time pause = REDIAL_FIRST << doublings;
-    want->failures += want->failures < UINT32_MAX;
-    want->error = error;
-    br_link_set_timer(links, &want->dial_at, pause / 2 + br_rng_time_below(&links->rng, pause));
-}
-
-void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
-{
-    struct br_link_want *want = find_want(links, slot, purpose);
-    if (want != NULL)
-        want->failures = 0;
-}
-
-/* Detaches the link from its member, and tells the listener unless another link stands in for it. */
-static void end_link(struct br_links *links, struct br_link *link, enum br_link_stage stage,
-                     enum br_link_end end, int error)
+void br_link_detach(struct br_links *links, struct br_link *link, enum br_link_stage stage,
+                    enum br_link_end end, int error)
 {
     const struct br_core *core = links->core;
     BR_ASSERT(link->stage <= BR_LINK_UP);
@@ -258,12 +228,12 @@ static void end_link(struct br_links *links, struct br_link *link, enum br_link_
     br_link_enter(links, link, stage);
     if (report.slot == 0)
         return;
-    bool has_other = find_link(links, report.slot, report.purpose, BR_LINK_OWED) != NULL;
-    struct br_link_want *want = has_other ? NULL : find_want(links, report.slot, report.purpose);
+    bool has_other = br_links_find(links, report.slot, report.purpose, BR_LINK_OWED) != NULL;
+    struct br_link_want *want = has_other ? NULL : br_links_find_want(links, report.slot, report.purpose);
     if (want != NULL) {
         if (was_up && br_time_since(link->since, core->now) >= BR_LINK_LASTING)
             want->failures = 0;
-        plan_redial(links, want, error);
+        br_links_plan_redial(links, want, error);
         report.channels |= want->users;
     }
     if (!was_up && want == NULL && report.channels == 0)
@@ -286,7 +256,8 @@ void br_link_close(struct br_links *links, struct br_link *link, enum br_link_en
         return;
     link->owes_bye = (link->stage == BR_LINK_UP && !link->is_superseded) ||
                      (link->stage == BR_LINK_CONFIRMING && link->is_dialled);
-    end_link(links, link, link->stage >= BR_LINK_CONFIRMING ? BR_LINK_CLOSING : BR_LINK_CLOSED, end, error);
+    br_link_detach(links, link, link->stage >= BR_LINK_CONFIRMING ? BR_LINK_CLOSING : BR_LINK_CLOSED, end,
+                   error);
 }
 
 static void close_as_idle(struct br_links *links, struct br_link *link)
@@ -315,238 +286,7 @@ void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop 
     br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_EFORMAT);
 }
 
-/* ---- wants ---- */
-
-static void set_we_want(struct br_links *links, uint32_t slot, unsigned purpose, bool we_want)
-{
-    for (uint32_t i = 0; i < links->count; i++) {
-        struct br_link *link = links->items[i];
-        if (link->slot != slot || link->purpose != purpose)
-            continue;
-        link->we_want = we_want;
-        link->owes_want = links->may_owe = true;
-        br_link_review(links, link);
-    }
-}
-
-static uint32_t count_data_wants(const struct br_links *links)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < links->want_count; i++)
-        count += links->wants[i].purpose == BR_LINK_DATA;
-    return count;
-}
-
-int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user)
-{
-    BR_ASSERT(slot != links->core->self);
-    BR_ASSERT(br_view_is_live(&links->core->view, slot));
-    struct br_link_want *want = find_want(links, slot, purpose);
-    if (want == NULL) {
-        if (purpose == BR_LINK_DATA && count_data_wants(links) == BRUIT_LINKS_MAX)
-            return BRUIT_EFULL;
-        struct br_link_want *wants = br_array_reserve(
-            &links->core->alloc, links->wants, &links->want_capacity, links->want_count + 1, sizeof *wants);
-        if (wants == NULL)
-            return BRUIT_ENOMEM;
-        links->wants = wants;
-        want = &wants[links->want_count++];
-        *want = (struct br_link_want){.slot = slot, .purpose = (uint8_t)purpose, .dial_at = BRUIT_NEVER};
-        if (find_link(links, slot, purpose, BR_LINK_OWED) == NULL)
-            br_link_set_timer(links, &want->dial_at, 0);
-        set_we_want(links, slot, purpose, true);
-    }
-    want->users |= (uint16_t)(1u << user);
-    return 0;
-}
-
-static void remove_want(struct br_links *links, struct br_link_want *want)
-{
-    *want = links->wants[--links->want_count];
-}
-
-bool br_links_release(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user)
-{
-    struct br_link_want *want = find_want(links, slot, purpose);
-    if (want == NULL || !(want->users >> user & 1))
-        return false;
-    want->users &= (uint16_t) ~(1u << user);
-    if (want->users == 0) {
-        remove_want(links, want);
-        set_we_want(links, slot, purpose, false);
-    }
-    return true;
-}
-
-/* The listener hears of the end once, also for a want that has no link at the moment. */
-static void end_pair(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, bool says_restart)
-{
-    struct br_link_report report = {.slot = slot, .purpose = purpose, .error = BRUIT_ECLOSED};
-    struct br_link_want *want = find_want(links, slot, purpose);
-    if (want != NULL) {
-        report.channels = want->users;
-        remove_want(links, want);
-    }
-    for (struct br_link *link; (link = find_link(links, slot, purpose, BR_LINK_OWED)) != NULL;) {
-        report.channels |= link->stage == BR_LINK_UP ? link->common : link->resumed;
-        link->slot = 0;
-        link->says_restart = says_restart;
-        br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
-    }
-    if (report.channels != 0)
-        links->listener->down(links->context, &report);
-}
-
-void br_links_forget(struct br_links *links, uint32_t slot)
-{
-    end_pair(links, slot, BR_LINK_WATCH, false);
-    end_pair(links, slot, BR_LINK_DATA, false);
-}
-
-static uint32_t first_peer(const struct br_links *links, unsigned purpose)
-{
-    for (uint32_t i = 0; i < links->want_count; i++)
-        if (links->wants[i].purpose == purpose)
-            return links->wants[i].slot;
-    for (uint32_t i = 0; i < links->count; i++)
-        if (links->items[i]->purpose == purpose && links->items[i]->slot != 0)
-            return links->items[i]->slot;
-    return 0;
-}
-
-void br_links_end_all(struct br_links *links, enum br_link_purpose purpose, bool says_restart)
-{
-    for (uint32_t slot; (slot = first_peer(links, purpose)) != 0;)
-        end_pair(links, slot, purpose, says_restart);
-}
-
-/* ---- what the driver reports ---- */
-
-void br_link_opened(struct br_links *links, struct br_link *link)
-{
-    if (link->stage != BR_LINK_OPENING)
-        return;
-    links->core->stats.streams_out++;
-    br_link_enter(links, link, BR_LINK_GREETING);
-    int status = br_link_greet(links, link);
-    if (status != 0)
-        br_link_close(links, link, BR_LINK_END_ORDERLY, status);
-}
-
-void br_link_sent(struct br_links *links, struct br_link *link)
-{
-    if (!link->is_chunk_out)
-        return;
-    link->is_chunk_out = false;
-    links->may_owe = true;
-    br_frame_free(&link->out, &links->core->alloc);
-    br_link_review(links, link);
-    br_link_tell_writable(links, link);
-}
-
-int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
-{
-    if (bytes.size == 0)
-        return 0;
-    if (br_buffer_reserve(&link->in, &links->core->alloc, link->in_size + bytes.size) != 0)
-        return BRUIT_ENOMEM;
-    memcpy(link->in.data + link->in_size, bytes.data, bytes.size);
-    link->in_size += bytes.size;
-    return 0;
-}
-
-void br_link_received(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
-{
-    link->bytes_in += bytes.size;
-    if (link->stage == BR_LINK_GREETING)
-        br_link_read_answer(links, link, bytes);
-    else if (link->stage == BR_LINK_CONFIRMING || (link->stage == BR_LINK_UP && !link->is_superseded))
-        br_link_read_records(links, link, bytes);
-}
-
-/* The link stays without a stream, until another one takes its place or its timer ends it. */
-static void detach_stream(struct br_links *links, struct br_link *link)
-{
-    link->number = 0;
-    link->is_chunk_out = false;
-    br_frame_free(&link->out, &links->core->alloc);
-}
-
-void br_link_closed(struct br_links *links, struct br_link *link, int error)
-{
-    if ((link->stage == BR_LINK_UP && link->is_superseded) ||
-        br_link_wait_for_guest(links, link, error == 0 ? BRUIT_ERESET : error)) {
-        detach_stream(links, link);
-        return;
-    }
-    if (link->stage <= BR_LINK_UP) {
-        bool is_fin = error == 0 && link->stage == BR_LINK_UP;
-        end_link(links, link, BR_LINK_CLOSED, is_fin ? BR_LINK_END_FIN : BR_LINK_END_ERROR,
-                 error == 0 ? BRUIT_ERESET : error);
-    }
-    free_link(links, link);
-}
-
-/* ---- what the driver is told ---- */
-
-/* A pull calls no listener. So a link whose record cannot be written waits for the next tick, which ends it. */
-static void write_owed(struct br_links *links, struct br_link *link)
-{
-    if (link->out.bytes.size > 0 || link->has_failed || br_link_write_record(links, link) == 0)
-        return;
-    link->has_failed = true;
-    br_link_set_timer(links, &link->deadline, 0);
-}
-
-static bool take_link_op(struct br_links *links, struct br_link *link, struct bruit_stream_op *out)
-{
-    *out = (struct bruit_stream_op){.stream = link->number, .to = link->peer};
-    if (link->stage == BR_LINK_OWED) {
-        out->type = BRUIT_STREAM_OPEN;
-        out->stream = link->number = links->listener->number(links->context);
-        br_link_enter(links, link, BR_LINK_OPENING);
-        return true;
-    }
-    if (link->stage != BR_LINK_CLOSED) {
-        if (link->is_chunk_out)
-            return false;
-        write_owed(links, link);
-        link->is_chunk_out = link->out.bytes.size > 0;
-        if (link->is_chunk_out) {
-            out->type = BRUIT_STREAM_SEND;
-            out->bytes = link->out.bytes;
-            out->is_link = true;
-            out->is_watched = link->purpose == BR_LINK_WATCH;
-            link->bytes_out += out->bytes.size;
-            links->core->stats.stream_bytes_out += out->bytes.size;
-            return true;
-        }
-        if (link->stage != BR_LINK_CLOSING)
-            return false;
-    }
-    out->type = BRUIT_STREAM_CLOSE;
-    free_link(links, link);
-    return out->stream != 0; /* otherwise the driver never heard of it */
-}
-
-bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out)
-{
-    for (uint32_t i = links->count; i > 0 && links->may_owe; i--)
-        if (take_link_op(links, links->items[i - 1], out))
-            return true;
-    links->may_owe = false;
-    return false;
-}
-
 /* ---- time ---- */
-
-static void dial_link(struct br_links *links, struct br_link_want *want)
-{
-    const struct br_core *core = links->core;
-    bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
-    if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)
-        plan_redial(links, want, takes_links ? BRUIT_EFULL : BRUIT_ENOENT);
-}
 
 static void expire_link(struct br_links *links, struct br_link *link)
 {
@@ -582,20 +322,6 @@ static bruit_time deadline_of_link(const struct br_link *link)
                        br_time_min(link->receipt_at, link->stall_at));
 }
 
-/* Without this, a module that talks to many members in turn would fill the table with idle links. */
-static void make_room_to_dial(struct br_links *links)
-{
-    uint32_t needed = 0;
-    for (uint32_t i = 0; i < links->want_count; i++)
-        needed += links->wants[i].purpose == BR_LINK_DATA && links->wants[i].dial_at <= links->core->now;
-    for (uint32_t i = 0; i < links->count; i++) {
-        const struct br_link *link = links->items[i];
-        needed += link->purpose == BR_LINK_DATA && link->is_dialled && link->slot != 0;
-    }
-    while (needed > BRUIT_LINKS_MAX && br_links_close_idle(links, true))
-        needed--;
-}
-
 void br_links_tick(struct br_links *links)
 {
     bruit_time now = links->core->now;
@@ -603,10 +329,7 @@ void br_links_tick(struct br_links *links)
         return;
     for (uint32_t i = 0; i < links->count; i++)
         tick_link(links, links->items[i]);
-    make_room_to_dial(links);
-    for (uint32_t i = 0; i < links->want_count; i++)
-        if (links->wants[i].dial_at <= now)
-            dial_link(links, &links->wants[i]);
+    br_links_dial_wants(links);
     links->deadline = BRUIT_NEVER;
     for (uint32_t i = 0; i < links->count; i++)
         links->deadline = br_time_min(links->deadline, deadline_of_link(links->items[i]));
@@ -622,7 +345,7 @@ bool br_links_describe(const struct br_links *links, size_t index, struct bruit_
         const struct br_link *link = links->items[i];
         if (link->stage != BR_LINK_UP || index-- > 0)
             continue;
-        const struct br_link_want *want = find_want(links, link->slot, link->purpose);
+        const struct br_link_want *want = br_links_find_want(links, link->slot, link->purpose);
         *out = (struct bruit_link){.node = link->slot,
                                    .is_watch = link->purpose == BR_LINK_WATCH,
                                    .is_up = true,
@@ -634,7 +357,7 @@ bool br_links_describe(const struct br_links *links, size_t index, struct bruit_
     }
     for (uint32_t i = 0; i < links->want_count; i++) {
         const struct br_link_want *want = &links->wants[i];
-        if (find_link(links, want->slot, want->purpose, BR_LINK_UP) != NULL || index-- > 0)
+        if (br_links_find(links, want->slot, want->purpose, BR_LINK_UP) != NULL || index-- > 0)
             continue;
         *out = (struct bruit_link){.node = want->slot,
                                    .is_watch = want->purpose == BR_LINK_WATCH,
@@ -653,13 +376,13 @@ void br_links_verify(const struct br_links *links)
         BR_ASSERT((link->slot == 0) == (link->stage > BR_LINK_UP));
         BR_ASSERT(link->slot == 0 || br_view_is_live(view, link->slot));
         BR_ASSERT(link->stage != BR_LINK_UP ||
-                  find_link(links, link->slot, link->purpose, BR_LINK_UP) == link);
+                  br_links_find(links, link->slot, link->purpose, BR_LINK_UP) == link);
     }
     for (uint32_t i = 0; i < links->want_count; i++) {
         const struct br_link_want *want = &links->wants[i];
         BR_ASSERT(want->users != 0);
         BR_ASSERT(br_view_is_live(view, want->slot));
         BR_ASSERT((want->dial_at == BRUIT_NEVER) ==
-                  (find_link(links, want->slot, want->purpose, BR_LINK_OWED) != NULL));
+                  (br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) != NULL));
     }
 }

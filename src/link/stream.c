@@ -1,0 +1,121 @@
+/* The stream below a link: what the driver reports of it, and what the driver is told to do; see link.h. */
+#include "base/check.h"
+#include "link/parts.h"
+
+/* ---- what the driver reports ---- */
+
+void br_link_opened(struct br_links *links, struct br_link *link)
+{
+    if (link->stage != BR_LINK_OPENING)
+        return;
+    links->core->stats.streams_out++;
+    br_link_enter(links, link, BR_LINK_GREETING);
+    int status = br_link_greet(links, link);
+    if (status != 0)
+        br_link_close(links, link, BR_LINK_END_ORDERLY, status);
+}
+
+void br_link_sent(struct br_links *links, struct br_link *link)
+{
+    if (!link->is_chunk_out)
+        return;
+    link->is_chunk_out = false;
+    links->may_owe = true;
+    br_frame_free(&link->out, &links->core->alloc);
+    br_link_review(links, link);
+    br_link_tell_writable(links, link);
+}
+
+int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
+{
+    if (bytes.size == 0)
+        return 0;
+    if (br_buffer_reserve(&link->in, &links->core->alloc, link->in_size + bytes.size) != 0)
+        return BRUIT_ENOMEM;
+    memcpy(link->in.data + link->in_size, bytes.data, bytes.size);
+    link->in_size += bytes.size;
+    return 0;
+}
+
+void br_link_received(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
+{
+    link->bytes_in += bytes.size;
+    if (link->stage == BR_LINK_GREETING)
+        br_link_read_answer(links, link, bytes);
+    else if (link->stage == BR_LINK_CONFIRMING || (link->stage == BR_LINK_UP && !link->is_superseded))
+        br_link_read_records(links, link, bytes);
+}
+
+/* The link stays without a stream, until another one takes its place or its timer ends it. */
+static void detach_stream(struct br_links *links, struct br_link *link)
+{
+    link->number = 0;
+    link->is_chunk_out = false;
+    br_frame_free(&link->out, &links->core->alloc);
+}
+
+void br_link_closed(struct br_links *links, struct br_link *link, int error)
+{
+    if ((link->stage == BR_LINK_UP && link->is_superseded) ||
+        br_link_wait_for_guest(links, link, error == 0 ? BRUIT_ERESET : error)) {
+        detach_stream(links, link);
+        return;
+    }
+    if (link->stage <= BR_LINK_UP) {
+        bool is_fin = error == 0 && link->stage == BR_LINK_UP;
+        br_link_detach(links, link, BR_LINK_CLOSED, is_fin ? BR_LINK_END_FIN : BR_LINK_END_ERROR,
+                       error == 0 ? BRUIT_ERESET : error);
+    }
+    br_link_free(links, link);
+}
+
+/* ---- what the driver is told ---- */
+
+/* A pull calls no listener. So a link whose record cannot be written waits for the next tick, which ends it. */
+static void write_owed(struct br_links *links, struct br_link *link)
+{
+    if (link->out.bytes.size > 0 || link->has_failed || br_link_write_record(links, link) == 0)
+        return;
+    link->has_failed = true;
+    br_link_set_timer(links, &link->deadline, 0);
+}
+
+static bool take_link_op(struct br_links *links, struct br_link *link, struct bruit_stream_op *out)
+{
+    *out = (struct bruit_stream_op){.stream = link->number, .to = link->peer};
+    if (link->stage == BR_LINK_OWED) {
+        out->type = BRUIT_STREAM_OPEN;
+        out->stream = link->number = links->listener->number(links->context);
+        br_link_enter(links, link, BR_LINK_OPENING);
+        return true;
+    }
+    if (link->stage != BR_LINK_CLOSED) {
+        if (link->is_chunk_out)
+            return false;
+        write_owed(links, link);
+        link->is_chunk_out = link->out.bytes.size > 0;
+        if (link->is_chunk_out) {
+            out->type = BRUIT_STREAM_SEND;
+            out->bytes = link->out.bytes;
+            out->is_link = true;
+            out->is_watched = link->purpose == BR_LINK_WATCH;
+            link->bytes_out += out->bytes.size;
+            links->core->stats.stream_bytes_out += out->bytes.size;
+            return true;
+        }
+        if (link->stage != BR_LINK_CLOSING)
+            return false;
+    }
+    out->type = BRUIT_STREAM_CLOSE;
+    br_link_free(links, link);
+    return out->stream != 0; /* otherwise the driver never heard of it */
+}
+
+bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out)
+{
+    for (uint32_t i = links->count; i > 0 && links->may_owe; i--)
+        if (take_link_op(links, links->items[i - 1], out))
+            return true;
+    links->may_owe = false;
+    return false;
+}
