@@ -28,6 +28,7 @@ static void forget_expired_requests(struct br_direct *d, struct br_direct_peer *
 
 void br_direct_note_request(struct br_direct *d, struct br_direct_peer *peer, const struct br_parcel *call)
 {
+    BR_ASSERT(call->type == BR_DIRECT_REQUEST);
     forget_expired_requests(d, peer, true);
     if (peer->unanswered_added++ % 1024 ==
         1023) /* one with a long timeout must not shield the others for ever */
@@ -41,6 +42,7 @@ void br_direct_note_request(struct br_direct *d, struct br_direct_peer *peer, co
 
 void br_direct_note_answer(struct br_direct *d, struct br_direct_peer *peer, uint32_t id)
 {
+    BR_ASSERT(peer->reply_load.count > 0); /* the answer is queued */
     if (br_time_since(peer->sent_at, bruit_host_now(d->host)) >= DIRECT_SETTLED ||
         br_time_since(peer->answers_since, bruit_host_now(d->host)) >= DIRECT_SETTLED) {
         peer->answers = (uint32_t)peer->reply_load.count - 1;
@@ -59,6 +61,8 @@ void br_direct_note_answer(struct br_direct *d, struct br_direct_peer *peer, uin
 static bool send_mark(struct br_direct *d, const struct br_direct_peer *peer, enum br_direct_frame type,
                       uint32_t pieces)
 {
+    BR_ASSERT(type == BR_DIRECT_MARK || type == BR_DIRECT_ECHO);
+    BR_ASSERT(!peer->is_self);
     uint8_t frame[5] = {(uint8_t)type};
     br_store_u32(frame + 1, pieces);
     return bruit_host_link_send(d->host, peer->node, br_bytes(frame, sizeof frame)) == 0;
@@ -66,6 +70,8 @@ static bool send_mark(struct br_direct *d, const struct br_direct_peer *peer, en
 
 void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame)
 {
+    BR_ASSERT(frame.size > 0);
+    BR_ASSERT(frame.data[0] == BR_DIRECT_MARK || frame.data[0] == BR_DIRECT_ECHO);
     if (frame.size < 5) {
         bruit_host_drop(d->host, BRUIT_DROP_MALFORMED);
     } else if (frame.data[0] == BR_DIRECT_MARK) {
@@ -132,6 +138,7 @@ void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer)
 void br_direct_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_direct *d = self;
+    BR_ASSERT(!d->is_stopping);
     (void)kind;
     d->is_stopping = true;
     d->stop_began = bruit_host_now(d->host);
@@ -141,6 +148,7 @@ void br_direct_on_stop(void *self, enum bruit_stop_kind kind)
 void br_direct_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_direct *d = self;
+    BR_ASSERT(d->is_stopping);
     out->what = "direct messages and answers";
     out->count = d->dropped_answers;
     BR_LIST_EACH(item, &d->peers)

@@ -39,6 +39,7 @@ static bool is_feed_settled(const struct br_topic *t, const struct br_topic_feed
 
 void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
+    BR_ASSERT(peer < t->peer_end);
     const struct br_topic_edge *edge = &feed->edges[peer];
     bool is_settled = edge->mode == BR_TOPIC_PUSH && is_feed_settled(t, feed);
     uint64_t held = br_topic_messages_at(is_settled && edge->from > edge->offer ? edge->from : edge->offer);
@@ -87,6 +88,7 @@ static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_topic *t = self;
+    BR_ASSERT(!t->stop.is_on);
     (void)kind;
     t->stop = (struct br_topic_stop){.is_on = true, .began_at = br_topic_now(t), .moved_at = br_topic_now(t)};
     br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE); /* a publisher that waits learns of the end */
@@ -126,6 +128,7 @@ bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_fe
 /* The other children get the feed through the one that is most ahead. */
 static void keep_best_child(struct br_topic *t, struct br_topic_feed *feed)
 {
+    BR_ASSERT(feed->owed > 0);
     const struct br_topic_edge *best = NULL;
     for (uint8_t i = 0; i < t->peer_end; i++)
         if (is_served(feed, &feed->edges[i]) && (best == NULL || feed->edges[i].from > best->from))
@@ -184,6 +187,7 @@ static uint64_t sent_position(const struct br_topic *t, const struct br_topic_fe
 void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
+    BR_ASSERT(t->stop.is_on);
     bool has_hope = may_find_heir(t);
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
@@ -215,6 +219,7 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
                               const struct br_topic_hello *hello)
 {
     uint8_t index = (uint8_t)(peer - t->peers);
+    BR_ASSERT(index < t->peer_end);
     bool is_news = hello->is_stopping && !peer->is_stopping;
     peer->hands_over = hello->hands_over;
     peer->is_stopping = hello->is_stopping;
@@ -243,6 +248,7 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
 void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
                         const struct br_topic_have *have)
 {
+    BR_ASSERT(peer < t->peer_end);
     bruit_node sender = t->peers[peer].node;
     uint64_t number = br_topic_messages_at(have->offer);
     if (!have->is_last && feed->last.sender == sender)
@@ -276,6 +282,7 @@ static bool has_hungry_child(const struct br_topic *t, const struct br_topic_fee
 
 static void review_last(struct br_topic *t, struct br_topic_feed *feed)
 {
+    BR_ASSERT(feed->last.number > feed->head);
     struct br_topic_last *last = &feed->last;
     int64_t now = br_topic_now(t);
     if (!is_sender_gone(t, last) || feed->goal != 0)
