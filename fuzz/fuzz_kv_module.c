@@ -27,7 +27,7 @@ enum act {
     STORED,    /* status */
     NO_MEMORY, /* after how many */
     READ,      /* key */
-    PEERS,     /* one dies, or comes back */
+    PEERS,     /* one dies, or comes back; or we begin a stop */
     ACTS,
 };
 
@@ -148,7 +148,8 @@ static void tell_session(struct fuzzed *f, struct br_reader *in)
     br_writer_init(&w, message, sizeof message);
     br_kv_write_head(&w, BR_KV_MESSAGE, (enum br_kv_kind)(take(in) % BR_KV_KIND_END));
     uint8_t flags = take(in), who = take(in);
-    br_kv_write_session(&w, &(struct br_kv_session){.id = who & 2 ? 0 : f->kv->sync.id, .flags = flags});
+    uint32_t id = f->kv->handover.is_on && who & 4 ? f->kv->handover.first_id : f->kv->sync.id;
+    br_kv_write_session(&w, &(struct br_kv_session){.id = who & 2 ? 0 : id, .flags = flags});
     br_kv_write_from(&w, br_bytes_string(who & 1 ? "a" : "b"));
     if (flags & BR_KV_ANSWER)
         br_write_u32(&w, 0);
@@ -210,7 +211,9 @@ static void change_peer(struct fuzzed *f, uint8_t how)
     struct br_dead dead = {
         .incarnation = 1000000, .node = br_bytes_string("a"), .from = br_bytes_string("b")};
     br_engine_input(f->engine, f->now);
-    if (how & 1)
+    if (how >= 224)
+        (void)bruit_stop(f->engine, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT, BRUIT_SECOND, f->now);
+    else if (how & 1)
         (void)br_claim_dead(f->engine, &dead);
     else
         br_claim_own_capabilities(f->engine, bruit_member_find(f->engine, br_bytes_string("b")),

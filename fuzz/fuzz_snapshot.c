@@ -53,11 +53,12 @@ static struct br_snapshot *open_it(bool rejoin)
     return s;
 }
 
-static bool knows(const struct br_snapshot *s, struct bruit_bytes name, const char *addr)
+static bool knows(const struct br_snapshot *s, struct bruit_bytes name, const char *addr, struct br_fate fate)
 {
     for (size_t i = 0; i < br_snapshot_count(s); i++)
         if (br_bytes_equal(br_snapshot_name(s, i), name))
-            return strcmp(br_snapshot_addr(s, i), addr) == 0;
+            return strcmp(br_snapshot_addr(s, i), addr) == 0 && br_snapshot_fate(s, i).cause == fate.cause &&
+                   br_snapshot_fate(s, i).evidence == fate.evidence;
     return false;
 }
 
@@ -68,7 +69,8 @@ static void compare(const struct br_snapshot *before, const struct br_snapshot *
         br_snapshot_count(before) != br_snapshot_count(after))
         abort();
     for (size_t i = 0; i < br_snapshot_count(before); i++)
-        if (!knows(after, br_snapshot_name(before, i), br_snapshot_addr(before, i)))
+        if (!knows(after, br_snapshot_name(before, i), br_snapshot_addr(before, i),
+                   br_snapshot_fate(before, i)))
             abort();
 }
 

@@ -144,6 +144,7 @@ static void receive_likely(struct target *t, unsigned peer, enum step step, stru
         frame.have = (struct br_topic_have){.offer = br_topic_position(number, a % 3),
                                             .kept = a / 3 % (number + 1u),
                                             .declines = b >= 224,
+                                            .is_last = a >= 224,
                                             .asks = b % 4 < 3,
                                             .mode = (enum br_topic_mode)(b % 4 % 3),
                                             .from = br_topic_position(b / 4 % 4, b / 16 % 4)};
