@@ -115,3 +115,14 @@ def test_a_stop_says_what_stays_behind(lab: Any, signals: int) -> None:
         begin_stop(slow, "SIGTERM")
     same(exit_code(slow), UNSENT)
     becomes(lambda: len(slow.log_since(0, "stays behind.*messages on topics")), 1)
+
+
+@discovery()
+def test_the_leave_of_consuls_api_says_what_stays_behind(lab: Any) -> None:
+    _, (alpha, _, slow) = slow_cluster(lab, 3, "-stop-timeout=2s")
+    slow.put("bruit/topic/t", os.urandom(8_000_000))
+    slow.request("PUT", "agent/leave").expect(500, "messages on topics: 1")
+    same(exit_code(slow), UNSENT)
+    alpha.put("kv/last", b"words")
+    alpha.put("agent/leave")
+    same(exit_code(alpha), 0)

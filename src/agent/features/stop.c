@@ -11,7 +11,9 @@
 struct stop {
     enum bruit_stop_kind kind;
     struct br_calls leave_calls;
+    struct br_list leave_requests; /* over HTTP */
     uv_timer_t linger_timer;
+    bool has_ended; /* the engine's stop has; the agent may still linger */
 };
 
 int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
@@ -33,16 +35,39 @@ int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
     return 0;
 }
 
+/* Returns whether something stays behind, and then has the sentence for it. */
+static bool explain_remains(const struct br_agent *agent, char sentence[2 * BR_WHY_MAX])
+{
+    char what[BR_WHY_MAX];
+    bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
+    (void)snprintf(sentence, 2 * BR_WHY_MAX,
+                   "The agent has stopped before another member had all that it had accepted (%s). Check the "
+                   "network to the other members; on a slow one, raise -stop-timeout",
+                   what);
+    return has_remains;
+}
+
+/* The HTTP server sends nothing once the agent ends, so these clients get their answer before it lingers. */
+static void answer_leave_requests(const struct br_agent *agent, struct stop *stop)
+{
+    char sentence[2 * BR_WHY_MAX];
+    BR_ASSERT(stop->has_ended);
+    bool has_remains = explain_remains(agent, sentence);
+    BR_LIST_EACH_SAFE(link, &stop->leave_requests)
+    {
+        struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
+        if (has_remains)
+            br_http_fail(request, 500, "%s", sentence);
+        br_http_finish(request);
+    }
+}
+
 /* Answers the client that has asked for the leave, and ends the agent: with `exit_code`, if nothing stays behind. */
 static void end_agent(struct br_agent *agent, int exit_code)
 {
     struct stop *stop = br_feature_state(agent, &br_feature_stop);
-    char what[BR_WHY_MAX], sentence[2 * BR_WHY_MAX];
-    bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
-    (void)snprintf(sentence, sizeof sentence,
-                   "The agent has stopped before another member had all that it had accepted (%s). Check the "
-                   "network to the other members; on a slow one, raise -stop-timeout",
-                   what);
+    char sentence[2 * BR_WHY_MAX];
+    bool has_remains = explain_remains(agent, sentence);
     if (has_remains)
         br_log_note(&agent->log, "%s", sentence);
     if (has_remains || agent->state == BR_AGENT_LEFT)
@@ -79,6 +104,8 @@ static void on_stop_event(struct br_agent *agent, const struct bruit_event *even
     }
     if (event->error == BRUIT_ETIMEOUT)
         br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "timeout while waiting for graceful leave");
+    stop->has_ended = true;
+    answer_leave_requests(agent, stop);
     /* The agent lingers, so that probes that are under way still get their ack. */
     bruit_status_options_default(&status);
     br_agent_start_timer(agent, &stop->linger_timer, on_linger_timer, status.leave_propagate_delay);
@@ -105,15 +132,27 @@ static const char *execute_leave(struct br_request *request)
 
 static const struct br_rpc_command commands[] = {{"leave", execute_leave, BR_RPC_NO_BODY}, {0}};
 
+/* PUT /v1/agent/leave: answers when the leave has spread, as Consul does. */
 static void handle_leave(struct br_http_request *request)
 {
     struct br_agent *agent = request->agent;
-    const struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
     int error = agent->state >= BR_AGENT_LEAVING ? 0 : br_stop_begin(agent, BRUIT_STOP_LEAVE);
     if (error != 0)
         br_http_fail(request, 500, "%s", br_agent_strerror(error));
     else if (stop->kind == BRUIT_STOP_RESTART)
         br_http_fail(request, 503, "This agent is stopping for a restart: ask its successor to leave");
+    else
+        br_http_suspend(request, &stop->leave_requests, 0, NULL); /* the engine has the limit */
+    if (stop->has_ended)
+        answer_leave_requests(agent, stop);
+}
+
+static int open_stop(struct br_agent *agent)
+{
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    br_list_init(&stop->leave_requests);
+    return 0;
 }
 
 static const struct br_http_route routes[] = {
@@ -123,5 +162,6 @@ const struct br_feature br_feature_stop = {
     .state_size = sizeof(struct stop),
     .commands = commands,
     .routes = routes,
+    .open = open_stop,
     .engine_event = on_stop_event,
 };
