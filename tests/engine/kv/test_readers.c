@@ -159,6 +159,28 @@ static void test_any_number_of_writers_end_with_one_winner(void **state)
     }
 }
 
+/* n1 fills a key with 64 deletes that wait for their values. None has seen the older write of n0 behind a cut. */
+static void test_deletes_push_no_concurrent_value_out(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, false);
+    struct bruit_kv_write how = {.struct_size = sizeof how, .mode = BRUIT_KV_SEEN};
+    uint8_t unknown[16] = {[7] = 1};
+    world_cut(w, 0, 1, true);
+    kv_put(w, 0, "k", "stays");
+    world_run(w, 10 * MS);
+    how.seen = (struct bruit_bytes){unknown, sizeof unknown};
+    for (unknown[15] = 2; unknown[15] < 2 + 64; unknown[15]++)
+        assert_int_equal(bruit_kv_delete(w->nodes[1].engine, world_bytes("k"), &how, NULL, w->now), 0);
+    assert_int_equal(kv_stat(w, 1).tombstones, 64);
+    world_settle(w, 1);
+    world_cut(w, 0, 1, false);
+    world_run(w, 30 * S);
+    assert_true(kv_has(w, 0, "k", "stays"));
+    assert_true(kv_has(w, 1, "k", "stays"));
+    world_free(w);
+}
+
 static void test_large_values_of_many_writers_end_with_one_winner(void **state)
 {
     (void)state;
@@ -299,6 +321,7 @@ int main(void)
         cmocka_unit_test(test_a_watch_says_what_reads_say),
         cmocka_unit_test(test_an_expiry_is_one_change),
         cmocka_unit_test(test_any_number_of_writers_end_with_one_winner),
+        cmocka_unit_test(test_deletes_push_no_concurrent_value_out),
         cmocka_unit_test(test_large_values_of_many_writers_end_with_one_winner),
         cmocka_unit_test(test_a_low_limit_of_siblings_harms_nobody),
         cmocka_unit_test(test_a_write_has_a_higher_index_than_what_it_replaces),
