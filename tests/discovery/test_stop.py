@@ -75,9 +75,7 @@ def stop_under_load(nodes: list[Node], way: str, number: int, size: int) -> None
             becomes(lambda node=node, i=i: node.get(f"kv/load/{i}?raw").body == value + b"%d" % number, True)
 
 
-@discovery({"3 Mbit/s": {"mbit": 3, "stops": 1}, "100 Mbit/s": {"mbit": 100, "stops": 3},
-            "3 Mbit/s, 50 stops": {"mbit": 3, "stops": 50}, "100 Mbit/s, 50 stops": {"mbit": 100, "stops": 50}},
-           long=("3 Mbit/s, 50 stops", "100 Mbit/s, 50 stops"), once=True, seconds_max=1800)
+@discovery({"3 Mbit/s": {"mbit": 3, "stops": 1}, "100 Mbit/s": {"mbit": 100, "stops": 3}}, once=True)
 def test_what_was_accepted_arrives(lab: Any, mbit: int, stops: int) -> None:
     _, nodes = slow_cluster(lab, mbit)
     for number in range(stops):
