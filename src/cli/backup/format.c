@@ -118,6 +118,17 @@ static int read_part(struct br_backup_file *backup, struct br_reader *r, char *w
     return backup->checksum == br_load_u32(part + BODY_OFFSET + size) ? 0 : refuse_damage(backup, why);
 }
 
+bool br_backup_is_at(const char *path)
+{
+    char start[MAGIC_SIZE];
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    size_t size = fread(start, 1, sizeof start, file);
+    (void)fclose(file); /* it was only read */
+    return memcmp(start, MAGIC, size) == 0;
+}
+
 int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
 {
     uint8_t start[MAGIC_SIZE + 1] = {0};

@@ -115,9 +115,23 @@ static int check_agent(struct saving *saving)
     int error = br_backup_source_check(&saving->source, saving->cli, false);
     if (error != 0 || !saving->source.has_given_up || options->stale)
         return error;
-    return br_why(saving->source.why, BRUIT_EBUSY,
-                  "no other member has answered the agent since its start, so it may lack keys: ask another agent with "
-                  "-rpc-addr, or save what it has with -stale");
+    return br_why(
+        saving->source.why, BRUIT_EBUSY,
+        "no other member has answered the agent since its start, so it may lack keys: ask another agent with "
+        "-rpc-addr, or save what it has with -stale");
+}
+
+/* A slip of the hand must not cost a database or a keyring. An empty file passes, because mktemp(1) makes one. */
+static int spare_other_file(struct saving *saving)
+{
+    const char *name = saving->cli->words[0];
+    struct stat about;
+    if (strcmp(name, "-") == 0 || stat(name, &about) != 0 || !S_ISREG(about.st_mode) || br_backup_is_at(name))
+        return 0;
+    return br_why(
+        saving->source.why, BRUIT_EFORMAT,
+        "%.300s exists, and is no backup that you may read: choose another name, or remove the file first",
+        name);
 }
 
 /* The agent is checked afterwards too, because it may refuse keys meanwhile. */
@@ -125,7 +139,9 @@ static int save_keys(struct saving *saving)
 {
     struct br_backup_source *source = &saving->source;
     bruit_time told_at = br_clock_now();
-    int error = br_backup_source_open(source, saving->cli);
+    int error = spare_other_file(saving);
+    if (error == 0)
+        error = br_backup_source_open(source, saving->cli);
     if (error == 0)
         error = check_agent(saving);
     if (error != 0)
@@ -192,7 +208,8 @@ const struct br_command br_command_backup = {
              "  store is incomplete. After an error, a file that existed is as it was.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
-    .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},
+    .arity = {1, 1, "A file must be specified.",
+              "Too many command line arguments. Only a file may be specified."},
     .completes = "path",
     .failure = "No backup was made",
     .run = save_backup,
