@@ -132,6 +132,19 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 
+# A key that is equal here may be on no other member.
+@discovery()
+def test_a_restore_with_ack_confirms_every_key(lab):
+    node = Node(lab)
+    put(node, b"key", b"value")
+    backup = command(lab, node, "backup", "-")
+    assert "Nothing was changed: -ack is 2" in command(lab, node, "restore", "-ack=2", "-", code=1, data=backup)
+    other = Node(lab, name="other", join=node.agent)
+    until(lambda: call(node, "kv-stat")["peers"] == 1, 40, "both hold keys")
+    assert b"1 keys written" in command(lab, node, "restore", "-ack=2", "-", data=backup)
+    same(call(other, "kv-get", Key=b"key")["Entries"][0]["Counter"], 2)
+
+
 # An agent waits 30 s for its seeds.
 @discovery(long=True)
 def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):

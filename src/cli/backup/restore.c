@@ -27,7 +27,8 @@ struct options {
 
 static const struct br_flag flags[] = {
     {"ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",
-     "Wait until this many members have each write, 1 to 64, the asked agent included. Default: 1."},
+     "Wait until this many members have each key, 1 to 64, the asked agent included. Above 1, equal keys are written "
+     "again too. Default: 1."},
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
     {"prefix", BR_FLAG_TEXT, offsetof(struct options, prefix), "text", NULL,
@@ -175,6 +176,17 @@ static void plan_change(struct restoring *r, enum change change, struct bruit_by
     br_blob_text(&r->cli->text, "\n");
 }
 
+/* Only a write tells how many members hold a key. An equal one may be left from a restore that too few confirmed. */
+static bool needs_write(const struct restoring *r, enum change change)
+{
+    return change != CHANGE_NONE || r->options->ack > 1;
+}
+
+static uint64_t count_writes(const struct restoring *r)
+{
+    return r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] + (needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
+}
+
 /* Flags of a value that goes would stay behind as a key of their own. */
 static int make_change(struct restoring *r, enum change change, struct bruit_bytes key, bool had_flags)
 {
@@ -188,8 +200,7 @@ static int make_change(struct restoring *r, enum change change, struct bruit_byt
     }
     r->deleted += change == CHANGE_DELETE;
     r->written += change != CHANGE_DELETE;
-    br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written,
-                            r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] + r->planned[CHANGE_DELETE]);
+    br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written, count_writes(r) + r->planned[CHANGE_DELETE]);
     return error == 0 ? 0 : br_why(r->source.why, error, "%s", r->writer.session.why);
 }
 
@@ -203,7 +214,7 @@ static int visit_key(struct restoring *r, enum walk walk)
     enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : is_equal ? CHANGE_NONE : CHANGE_REPLACE;
     if (is_wanted && walk == WALK_PLAN)
         plan_change(r, change, key);
-    else if (error == 0 && is_wanted && change != CHANGE_NONE && (change == CHANGE_DELETE) == (walk == WALK_DELETE))
+    else if (error == 0 && is_wanted && needs_write(r, change) && (change == CHANGE_DELETE) == (walk == WALK_DELETE))
         error = make_change(r, change, key, has_flags);
     if (error == 0 && order >= 0)
         error = br_backup_source_next(&r->source);
@@ -242,6 +253,10 @@ static int make_plan(struct restoring *r)
         error = br_backup_source_check(&r->source, r->cli, !r->options->prune);
     if (error != 0)
         return error;
+    if ((uint64_t)r->options->ack > r->source.store_count)
+        return br_why(r->source.why, BRUIT_ENOENT,
+                      "-ack is %" PRId64 ", but only %" PRIu64 " alive members hold keys: wait for more, or lower it",
+                      r->options->ack, r->source.store_count);
     error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
     if (error == 0)
         error = br_members_fetch(session, &r->members);
@@ -280,7 +295,7 @@ static int plan_and_restore(struct restoring *r)
         return 0;
     }
     int error = r->planned[CHANGE_DELETE] > 0 ? walk_keys(r, WALK_DELETE) : 0;
-    if (error == 0 && r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] > 0)
+    if (error == 0 && count_writes(r) > 0)
         error = walk_keys(r, WALK_WRITE);
     if (error != 0)
         return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);

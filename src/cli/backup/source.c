@@ -112,6 +112,7 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     if (error != 0)
         return error;
     source->key_count = br_reply_uint(stat, "keys");
+    source->store_count = 1 + br_reply_uint(stat, "peers");
     source->has_given_up = br_reply_is(stat, "seeds", "silent");
     if (!allows_full && !br_reply_is(stat, "complete", "yes"))
         return br_why(source->why, BRUIT_EFULL,
