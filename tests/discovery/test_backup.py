@@ -132,6 +132,23 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 
+# A restore leaves out the value of a failed owner, and must not take that for a key which the backup lacks.
+@discovery(long=True)
+def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
+    node = Node(lab)
+    owner, third = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
+    put(owner, b"owned", b"1", Lifetime="owned")
+    until(lambda: b"owned" in contents(node), 40, "the key arrives")
+    backup = command(lab, node, "backup", "-")
+    owner.agent.kill()
+    until(lambda: node.agent.members()[owner.agent.name].status == "failed", 60, "the owner fails")
+    assert b"0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    third.agent.pause()
+    until(lambda: call(node, "readiness")["CutOff"], 60, "the agent is cut off")
+    assert "cut off" in command(lab, node, "restore", "-prune", "-prefix=", "-", code=1, data=backup)
+    third.agent.resume()
+
+
 # A key that is equal here may be on no other member.
 @discovery()
 def test_a_restore_with_ack_confirms_every_key(lab):

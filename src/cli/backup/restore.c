@@ -104,6 +104,11 @@ static uint64_t remaining_ms(const struct restoring *r, const struct br_backup_r
     return record->expires_ms > now ? record->expires_ms - now : 0;
 }
 
+static bool lacks_owner(const struct restoring *r, const struct br_backup_record *record)
+{
+    return record->lifetime == BRUIT_KV_OWNED && br_members_find(&r->members, record->owner, "alive") == NULL;
+}
+
 /* Adds `ahead` to the values of the current key, unless its life has ended or it is outside the prefix. */
 static int keep_ahead(struct restoring *r)
 {
@@ -111,8 +116,7 @@ static int keep_ahead(struct restoring *r)
     if (record.key.size < r->prefix.size || !br_bytes_equal(br_bytes(record.key.data, r->prefix.size), r->prefix))
         return 0;
     bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;
-    bool is_orphaned =
-        record.lifetime == BRUIT_KV_OWNED && br_members_find(&r->members, record.owner, "alive") == NULL;
+    bool is_orphaned = lacks_owner(r, &record);
     r->expired += is_expired;
     r->orphaned += is_orphaned;
     if (is_expired || is_orphaned)
@@ -152,16 +156,22 @@ static bool is_same_value(const struct br_backup_record *a, const struct br_back
            br_bytes_equal(a->owner, b->owner) && apart <= EXPIRY_TOLERANCE_MS;
 }
 
-/* Compares the store's current key with the file's, and finds out whether it has flags. */
-static int compare_values(struct restoring *r, bool *is_equal, bool *has_flags)
+struct stored_key {
+    bool is_equal; /* to the file's current key */
+    bool has_flags;
+    bool is_orphaned; /* the owner of one of its values is not alive */
+};
+
+static int compare_values(struct restoring *r, struct stored_key *out)
 {
     struct br_backup_record stored;
     int error = 0;
-    *is_equal = r->source.values.count == r->count;
+    out->is_equal = r->source.values.count == r->count;
     for (size_t i = 0; i < r->source.values.count && error == 0; i++) {
         error = br_backup_source_value(&r->source, i, &stored);
-        *is_equal = *is_equal && is_same_value(&stored, &r->values[i]);
-        *has_flags |= stored.flags != 0;
+        out->is_equal = out->is_equal && is_same_value(&stored, &r->values[i]);
+        out->has_flags |= stored.flags != 0;
+        out->is_orphaned |= lacks_owner(r, &stored);
     }
     return error;
 }
@@ -184,7 +194,8 @@ static bool needs_write(const struct restoring *r, enum change change)
 
 static uint64_t count_writes(const struct restoring *r)
 {
-    return r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] + (needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
+    return r->planned[CHANGE_ADD] + r->planned[CHANGE_REPLACE] +
+           (needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
 }
 
 /* Flags of a value that goes would stay behind as a key of their own. */
@@ -200,7 +211,8 @@ static int make_change(struct restoring *r, enum change change, struct bruit_byt
     }
     r->deleted += change == CHANGE_DELETE;
     r->written += change != CHANGE_DELETE;
-    br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written, count_writes(r) + r->planned[CHANGE_DELETE]);
+    br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written,
+                            count_writes(r) + r->planned[CHANGE_DELETE]);
     return error == 0 ? 0 : br_why(r->source.why, error, "%s", r->writer.session.why);
 }
 
@@ -209,13 +221,18 @@ static int visit_key(struct restoring *r, enum walk walk)
 {
     int order = r->count == 0 ? 1 : r->source.key.size == 0 ? -1 : br_bytes_compare(r->values[0].key, r->source.key);
     struct bruit_bytes key = order < 0 ? r->values[0].key : r->source.key;
-    bool is_wanted = order <= 0 || r->options->prune, is_equal = false, has_flags = false;
-    int error = order >= 0 && is_wanted ? compare_values(r, &is_equal, &has_flags) : 0;
-    enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : is_equal ? CHANGE_NONE : CHANGE_REPLACE;
+    bool is_wanted = order <= 0 || r->options->prune;
+    struct stored_key stored = {0};
+    int error = order >= 0 && is_wanted ? compare_values(r, &stored) : 0;
+    enum change in_both = stored.is_equal ? CHANGE_NONE : CHANGE_REPLACE;
+    enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : in_both;
+    /* The backup may have such a key, which we have left out. It ends by itself if its owner has really failed. */
+    is_wanted &= !(change == CHANGE_DELETE && stored.is_orphaned);
     if (is_wanted && walk == WALK_PLAN)
         plan_change(r, change, key);
-    else if (error == 0 && is_wanted && needs_write(r, change) && (change == CHANGE_DELETE) == (walk == WALK_DELETE))
-        error = make_change(r, change, key, has_flags);
+    else if (error == 0 && is_wanted && needs_write(r, change) &&
+             (change == CHANGE_DELETE) == (walk == WALK_DELETE))
+        error = make_change(r, change, key, stored.has_flags);
     if (error == 0 && order >= 0)
         error = br_backup_source_next(&r->source);
     return error == 0 && order <= 0 ? read_key(r) : error;
@@ -253,9 +270,15 @@ static int make_plan(struct restoring *r)
         error = br_backup_source_check(&r->source, r->cli, !r->options->prune);
     if (error != 0)
         return error;
+    if (r->options->prune && r->source.is_cut_off)
+        return br_why(
+            r->source.why, BRUIT_EBUSY,
+            "the agent is cut off from most members, so it cannot know what -prune must delete: ask another "
+            "agent with -rpc-addr");
     if ((uint64_t)r->options->ack > r->source.store_count)
         return br_why(r->source.why, BRUIT_ENOENT,
-                      "-ack is %" PRId64 ", but only %" PRIu64 " alive members hold keys: wait for more, or lower it",
+                      "-ack is %" PRId64 ", but only %" PRIu64
+                      " alive members hold keys: wait for more, or lower it",
                       r->options->ack, r->source.store_count);
     error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
     if (error == 0)
@@ -289,6 +312,9 @@ static int plan_and_restore(struct restoring *r)
 {
     if (make_plan(r) != 0)
         return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
+    if (r->source.is_cut_off)
+        br_cli_warn(r->cli,
+                    "this agent is cut off from most members, who get these writes only when the cut ends");
     tell_plan(r);
     if (r->options->dry_run) {
         br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
