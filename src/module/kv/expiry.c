@@ -9,12 +9,16 @@
  * unnecessary.
  *
  * Values that belong to a member are removed in the same way, when that member has been dead, gone or forgotten for a
- * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, or when
- * the owner disappears. An unknown owner counts as forgotten only after we have known other members for a grace
- * period. A member removes nothing while only a minority believes that the owner is gone.
+ * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, when the
+ * owner disappears, and again when another member does, who may have been first in turn. An unknown owner counts as
+ * forgotten only after we have known other members for a grace period.
+ *
+ * A member removes nothing while no majority stands behind the owner's failure. After a time in a minority the grace
+ * period begins again, because the owner may be the next to return.
  *
  * lives.c decides which of our own values belong to an earlier life. We remove those at once.
  */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/bytes.h"
 #include "base/siphash.h"
@@ -25,6 +29,15 @@
 /* Limits of one tick: alarms or tombstones handled, and siblings searched for an owner. */
 #define BUDGET 256
 #define WALK_BUDGET 4096
+/* No hook tells us when a failure is no longer in doubt, so we ask this often. */
+#define OWNER_REVIEW_EVERY BRUIT_SECOND
+
+struct br_kv_gone_owner {
+    struct br_buf *name; /* held */
+    bruit_time since;    /* the start of its grace period */
+    uint32_t cursor;  /* the next sibling slot in which to look for its values; BR_KV_NONE: all have alarms */
+    bool is_in_doubt; /* at the last review; its values then wait without an alarm */
+};
 
 /* ------------------------------------------------------------------ who removes it */
 
@@ -77,6 +90,52 @@ static void remove_sibling(struct br_kv *kv, uint32_t sibling)
                             .replaces_count = 1};
     if (kv->is_leaving || br_kv_put_local(kv, &put, 0) != 0)
         set_alarm(kv, sibling, br_time_add(br_kv_now(kv), BRUIT_SECOND));
+}
+
+/* ------------------------------------------------------------------ the list of owners that are gone */
+
+static struct br_kv_gone_owner *find_gone_owner(const struct br_kv *kv, struct bruit_bytes name)
+{
+    for (uint32_t i = 0; i < kv->expiry.owner_count; i++)
+        if (br_bytes_equal(br_buf_bytes(kv->expiry.owners[i].name), name))
+            return &kv->expiry.owners[i];
+    return NULL;
+}
+
+/* Lists an owner as in doubt until a review finds otherwise. NULL without memory. The members bound the list. */
+static struct br_kv_gone_owner *doubt_owner(struct br_kv *kv, struct bruit_bytes name)
+{
+    struct br_kv_expiry *e = &kv->expiry;
+    struct br_kv_gone_owner *owner = find_gone_owner(kv, name);
+    if (owner == NULL) {
+        void *owners =
+            br_array_reserve(kv->alloc, e->owners, &e->owner_capacity, e->owner_count + 1, sizeof *owner);
+        e->owners = owners != NULL ? owners : e->owners;
+        struct br_buf *copy = owners != NULL ? br_buf_new(kv->alloc, name) : NULL;
+        if (copy == NULL)
+            return NULL;
+        owner = &e->owners[e->owner_count++];
+        *owner = (struct br_kv_gone_owner){.name = copy};
+        e->review_at = 0;
+    }
+    owner->is_in_doubt = true;
+    owner->cursor = BR_KV_NONE;
+    return owner;
+}
+
+static void drop_gone_owner(struct br_kv *kv, uint32_t index)
+{
+    struct br_kv_expiry *e = &kv->expiry;
+    BR_ASSERT(index < e->owner_count);
+    br_buf_drop(kv->alloc, e->owners[index].name);
+    e->owners[index] = e->owners[--e->owner_count];
+}
+
+void br_kv_expiry_fini(struct br_kv *kv)
+{
+    while (kv->expiry.owner_count > 0)
+        drop_gone_owner(kv, 0);
+    br_alloc_free(kv->alloc, kv->expiry.owners, kv->expiry.owner_capacity * sizeof *kv->expiry.owners);
 }
 
 /* ------------------------------------------------------------------ alarms */
@@ -133,9 +192,14 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
     bool is_ours = br_bytes_equal(owner, br_kv_own_name(kv)); /* then only an earlier life has an alarm */
     if (since == BRUIT_NEVER && !is_ours)
         return;
+    const struct br_kv_gone_owner *listed = is_ours ? NULL : find_gone_owner(kv, owner);
+    bool is_in_doubt =
+        !is_ours && ((listed != NULL && listed->is_in_doubt) || bruit_status_is_in_doubt(engine, owner));
+    if (is_in_doubt && doubt_owner(kv, owner) != NULL)
+        return;
     if (is_ours)
         remove_sibling(kv, sibling);
-    else if (bruit_status_is_in_doubt(engine, owner) || (is_unknown && !knows_cluster(kv)))
+    else if (is_in_doubt || (is_unknown && !knows_cluster(kv)))
         set_alarm(kv, sibling, br_time_add(now, br_time_max(kv->options.owner_grace, BRUIT_SECOND)));
     else if (br_time_since(since, now) < kv->options.owner_grace)
         set_owner_alarm(kv, sibling, since);
@@ -192,71 +256,79 @@ void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling)
 
 /* ------------------------------------------------------------------ owners that go */
 
-static void drop_orphan(struct br_kv *kv)
+static void begin_owner_walk(struct br_kv *kv, struct br_kv_gone_owner *owner)
 {
-    BR_ASSERT(kv->expiry.orphan_count > 0);
-    br_buf_drop(kv->alloc, kv->expiry.orphans[0]);
-    kv->expiry.orphan_count--;
-    memmove(kv->expiry.orphans, kv->expiry.orphans + 1, kv->expiry.orphan_count * sizeof *kv->expiry.orphans);
-    kv->expiry.orphan_cursor = 0;
+    BR_ASSERT(!owner->is_in_doubt);
+    /* If the grace is over already, the turns still begin now, so that not all members remove the values at once. */
+    owner->since = br_time_max(owner->since, br_time_since(kv->options.owner_grace, br_kv_now(kv)));
+    owner->cursor = 0;
+    kv->expiry.has_walk = true;
 }
 
-void br_kv_expiry_fini(struct br_kv *kv)
-{
-    while (kv->expiry.orphan_count > 0)
-        drop_orphan(kv);
-    (void)bruit_host_resize(kv->host, kv->expiry.orphans,
-                            kv->expiry.orphan_capacity * sizeof *kv->expiry.orphans, 0);
-}
-
-static bool grow_orphans(struct br_kv *kv)
-{
-    if (kv->expiry.orphan_count < kv->expiry.orphan_capacity)
-        return true;
-    uint32_t capacity = kv->expiry.orphan_capacity == 0 ? 8 : 2 * kv->expiry.orphan_capacity;
-    void *more = bruit_host_resize(kv->host, kv->expiry.orphans,
-                                   kv->expiry.orphan_capacity * sizeof *kv->expiry.orphans,
-                                   capacity * sizeof *kv->expiry.orphans);
-    if (more == NULL)
-        return false;
-    kv->expiry.orphans = more;
-    kv->expiry.orphan_capacity = capacity;
-    return true;
-}
-
-/* The number of members bounds the list. */
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
-    if (kv->store.owned_count == 0 ||
-        !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_FORGOTTEN)))
+    if (kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
-    struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), node);
-    if (name.size == 0 || !grow_orphans(kv))
-        return;
-    struct br_buf *copy = br_buf_new(kv->alloc, name);
-    if (copy != NULL)
-        kv->expiry.orphans[kv->expiry.orphan_count++] = copy;
+    for (uint32_t i = 0; i < kv->expiry.owner_count; i++)
+        if (!kv->expiry.owners[i].is_in_doubt)
+            begin_owner_walk(kv, &kv->expiry.owners[i]);
+    struct br_kv_gone_owner *owner = doubt_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node));
+    if (owner != NULL) /* without memory another member removes its values */
+        owner->since = br_kv_now(kv);
 }
 
-static void walk_orphans(struct br_kv *kv)
+/* Returns whether the owner stays on the list. The last turn ends three grace periods after `since`. */
+static bool review_gone_owner(struct br_kv *kv, struct br_kv_gone_owner *owner)
 {
-    struct bruit_bytes owner = br_buf_bytes(kv->expiry.orphans[0]);
-    uint32_t sibling = BR_KV_NONE, budget = BUDGET;
-    while (budget-- > 0 && kv->expiry.orphan_cursor != BR_KV_NONE &&
-           (sibling = br_kv_store_walk_owned(&kv->store, &kv->expiry.orphan_cursor, owner, WALK_BUDGET)) !=
-               BR_KV_NONE)
-        set_owner_alarm(kv, sibling, br_kv_now(kv));
-    if (kv->expiry.orphan_cursor == BR_KV_NONE)
-        drop_orphan(kv);
+    struct bruit_bytes name = br_buf_bytes(owner->name);
+    bool was_in_doubt = owner->is_in_doubt;
+    if (gone_since(kv, name) == BRUIT_NEVER)
+        return false;
+    owner->is_in_doubt = bruit_status_is_in_doubt(bruit_host_engine(kv->host), name);
+    if (owner->is_in_doubt && br_kv_is_in_minority(kv))
+        owner->since = br_kv_now(kv);
+    if (was_in_doubt && !owner->is_in_doubt)
+        begin_owner_walk(kv, owner);
+    return owner->is_in_doubt || owner->cursor != BR_KV_NONE ||
+           br_time_since(owner->since, br_kv_now(kv)) < br_time_mul(kv->options.owner_grace, 3);
+}
+
+static void review_gone_owners(struct br_kv *kv)
+{
+    kv->expiry.review_at = br_time_add(br_kv_now(kv), OWNER_REVIEW_EVERY);
+    for (uint32_t i = kv->expiry.owner_count; i-- > 0;)
+        if (kv->store.owned_count == 0 || !review_gone_owner(kv, &kv->expiry.owners[i]))
+            drop_gone_owner(kv, i);
+}
+
+/* Sets the alarms of some values of one owner. */
+static void walk_gone_owner(struct br_kv *kv)
+{
+    struct br_kv_expiry *e = &kv->expiry;
+    uint32_t index = 0;
+    while (index < e->owner_count && e->owners[index].cursor == BR_KV_NONE)
+        index++;
+    e->has_walk = index < e->owner_count;
+    if (!e->has_walk)
+        return;
+    struct br_kv_gone_owner *owner = &e->owners[index];
+    for (uint32_t i = 0; i < BUDGET && owner->cursor != BR_KV_NONE; i++) {
+        uint32_t sibling =
+            br_kv_store_walk_owned(&kv->store, &owner->cursor, br_buf_bytes(owner->name), WALK_BUDGET);
+        if (sibling == BR_KV_NONE)
+            return;
+        set_owner_alarm(kv, sibling, owner->since);
+    }
 }
 
 /* ------------------------------------------------------------------ time */
 
 bruit_time br_kv_expiry_deadline(const struct br_kv *kv)
 {
-    if (kv->expiry.orphan_count > 0)
+    bruit_time next = br_time_min(br_kv_store_next_alarm(&kv->store), br_kv_store_next_collect(&kv->store));
+    if (kv->expiry.has_walk)
         return 0;
-    return br_time_min(br_kv_store_next_alarm(&kv->store), br_kv_store_next_collect(&kv->store));
+    return kv->expiry.owner_count > 0 ? br_time_min(next, kv->expiry.review_at) : next;
 }
 
 /* Collects the oldest tombstone, and rewrites the record of its key. False: it still waits for a write. */
@@ -306,8 +378,10 @@ static void collect_tombstones(struct br_kv *kv)
 void br_kv_expiry_tick(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv);
-    if (kv->expiry.orphan_count > 0)
-        walk_orphans(kv);
+    if (kv->expiry.owner_count > 0 && kv->expiry.review_at <= now)
+        review_gone_owners(kv);
+    if (kv->expiry.has_walk)
+        walk_gone_owner(kv);
     for (uint32_t i = 0; i < BUDGET && br_kv_store_next_alarm(&kv->store) <= now; i++)
         on_alarm(kv, br_kv_store_pop_alarm(&kv->store, now));
     if (br_kv_store_next_collect(&kv->store) <= now)

@@ -7,10 +7,11 @@
 struct br_kv;
 
 struct br_kv_expiry {
-    struct br_buf **orphans; /* owned; names of members that are gone and whose values have no alarm yet */
-    uint32_t orphan_count;
-    uint32_t orphan_capacity;
-    uint32_t orphan_cursor; /* the next sibling slot to check for the first of these names */
+    struct br_kv_gone_owner *owners; /* owned; members that are gone, until their values have been removed */
+    uint32_t owner_count;
+    uint32_t owner_capacity;
+    bruit_time review_at; /* of these, if there are any */
+    bool has_walk;        /* the values of one of them may need their alarms */
 };
 
 void br_kv_expiry_fini(struct br_kv *kv);

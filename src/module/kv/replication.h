@@ -59,6 +59,8 @@ struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
 bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name);
 bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
 bruit_node br_kv_random_peer(struct br_kv *kv);
+/* Do we reach at most half of the members that count? Unlike a cut, that has no time limit. */
+bool br_kv_is_in_minority(const struct br_kv *kv);
 /* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 

@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
+#include <bruit/status.h>
+
 /*
  * A broadcast lives for one to two of these; comparisons do the rest. A backlog could otherwise repeat a write minutes
  * after it was replaced, and a member that has just started empty would show it.
@@ -40,6 +42,12 @@ bruit_node br_kv_random_peer(struct br_kv *kv)
         if (bruit_host_random_below(kv->host, ++count) == 0)
             chosen = node;
     return chosen;
+}
+
+/* No member has the empty name, and an unknown member is in doubt exactly while we are in a minority. */
+bool br_kv_is_in_minority(const struct br_kv *kv)
+{
+    return bruit_status_is_in_doubt(bruit_host_engine(kv->host), br_bytes_text(""));
 }
 
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer)
