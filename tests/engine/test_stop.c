@@ -68,6 +68,24 @@ static struct bruit_topic_stats topics_of(const struct world *w, uint32_t node)
     return stats;
 }
 
+static void add_members(struct world *w, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t node = world_add(w);
+        assert_int_equal(world_start(w, node), 0);
+        assert_int_equal(world_join(w, node, 0), 0);
+    }
+    assert_true(world_wait_all_alive(w, 60 * S));
+}
+
+static int leave(struct world *w, uint32_t node)
+{
+    begin(w, node, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    int error = await_end(w, node, 45 * S);
+    world_kill(w, node);
+    return error == BRUIT_ETIMEOUT ? 0 : error;
+}
+
 static void test_idle_member_stops_at_once_and_accepts_nothing(void **state)
 {
     struct world *w = *state;
@@ -121,10 +139,8 @@ static void test_heir_that_takes_nothing_gives_way(void **state)
 {
     struct world *w = *state;
     struct bruit_kv_entry entry;
-    uint32_t writer = world_add(w);
-    assert_int_equal(world_start(w, writer), 0);
-    assert_int_equal(world_join(w, writer, 0), 0);
-    assert_true(world_wait_all_alive(w, 60 * S));
+    uint32_t writer = 3;
+    add_members(w, 1);
     world_run(w, 5 * S);
     assert_int_equal(bruit_kv_set_limits(ENGINE(0), 100, 1000), 0);
     assert_int_equal(bruit_kv_set_limits(ENGINE(writer), 100, 1000), 0);
@@ -173,7 +189,66 @@ static void test_member_that_was_long_cut_off_says_what_stays_behind(void **stat
     assert_string_equal(text, "writes: 2; messages on topics: 1");
 }
 
-/* Starts a member whose only seed, n0 or itself, has been tried. It accepts a message, and leaves between two rounds. */
+/* The keys are old and everywhere. A newcomer is still fetching them when all their holders leave. */
+static void test_last_holder_waits_for_a_newcomer(void **state)
+{
+    struct world *w = *state;
+    struct bruit_kv_stat stat;
+    for (char key = '0'; key < '0' + 60; key++)
+        assert_int_equal(put(w, 0, (char[]){key, 0}, 60000), 0);
+    world_settle(w, 0);
+    world_run(w, 200 * S);
+    assert_int_equal(leave(w, 1) + leave(w, 2), 0);
+    world_run(w, 200 * S);
+    w->latency = 50 * MS;
+    add_members(w, 1);
+    assert_int_equal(leave(w, 0), 0);
+    assert_int_equal(bruit_kv_stat(ENGINE(3), &stat), 0);
+    assert_int_equal(stat.keys, 60);
+}
+
+/* Two of five are cut off. One accepts a write and a message, and both leave, with pauses of any length. */
+static void test_last_member_of_a_minority_reports_what_was_left_to_it(void **state)
+{
+    char text[100];
+    for (unsigned round = 0; round < 4; round++) {
+        if (round > 0)
+            assert_int_equal(teardown(state) + setup(state), 0);
+        struct world *w = *state;
+        uint32_t first = round % 2, last = 1 - first;
+        add_members(w, 2);
+        world_run(w, 5 * S);
+        world_partition(w, 2, true);
+        world_run(w, 40 * S);
+        assert_int_equal(put(w, 0, "k", 1) + publish(w, 0, 1), 0);
+        world_settle(w, 0);
+        world_run(w, round < 2 ? S : 70 * S);
+        assert_int_equal(leave(w, first), 0);
+        world_run(w, round < 2 ? 80 * S : S);
+        begin(w, last, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, last, 20 * S), BRUIT_EUNSENT);
+        (void)bruit_stop_remains(ENGINE(last), text, sizeof text);
+        assert_string_equal(text, "writes: 1; messages on topics: 1");
+    }
+}
+
+static void test_member_that_is_cut_off_reports_its_events_and_nothing_else(void **state)
+{
+    struct world *w = *state;
+    char text[100];
+    assert_int_equal(put(w, 2, "spread", 1), 0);
+    world_settle(w, 2);
+    world_run(w, 30 * S);
+    world_partition(w, 2, true);
+    world_run(w, 120 * S);
+    assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
+    begin(w, 2, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
+    (void)bruit_stop_remains(ENGINE(2), text, sizeof text);
+    assert_string_equal(text, "user events: 1");
+}
+
+/* Starts a member whose only seed is n0 or itself. It accepts a message, and leaves between two rounds. */
 static int leave_with_seed(struct world *w, bool is_own_seed, bool is_kept_by_engine)
 {
     uint32_t node = world_add(w);
@@ -270,6 +345,9 @@ int main(void)
         TEST(test_heir_that_takes_nothing_gives_way),
         TEST(test_write_that_nobody_has_does_not_hold_up_a_stop),
         TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
+        TEST(test_last_holder_waits_for_a_newcomer),
+        TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
+        TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),

@@ -35,6 +35,22 @@ void br_host_note_unreached(struct bruit_host *host)
     host->engine->stop.has_unreached = true;
 }
 
+/* Do we keep seeds, other than ourselves, of which none has ever answered? */
+static bool has_only_silent_seeds(const struct bruit_engine *engine)
+{
+    const struct br_seeds *seeds = &engine->seeds;
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    for (uint32_t i = 0; i < seeds->count && !seeds->had_company; i++)
+        if (!br_addr_equal(&seeds->items[i].last_seen.addr, &home))
+            return true;
+    return false;
+}
+
+static bool has_unreached_members(const struct bruit_engine *engine)
+{
+    return engine->stop.has_unreached || has_only_silent_seeds(engine);
+}
+
 void br_handover_begin(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
@@ -106,7 +122,8 @@ bool br_handover_look(struct bruit_engine *engine)
     stop->remains = 0;
     for (unsigned i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
-        host->handover = (struct bruit_handover){.what = host->module->name};
+        host->handover = (struct bruit_handover){.what = host->module->name,
+                                                 .has_unreached = has_unreached_members(engine)};
         if (host->hooks.hand_over != NULL)
             host->hooks.hand_over(host->state, &host->handover);
         else
@@ -135,17 +152,6 @@ bool br_handover_look(struct bruit_engine *engine)
 
 /* ---- the end ---- */
 
-/* Do we keep seeds, other than ourselves, of which none has ever answered? */
-static bool has_only_silent_seeds(const struct bruit_engine *engine)
-{
-    const struct br_seeds *seeds = &engine->seeds;
-    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
-    for (uint32_t i = 0; i < seeds->count && !seeds->had_company; i++)
-        if (!br_addr_equal(&seeds->items[i].last_seen.addr, &home))
-            return true;
-    return false;
-}
-
 /* We are alone only if we know that nobody stays. A member that has merely fallen silent may well run. */
 static bool is_alone_at_stop(const struct bruit_engine *engine)
 {
@@ -159,7 +165,7 @@ static bool is_alone_at_stop(const struct bruit_engine *engine)
         if (may_run || bruit_host_is_staying(host, node))
             return false;
     }
-    return !engine->stop.has_unreached && !br_host_awaits_members(host) && !has_only_silent_seeds(engine);
+    return !has_unreached_members(engine) && !br_host_awaits_members(host);
 }
 
 void br_handover_end(struct bruit_engine *engine)

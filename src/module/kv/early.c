@@ -42,10 +42,12 @@ void br_kv_early_fini(struct br_kv *kv)
 static bool shows_own_mortal(const struct br_kv *kv, uint32_t key)
 {
     const struct br_kv_store *s = &kv->store;
-    for (uint32_t i = key == BR_KV_NONE ? key : br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+    if (key == BR_KV_NONE)
+        return false;
+    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(s, i);
-        if (!sibling->is_delete && sibling->life != BR_KV_FOREVER && br_kv_store_dot(s, i).actor == s->actor &&
-            br_kv_sibling_expires(sibling) > br_kv_now(kv))
+        if (!sibling->is_delete && sibling->life != BR_KV_FOREVER &&
+            br_kv_store_dot(s, i).actor == s->actor && br_kv_sibling_expires(sibling) > br_kv_now(kv))
             return true;
     }
     return false;

@@ -14,10 +14,9 @@ struct br_kv_handover {
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
     uint64_t asked_counter;   /* our counter when the current comparison began */
-    bruit_time
-        relied_until; /* until then, we may be the only one to hold the writes of a member that stopped */
+    bool is_relied_on;        /* we may be the only one to hold the writes of a member that stopped, */
+    bruit_time relied_until;  /* until a comparison in the majority after this time */
     bool may_be_last_holder;  /* at the stop: of such writes, or of those that our disk had at the start */
-    bruit_time alert_until;   /* until then, we may hold writes that have not spread yet */
 
     /* During a stop. */
     bool is_on;

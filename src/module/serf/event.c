@@ -50,6 +50,7 @@ struct events {
     bruit_time release_at; /* of held events */
     uint64_t min_time; /* events before it are old, whatever the ring says */
     uint32_t size_limit;
+    uint64_t untold; /* our events that found nobody to gossip to, since the last state exchange */
 };
 
 static struct events *events_of(const struct bruit_engine *engine)
@@ -273,6 +274,7 @@ static int send_event(struct events *e, struct br_serf_event *event)
     br_lamport_increment(&e->clock);
     tell(e, event, false);
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
+    e->untold += is_alone(e);
     if (is_alone(e))
         return 0;
     bruit_handle handle = broadcast_event(e, event->ltime, newest_of(e, event->ltime), br_writer_bytes(&w));
@@ -341,6 +343,7 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
     if (!(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     if (is_alone(e)) { /* no broadcast ends while nobody can receive it */
+        e->untold += br_outbox_count(&e->outbox) - br_outbox_held(&e->outbox);
         br_outbox_expire(&e->outbox, BRUIT_NEVER);
         release_soon(e);
     }
@@ -353,6 +356,7 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     out->what = "user events";
     out->count = out->progress = br_outbox_count(&e->outbox);
     out->is_waiting = out->count > 0;
+    out->count += out->has_unreached ? e->untold : 0;
 }
 
 static bruit_time event_deadline(const void *self)
@@ -424,6 +428,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     struct br_mp_list times = br_mp_list_of(bruit_document_find(document, "Events"));
     struct br_serf_slot slot;
     uint64_t theirs = br_lamport_merge(&e->clock, document, "EventLTime");
+    e->untold = is_alone(e) ? e->untold : 0; /* a seed may lead back to ourselves */
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
     while (br_serf_next_slot(&times, &slot)) {

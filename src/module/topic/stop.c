@@ -188,7 +188,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
     BR_ASSERT(t->stop.is_on);
-    bool has_hope = may_find_heir(t);
+    bool has_hope = may_find_heir(t), may_anybody_stay = has_hope || out->has_unreached;
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
@@ -200,9 +200,9 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
                 tell_neighbours(t, feed);
             continue;
         }
-        /* What only members have that stop too is at stake while we look for an heir, and as safe as can be if none. */
+        /* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
         uint64_t staying = messages_at_heirs(t, feed, false);
-        bool is_in_doubt = has_hope && t->stop.began_at < t->relied_until && feed->kept.count > 0;
+        bool is_in_doubt = may_anybody_stay && t->stop.began_at < t->relied_until && feed->kept.count > 0;
         uint64_t safe = is_in_doubt ? br_topic_messages_at(br_topic_floor(feed)) : feed->held;
         safe = safe > feed->held ? feed->held : safe;
         safe = safe < staying ? staying : safe;
@@ -227,7 +227,8 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
     peer->owes_hello |= is_news && !t->stop.is_on;
     t->stop.refusals += t->stop.is_on && hello->is_full && !hello->is_stopping;
     if (is_news)
-        t->relied_until = br_topic_now(t) + (int64_t)BRUIT_STOP_LIMIT + STOP_SETTLED;
+        t->relied_until =
+            br_topic_now(t) + (int64_t)BRUIT_STOP_LIMIT + br_topic_later(STOP_SETTLED, t->keep_time);
     if (is_news && t->stop.is_on) {
         t->stop.passed_over++;
         br_topic_set_lacks(t, peer->node, true);

@@ -5,25 +5,25 @@
  * all writes that we had at its start. If the peer lacks some, it becomes the *heir*: we give it the turn to compare
  * with us, and ask again. So the writes travel as they always do, and a peer of release 0.3 can be the heir.
  *
- * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is full,
- * gives way to a peer that has not been the heir yet.
+ * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is
+ * full, gives way to a peer that has not been the heir yet.
  *
- * We owe the writes of other actors too, because a member that stopped before us may have relied on us. A member that
- * has not written lately, and on which nobody has relied, owes nothing and asks nobody.
+ * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If no peer answers,
+ * we report our own unconfirmed writes, and that a member which stopped before us may have relied on us.
  */
 #include "base/array.h"
 #include "base/check.h"
 #include "module/kv/core.h"
 
 /* Six rounds of comparisons, after which a write is everywhere that it can get to. */
-#define HANDOVER_ALERT_TIME (60 * BRUIT_SECOND)
+#define HANDOVER_SPREAD_TIME (60 * BRUIT_SECOND)
 /* Gossip usually brings the last writes within the first pauses. The pause doubles up to the second value. */
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
 #define HANDOVER_ASKED_AT_ONCE 4
 /* An heir that has neither fetched nor taken any of our writes for so long gives way. */
 #define HANDOVER_HEIR_PATIENCE (3 * BRUIT_SECOND)
-/* So many fetches count as work before one must have had an effect. A slow link makes a peer ask as often for one key. */
+/* So many fetches count as work before one must show an effect. On a slow link a peer asks so often for one key. */
 #define HANDOVER_FETCHES_MAX 4
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
@@ -44,12 +44,17 @@ void br_kv_handover_on_write(struct br_kv *kv)
     struct br_kv_handover *h = &kv->handover;
     h->written = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
     h->unconfirmed++;
-    h->alert_until = br_time_add(br_kv_now(kv), HANDOVER_ALERT_TIME);
 }
 
+/* The peers of a minority may all stop before the cut ends, so what they confirm has not spread. */
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     struct br_kv_handover *h = &kv->handover;
+    if (br_kv_is_in_minority(kv)) {
+        h->relied_until = br_time_add(br_kv_now(kv), HANDOVER_SPREAD_TIME);
+        return;
+    }
+    h->is_relied_on &= br_kv_now(kv) < h->relied_until;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;
     uint64_t lacking = held < h->written.counter ? h->written.counter - held : 0;
     if (held > 0 && lacking < h->unconfirmed)
@@ -58,7 +63,8 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 
 void br_kv_handover_on_question(struct br_kv *kv)
 {
-    kv->handover.relied_until = br_time_add(br_kv_now(kv), HANDOVER_ALERT_TIME);
+    kv->handover.is_relied_on = true;
+    kv->handover.relied_until = br_time_add(br_kv_now(kv), HANDOVER_SPREAD_TIME);
     br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
 }
 
@@ -71,12 +77,12 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     const struct br_kv_context *context = &kv->store.context;
     /* After a restart, the disk still has what no peer has seen. After a leave, nobody reads it again. */
     bool has_unspread_disk = kind == BRUIT_STOP_LEAVE && kv->is_loaded && kv->sync.equal_at == 0;
-    if (kv->catchup.is_expected && !kv->catchup.is_done && !kv->has_joined) /* the program still tries its seeds */
+    if (kv->catchup.is_expected && !kv->catchup.is_done &&
+        !kv->has_joined) /* the program still tries its seeds */
         br_host_note_unreached(kv->host);
     kv->is_leaving = h->is_on = true;
-    h->may_be_last_holder = has_unspread_disk || br_kv_now(kv) < h->relied_until;
-    h->is_done = context->actor_count == 0 ||
-                 (h->unconfirmed == 0 && br_kv_now(kv) >= h->alert_until && !h->may_be_last_holder);
+    h->may_be_last_holder = has_unspread_disk || h->is_relied_on;
+    h->is_done = context->actor_count == 0;
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
     h->pause = HANDOVER_PAUSE_MIN;
@@ -104,7 +110,8 @@ static uint64_t count_shared_dots(struct br_kv_run a, struct br_kv_run b)
 }
 
 /* How many dots up to `last` are in `ours` and not in `theirs`, which may be NULL. */
-static uint64_t count_lacking_dots(const struct br_kv_actor *ours, const struct br_kv_actor *theirs, uint64_t last)
+static uint64_t count_lacking_dots(const struct br_kv_actor *ours, const struct br_kv_actor *theirs,
+                                   uint64_t last)
 {
     struct br_kv_run run, other;
     uint64_t count = 0;
@@ -130,7 +137,8 @@ static uint64_t count_unseen_of(const struct br_kv *kv, const struct br_kv_conte
                                 struct br_kv_dot last)
 {
     const struct br_kv_context *context = &kv->store.context;
-    const struct br_kv_actor *ours = listed_actor(context, last.actor), *other = listed_actor(theirs, last.actor);
+    const struct br_kv_actor *ours = listed_actor(context, last.actor),
+                             *other = listed_actor(theirs, last.actor);
     struct br_kv_actor archived = {.base = br_kv_context_base(context, last.actor)};
     /* A peer does not list the actors that it has archived, which are those without values. */
     if (other == NULL && last.actor != kv->store.actor && (ours == NULL || ours->sibling_count == 0))
@@ -170,7 +178,8 @@ static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_m
 static bool may_inherit(void *self, bruit_node node)
 {
     const struct br_kv *kv = self;
-    return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
+    return bruit_host_is_staying(kv->host, node) &&
+           !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
 }
 
 static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, bool wants_names)
@@ -237,7 +246,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     uint64_t missing = h->missing != UINT64_MAX && !do_all_stop ? h->missing : h->missing_anywhere;
     /* Only a peer's answer tells how many writes of others it lacks. Without an answer, they count as one. */
     bool has_asked = h->next_id != h->first_id;
-    bool is_in_doubt = h->may_be_last_holder && (has_asked || br_host_awaits_members(kv->host));
+    bool is_in_doubt =
+        h->may_be_last_holder && (has_asked || br_host_awaits_members(kv->host) || out->has_unreached);
     if (!(do_all_stop && has_disk))
         out->count = missing != UINT64_MAX ? missing : h->unconfirmed + (is_in_doubt && h->unconfirmed == 0);
 }

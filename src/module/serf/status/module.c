@@ -369,14 +369,17 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
+/* A member that refuses connections may run behind a firewall, so it counts here even if it makes no cut. */
 static void status_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_status *s = self;
-    struct bruit_reach reach;
+    const struct bruit_engine *engine = bruit_host_engine(s->host);
+    struct bruit_status_member member;
     (void)kind;
-    bruit_reach_get(bruit_host_engine(s->host), &reach);
-    if (reach.reached < reach.total)
-        br_host_note_unreached(s->host);
+    for (size_t position = 0; bruit_status_next(engine, &position, &member);)
+        if (bruit_status_is_out_of_reach(engine, member.name) ||
+            bruit_status_is_in_doubt(engine, member.name))
+            br_host_note_unreached(s->host);
 }
 
 /* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */
