@@ -33,6 +33,11 @@ if(NOT IS_ABSOLUTE "${CMAKE_INSTALL_LIBDIR}")
     string(REGEX REPLACE "/$" "" BRUIT_PC_PREFIX "\${pcfiledir}/${up}")
 endif()
 foreach(name IN LISTS BRUIT_INSTALLED)
+    # A program's own search path does not count for what its libraries need. So libbruit-uv, for example, must find
+    # libbruit by itself, unless the system's loader knows the folder.
+    if(NOT name STREQUAL "bruit" AND NOT APPLE AND NOT CMAKE_INSTALL_PREFIX STREQUAL "/usr")
+        set_property(TARGET ${name}-shared APPEND PROPERTY INSTALL_RPATH "$ORIGIN")
+    endif()
     install(TARGETS ${name}-static ${name}-shared EXPORT bruit-targets
         ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}
         INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
