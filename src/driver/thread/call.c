@@ -5,11 +5,21 @@
 
 static _Thread_local const struct bruit_thread *current;
 
-void br_thread_main(void *thread)
+/* The result of this thread's last call, and what the member's thread has said about it. */
+static _Thread_local struct {
+    int result;
+    char why[BR_THREAD_WHY_MAX];
+} last_call;
+
+void br_thread_main(void *context)
 {
+    struct bruit_thread *thread = context;
     current = thread;
-    int has_more = uv_run(&((struct bruit_thread *)thread)->loop, UV_RUN_DEFAULT);
-    BR_ASSERT(!has_more);
+    if (thread->run != NULL)
+        thread->run(thread);
+    else
+        (void)uv_run(&thread->loop, UV_RUN_DEFAULT); /* the assertion has its result */
+    BR_ASSERT(!uv_loop_alive(&thread->loop));
 }
 
 bool br_thread_is_current(const struct bruit_thread *thread)
@@ -71,10 +81,8 @@ static void on_posted(struct bruit_uv *uv, void *context)
     (void)uv_timer_start(&call->timer, on_timeout, call->timeout / BRUIT_MILLISECOND + 2, 0);
 }
 
-int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
+static int pass_call(struct bruit_thread *thread, struct br_thread_call *call)
 {
-    BR_ASSERT(call->start != NULL);
-    call->thread = thread;
     if (br_thread_is_current(thread))
         return call->may_wait ? BRUIT_EBUSY : start_call(call);
     if (uv_sem_init(&call->done, 0) != 0)
@@ -84,6 +92,25 @@ int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
         uv_sem_wait(&call->done);
     uv_sem_destroy(&call->done);
     return error != 0 ? error : call->result;
+}
+
+int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
+{
+    BR_ASSERT(call->start != NULL);
+    call->thread = thread;
+    last_call.why[0] = '\0';
+    last_call.result = pass_call(thread, call);
+    return last_call.result;
+}
+
+char *br_thread_why(void)
+{
+    return last_call.why;
+}
+
+const char *bruit_thread_strerror(int code)
+{
+    return code < 0 && code == last_call.result && last_call.why[0] != '\0' ? last_call.why : bruit_strerror(code);
 }
 
 int bruit_thread_call(struct bruit_thread *thread, bruit_thread_call_fn fn, void *context)

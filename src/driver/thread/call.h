@@ -8,6 +8,9 @@
 #ifndef BR_DRIVER_THREAD_CALL_H
 #define BR_DRIVER_THREAD_CALL_H
 
+#include "driver/thread/background.h"
+#include "driver/thread/modules.h"
+
 #include <bruit/thread.h>
 #include <bruit/uv.h>
 
@@ -16,9 +19,13 @@
 
 #define BR_THREAD_WAITS INT_MIN
 
+/* Runs the loop on the member's thread, until it has no more handles. */
+typedef void (*br_thread_run_fn)(struct bruit_thread *thread);
+
 struct bruit_thread {
     uv_thread_t id;
     uv_loop_t loop;
+    br_thread_run_fn run; /* NULL: uv_run() */
     uv_async_t stop;
     uv_timer_t wall_timer;
     struct bruit_uv *uv;
@@ -26,6 +33,7 @@ struct bruit_thread {
     struct br_thread_call *waiting; /* a list */
     bool has_left;
     uint32_t join_flags;
+    struct br_background_join background;
     void (*on_event)(struct bruit_thread *thread, void *context, const struct bruit_event *event);
     void *context;
     char address[BRUIT_ADDR_TEXT_MAX];
@@ -48,12 +56,22 @@ struct br_thread_call {
     int result;
 };
 
+/* bruit_thread_start() for code of this release, which may run the loop in a way of its own. */
+int br_thread_start(struct bruit_thread **out, const struct bruit_thread_options *options, br_thread_run_fn run,
+                    char *why, size_t why_size);
+
 /* The main function of the member's thread, and whether it is the one that calls. */
 void br_thread_main(void *thread);
 bool br_thread_is_current(const struct bruit_thread *thread);
 
 /* Runs a call from any thread, and returns its result. */
 int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call);
+
+/*
+ * The calling thread's buffer for bruit_thread_strerror(), of BR_THREAD_WHY_MAX bytes. Each call empties it. A caller
+ * passes it on in its context, so that the member's thread can explain an error there.
+ */
+char *br_thread_why(void);
 
 /* Ends a waiting call, on the member's thread. */
 void br_thread_call_end(struct br_thread_call *call, int result);

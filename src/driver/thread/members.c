@@ -6,8 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little. */
-#define JOIN_PAUSE_MIN (50 * BRUIT_MILLISECOND)
+/* The pause between attempts doubles from BR_JOIN_PAUSE_MIN to this. */
 #define JOIN_PAUSE_MAX BRUIT_SECOND
 
 /* ---- join ---- */
@@ -114,7 +113,7 @@ int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_ti
     bruit_time deadline = br_time_add(uv_hrtime(), timeout);
     int error;
     (void)snprintf(join.reason, sizeof join.reason, "%s did not answer in time", address); /* may be cut */
-    for (bruit_time pause = JOIN_PAUSE_MIN;; pause = br_time_min(2 * pause, JOIN_PAUSE_MAX)) {
+    for (bruit_time pause = BR_JOIN_PAUSE_MIN;; pause = br_time_min(2 * pause, JOIN_PAUSE_MAX)) {
         join.call = (struct br_thread_call){.start = start_attempt,
                                             .on_end = abandon_attempt,
                                             .context = &join,
@@ -143,7 +142,62 @@ int bruit_thread_join(struct bruit_thread *thread, const char *address, bruit_ti
     return error;
 }
 
+/* ---- join in the background ---- */
+
+struct background_request {
+    struct bruit_thread *thread;
+    const char *const *seeds;
+    bruit_thread_join_fn report;
+    void *context;
+    char *why;
+};
+
+static int start_background_join(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct background_request *r = context;
+    size_t count = 0;
+    (void)engine, (void)now;
+    while (r->seeds[count] != NULL)
+        count++;
+    return br_background_join_start(&r->thread->background, r->seeds, count, r->thread->join_flags, r->report,
+                                    r->context, r->why);
+}
+
+int bruit_thread_join_in_background(struct bruit_thread *thread, const char *const *seeds,
+                                    bruit_thread_join_fn report, void *context, char *why, size_t why_size)
+{
+    BR_ASSERT(seeds != NULL);
+    struct background_request request = {thread, seeds, report, context, br_thread_why()};
+    int error = bruit_thread_call(thread, start_background_join, &request);
+    if (why != NULL)
+        (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_thread_strerror(error)); /* may be cut */
+    return error;
+}
+
 /* ---- wait ---- */
+
+static int check_state(void *why, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    (void)event;
+    int doubt = br_thread_doubt_state(engine, why);
+    return doubt == BRUIT_EBUSY ? BR_THREAD_WAITS : doubt;
+}
+
+static int start_state_wait(void *why, struct bruit_engine *engine, bruit_time now)
+{
+    (void)now;
+    return check_state(why, engine, NULL);
+}
+
+int bruit_thread_wait_synced(struct bruit_thread *thread, bruit_time timeout)
+{
+    struct br_thread_call call = {.start = start_state_wait,
+                                  .on_event = check_state,
+                                  .context = br_thread_why(),
+                                  .may_wait = true,
+                                  .timeout = timeout};
+    return br_thread_call_run(thread, &call);
+}
 
 static int check_count(void *count, struct bruit_engine *engine, const struct bruit_event *event)
 {

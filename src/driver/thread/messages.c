@@ -57,12 +57,14 @@ static int run_attempt(struct attempt attempt, bruit_time timeout)
 struct publication {
     struct bruit_bytes topic;
     struct bruit_bytes payload;
+    char *why;
 };
 
 static int try_to_publish(void *context, struct bruit_engine *engine, bruit_time now)
 {
     const struct publication *publication = context;
     int error = bruit_topic_publish(engine, publication->topic, publication->payload, now);
+    br_thread_explain_publish(error, publication->why);
     return error == BRUIT_EFULL ? BR_THREAD_WAITS : error;
 }
 
@@ -70,7 +72,7 @@ int bruit_thread_publish(struct bruit_thread *thread, const char *topic, struct 
                          bruit_time timeout)
 {
     BR_ASSERT(topic != NULL);
-    struct publication publication = {bruit_text(topic), payload};
+    struct publication publication = {bruit_text(topic), payload, br_thread_why()};
     return run_attempt((struct attempt){thread, try_to_publish, &publication, BRUIT_EVENT_TOPIC_WRITABLE},
                        timeout);
 }

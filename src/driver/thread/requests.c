@@ -3,6 +3,8 @@
 #include "base/time.h"
 #include "driver/thread/call.h"
 
+#include <stdio.h>
+
 #define TIMEOUT_MAX (24 * 3600 * BRUIT_SECOND)
 
 /* The module ends its request with an event. The timer of the call matters only if there is no memory for that. */
@@ -24,12 +26,15 @@ struct message {
     const char *name;
     uint64_t handle;
     struct bruit_bytes payload;
+    char *why;
 };
 
 static int send_event(void *context, struct bruit_engine *engine, bruit_time now)
 {
     const struct message *message = context;
-    return bruit_user_event(engine, bruit_text(message->name), message->payload, false, now);
+    int error = bruit_user_event(engine, bruit_text(message->name), message->payload, false, now);
+    br_thread_explain_event(engine, bruit_text(message->name), message->payload, error, message->why);
+    return error;
 }
 
 static int send_or_wait(void *context, struct bruit_engine *engine, bruit_time now)
@@ -49,7 +54,7 @@ static int send_when_released(void *context, struct bruit_engine *engine, const 
 int bruit_thread_send(struct bruit_thread *thread, const char *name, struct bruit_bytes payload)
 {
     BR_ASSERT(name != NULL);
-    struct message message = {.thread = thread, .name = name, .payload = payload};
+    struct message message = {.thread = thread, .name = name, .payload = payload, .why = br_thread_why()};
     if (br_thread_is_current(thread))
         return bruit_thread_call(thread, send_event, &message);
     struct br_thread_call call = {.start = send_or_wait,
@@ -63,12 +68,15 @@ int bruit_thread_send(struct bruit_thread *thread, const char *name, struct brui
 static int send_response(void *context, struct bruit_engine *engine, bruit_time now)
 {
     const struct message *message = context;
-    return bruit_query_respond(engine, message->handle, message->payload, now);
+    int error = bruit_query_respond(engine, message->handle, message->payload, now);
+    br_thread_explain_response(engine, message->handle, message->payload, error, message->why);
+    return error;
 }
 
 int bruit_thread_respond(struct bruit_thread *thread, uint64_t handle, struct bruit_bytes payload)
 {
-    return bruit_thread_call(thread, send_response, &(struct message){.handle = handle, .payload = payload});
+    struct message message = {.handle = handle, .payload = payload, .why = br_thread_why()};
+    return bruit_thread_call(thread, send_response, &message);
 }
 
 /* ---- queries ---- */
@@ -79,12 +87,14 @@ struct query {
     void *context;
     uint32_t request;
     int response_count;
+    char *why;
 };
 
 static int start_query(void *context, struct bruit_engine *engine, bruit_time now)
 {
     struct query *query = context;
     int error = bruit_query_start(engine, &query->params, &query->request, now);
+    br_thread_explain_query(engine, error, query->why);
     return error != 0 ? error : BR_THREAD_WAITS;
 }
 
@@ -113,7 +123,8 @@ int bruit_thread_ask(struct bruit_thread *thread, const char *name, struct bruit
                                      .timeout = module_timeout(timeout),
                                      .until = BRUIT_QUERY_UNTIL_RESPONDED},
                           .each = each,
-                          .context = context};
+                          .context = context,
+                          .why = br_thread_why()};
     struct br_thread_call call = {.start = start_query,
                                   .on_event = collect_response,
                                   .context = &query,
@@ -131,6 +142,7 @@ struct write {
     struct bruit_kv_write how;
     bool is_awaited;
     uint32_t request;
+    char *why;
 };
 
 static int start_write(void *context, struct bruit_engine *engine, bruit_time now)
@@ -140,6 +152,8 @@ static int start_write(void *context, struct bruit_engine *engine, bruit_time no
     int error = write->value == NULL
                     ? bruit_kv_delete(engine, write->key, &write->how, request, now)
                     : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
+    br_thread_explain_write(engine, write->key, write->value == NULL ? bruit_text("") : *write->value, error,
+                            write->why);
     return error != 0 || request == NULL ? error : BR_THREAD_WAITS;
 }
 
@@ -159,7 +173,8 @@ static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const 
         .key = key,
         .value = value,
         .how = {.struct_size = sizeof write.how, .ack = ack, .ack_timeout = module_timeout(timeout)},
-        .is_awaited = ack > 1 || (thread->disk != NULL && !br_thread_is_current(thread))};
+        .is_awaited = ack > 1 || (thread->disk != NULL && !br_thread_is_current(thread)),
+        .why = br_thread_why()};
     struct br_thread_call call = {.start = start_write,
                                   .on_event = check_written,
                                   .context = &write,
@@ -183,6 +198,7 @@ struct read {
     struct bruit_bytes key;
     void *buffer;
     size_t capacity;
+    char *why;
 };
 
 static int copy_value(void *context, struct bruit_engine *engine, bruit_time now)
@@ -190,9 +206,12 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
     const struct read *read = context;
     struct bruit_kv_entry entry;
     (void)now;
-    if (!bruit_kv_can_answer(engine, read->key, false))
-        return BRUIT_EBUSY;
     int error = bruit_kv_get(engine, read->key, 0, &entry);
+    int doubt = error == BRUIT_ENOENT ? br_thread_doubt_state(engine, read->why) : 0;
+    if (doubt != 0)
+        return doubt;
+    if (error == BRUIT_ETOOBIG)
+        (void)snprintf(read->why, BR_THREAD_WHY_MAX, "the value has more than 64 KiB: set takes_large_values");
     if (error != 0)
         return error;
     size_t size = entry.value.size < read->capacity ? entry.value.size : read->capacity;
@@ -204,5 +223,5 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
 int bruit_thread_get(struct bruit_thread *thread, struct bruit_bytes key, void *buffer, size_t capacity)
 {
     BR_ASSERT(buffer != NULL || capacity == 0);
-    return bruit_thread_call(thread, copy_value, &(struct read){key, buffer, capacity});
+    return bruit_thread_call(thread, copy_value, &(struct read){key, buffer, capacity, br_thread_why()});
 }

@@ -20,6 +20,7 @@ struct setup {
     struct bruit_thread_options options;
     struct bruit_config config;
     struct bruit_env env;
+    br_thread_run_fn run;
     uint8_t meta[BRUIT_META_MAX];
     char host_name[UV_MAXHOSTNAMESIZE];
     char *why;
@@ -57,6 +58,10 @@ static int complete_config(struct setup *setup)
 {
     struct bruit_config *config = &setup->config;
     size_t size = sizeof setup->host_name;
+    const char *wrong = br_thread_check_limits(&setup->options);
+    if (wrong != NULL)
+        return refuse_start(setup, BRUIT_EINVAL, wrong, "");
+    br_thread_fit_memory(config, &setup->options);
     if (setup->options.config == NULL)
         config->watch = BRUIT_WATCH_ON;
     config->start_empty |= setup->options.start_empty != 0;
@@ -88,21 +93,6 @@ static int resolve_bind(const struct setup *setup, struct bruit_addr *out)
     return bruit_uv_resolve(host, 0, out, setup->why, setup->why_size);
 }
 
-/* Uses the agent's settings, so that both find the same owners. Each call fails only if its module is absent. */
-static void configure_modules(struct bruit_engine *engine, const struct bruit_thread_options *options)
-{
-    struct bruit_kv_options state;
-    struct bruit_aggregate_options aggregates;
-    bruit_aggregate_options_default(&aggregates);
-    aggregates.life = (uint32_t)time(NULL);
-    (void)bruit_aggregate_configure(engine, &aggregates);
-    bruit_kv_options_default(&state);
-    state.value_max = BRUIT_KV_LARGE_VALUE_MAX;
-    if (options->takes_large_values)
-        (void)bruit_kv_configure(engine, &state);
-    (void)bruit_owner_configure(engine, bruit_owner_site_of_tags, NULL);
-}
-
 /* Runs on the driver's thread for the disk. The modules report a failure to the program. */
 static int write_to_disk(void *disk, const struct bruit_store_op *ops, size_t count)
 {
@@ -131,8 +121,7 @@ static int load_disk(struct bruit_thread *thread, const struct setup *setup)
     if (error == 0)
         return 0;
     bruit_uv_close(thread->uv, NULL, NULL);
-    bool may_be_large = error == BRUIT_EFULL && !setup->options.takes_large_values;
-    return refuse_start(setup, error, why, may_be_large ? "; for values above 64 KiB, set takes_large_values" : "");
+    return refuse_start(setup, error, why, error == BRUIT_EFULL ? ": raise kv_memory" : "");
 }
 
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
@@ -153,7 +142,7 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
         error = bruit_uv_new(&thread->uv, &thread->loop, &options, setup->why, setup->why_size);
     if (error != 0)
         return error;
-    configure_modules(bruit_uv_engine(thread->uv), &setup->options);
+    br_thread_configure_modules(bruit_uv_engine(thread->uv), &setup->options);
     struct bruit_addr bound = bruit_uv_bound(thread->uv);
     br_text_init(&text, thread->address, sizeof thread->address);
     br_text_addr(&text, &bound);
@@ -183,6 +172,7 @@ static void close_handles(uv_async_t *stop)
     BR_ASSERT(thread->waiting == NULL); /* else bruit_thread_free() was called during another call */
     uv_close((uv_handle_t *)&thread->stop, NULL);
     uv_close((uv_handle_t *)&thread->wall_timer, NULL);
+    br_background_join_close(&thread->background);
     bruit_uv_close(thread->uv, NULL, NULL);
 }
 
@@ -200,6 +190,7 @@ static int spawn_thread(struct bruit_thread *thread)
     (void)uv_timer_init(&thread->loop, &thread->wall_timer);
     thread->wall_timer.data = thread->uv;
     (void)uv_timer_start(&thread->wall_timer, on_wall_timer, WALL_TIME_INTERVAL_MS, WALL_TIME_INTERVAL_MS);
+    br_background_join_init(&thread->background, thread->uv, &thread->loop);
     /* The thread inherits the mask. It takes no signal of the program, and a closed connection raises no SIGPIPE. */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -236,6 +227,32 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
     return error;
 }
 
+static int start_with_setup(struct bruit_thread **out, struct setup *setup, size_t config_size, size_t env_size)
+{
+    br_abi_import_config(&setup->config, setup->options.config, config_size);
+    br_abi_import_env(&setup->env, setup->options.env, env_size);
+    int error = complete_config(setup);
+    if (error != 0)
+        return error;
+    struct bruit_thread *thread = calloc(1, sizeof *thread);
+    if (thread == NULL)
+        return refuse_start(setup, BRUIT_ENOMEM, "out of memory", "");
+    thread->run = setup->run;
+    thread->on_event = setup->options.on_event;
+    thread->context = setup->options.context;
+    thread->join_flags = setup->options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
+    *out = thread; /* before the first callback, which may read the program's variable */
+    error = open_disk(thread, setup);
+    if (error == 0)
+        error = start_member(thread, setup);
+    if (error != 0) {
+        *out = NULL;
+        br_sqlite_close(thread->disk);
+        free(thread);
+    }
+    return error;
+}
+
 int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_thread_options *options, char *why,
                              size_t why_size, size_t options_size, size_t config_size, size_t env_size)
 {
@@ -245,27 +262,15 @@ int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_threa
         return refuse_start(&setup, BRUIT_EINVAL, "the program needs a newer bruit than ", bruit_version());
     if (options != NULL)
         memcpy(&setup.options, options, options_size);
-    br_abi_import_config(&setup.config, setup.options.config, config_size);
-    br_abi_import_env(&setup.env, setup.options.env, env_size);
-    int error = complete_config(&setup);
-    if (error != 0)
-        return error;
-    struct bruit_thread *thread = calloc(1, sizeof *thread);
-    if (thread == NULL)
-        return refuse_start(&setup, BRUIT_ENOMEM, "out of memory", "");
-    thread->on_event = setup.options.on_event;
-    thread->context = setup.options.context;
-    thread->join_flags = setup.options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
-    *out = thread; /* before the first callback, which may read the program's variable */
-    error = open_disk(thread, &setup);
-    if (error == 0)
-        error = start_member(thread, &setup);
-    if (error != 0) {
-        *out = NULL;
-        br_sqlite_close(thread->disk);
-        free(thread);
-    }
-    return error;
+    return start_with_setup(out, &setup, config_size, env_size);
+}
+
+int br_thread_start(struct bruit_thread **out, const struct bruit_thread_options *options, br_thread_run_fn run,
+                    char *why, size_t why_size)
+{
+    struct setup setup = {.options = *options, .run = run, .why = why, .why_size = why_size};
+    *out = NULL;
+    return start_with_setup(out, &setup, sizeof setup.config, sizeof setup.env);
 }
 
 void bruit_thread_free(struct bruit_thread *thread)

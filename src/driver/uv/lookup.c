@@ -84,22 +84,32 @@ void br_uv_lookup_word(struct br_uv_lookup *lookup, const char *word)
         br_uv_host_resolve(lookup, &target);
 }
 
+const char *br_uv_seed_check(const char *text, bool is_trusted)
+{
+    struct br_uv_target target;
+    if (!has_scheme(text))
+        return br_uv_target_parse(&target, text);
+    if (after(text, "srv://") != NULL)
+        return NULL;
+    if (after(text, "file://") == NULL && after(text, "exec://") == NULL)
+        return "write host, host:port, srv://NAME, file://PATH or exec://COMMAND";
+    return is_trusted ? NULL
+                      : "a file or a command must be a trusted seed: give it in the agent's -join or -retry-join, "
+                        "or tell the library that it is trusted";
+}
+
 static void look_up_source(struct br_uv_lookup *lookup)
 {
     const char *srv = after(lookup->text, "srv://"), *path = after(lookup->text, "file://");
-    const char *command = after(lookup->text, "exec://");
-    if (srv != NULL)
+    const char *wrong = br_uv_seed_check(lookup->text, lookup->is_trusted);
+    if (wrong != NULL)
+        fail(lookup, BRUIT_EINVAL, wrong);
+    else if (srv != NULL)
         br_uv_srv_resolve(lookup, srv);
-    else if (path == NULL && command == NULL)
-        fail(lookup, BRUIT_EINVAL, "write host, host:port, srv://NAME, file://PATH or exec://COMMAND");
-    else if (!lookup->is_trusted)
-        fail(lookup, BRUIT_EINVAL,
-             "a file or a command must be a trusted seed: give it in the agent's -join or -retry-join, "
-             "or tell the library that it is trusted");
     else if (path != NULL)
         br_uv_source_read_file(lookup, path);
     else
-        br_uv_source_run(lookup, command);
+        br_uv_source_run(lookup, after(lookup->text, "exec://"));
 }
 
 static void look_up_host(struct br_uv_lookup *lookup)

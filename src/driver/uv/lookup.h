@@ -56,6 +56,9 @@ struct br_uv_lookups {
 /* What a message may show of a seed: of a command only the first word, because its arguments may be credentials. */
 struct bruit_bytes br_uv_seed_shown(const char *text);
 
+/* NULL, or a static text that says why this seed can never be looked up. */
+const char *br_uv_seed_check(const char *text, bool is_trusted);
+
 /* Are these 1 to BR_JOIN_NAMES_MAX texts of at most BR_JOIN_NAME_SIZE_MAX bytes? */
 bool br_uv_names_fit(const char *const *names, size_t count);
 

@@ -23,7 +23,7 @@ struct br_uv_post {
 
 /* 0 or libuv's error. Counts its handle. `on_wake` is called on the loop's thread. */
 int br_uv_post_init(struct bruit_uv *uv, uv_async_cb on_wake);
-/* The loop will call `on_wake` soon; for the loop's own thread, before br_uv_post_close(). */
+/* The loop will call `on_wake` soon. Any thread may call it, but only before br_uv_post_close(). */
 void br_uv_post_wake(struct bruit_uv *uv);
 /* Calls what was posted up to now; stops when one of the functions closes the driver. */
 void br_uv_post_run(struct bruit_uv *uv);

@@ -98,6 +98,12 @@ static void fill_entry(const struct br_kv *kv, uint32_t key, uint32_t slot, uint
         out->ttl = br_time_since(br_kv_now(kv), br_kv_sibling_expires(sibling));
 }
 
+/* With options.holds_large_values, the store has values that would not fit into the program's buffers. */
+static bool fits_program(const struct br_kv *kv, uint32_t sibling)
+{
+    return br_kv_store_value(&kv->store, sibling).size <= kv->options.value_max;
+}
+
 int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
                  struct bruit_kv_entry *out)
 {
@@ -106,6 +112,8 @@ int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : shown_sibling(kv, slot, sibling);
     if (at == BR_KV_NONE)
         return BRUIT_ENOENT;
+    if (!fits_program(kv, at))
+        return BRUIT_ETOOBIG;
     fill_entry(kv, slot, at, sibling, out);
     return 0;
 }
@@ -130,7 +138,7 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
             continue;
         }
         uint32_t winner = shown_sibling(kv, key, 0);
-        if (winner != BR_KV_NONE) {
+        if (winner != BR_KV_NONE && fits_program(kv, winner)) {
             fill_entry(kv, key, winner, 0, out);
             return true;
         }
@@ -195,7 +203,8 @@ static int check_large_value(const struct br_kv *kv, char *text, size_t size)
     br_text_string(
         &t, !br_kv_holds_large_values(kv, bruit_member_self(bruit_host_engine(kv->host)))
                 ? ": with heartbeats the limit is 65536 bytes"
-                : ", which holds 65536 bytes at most: upgrade it to 0.3, or set value_max in its program");
+                : ", which holds 65536 bytes at most: upgrade it, "
+                  "or set value_max or takes_large_values in its program");
     (void)br_text_end(&t); /* cut is fine: it is for people */
     return BRUIT_ETOOBIG;
 }

@@ -202,13 +202,18 @@ static uint32_t runs_for_keys(uint32_t keys_max)
     return br_kv_limits_default().runs_max + 2 * (keys_max < RUN_KEYS_MAX ? keys_max : RUN_KEYS_MAX);
 }
 
+static bool holds_large_values(const struct bruit_kv_options *options)
+{
+    return options->value_max > BRUIT_KV_VALUE_MAX || options->holds_large_values != 0;
+}
+
 static void open_store(struct br_kv *kv)
 {
     struct br_kv_limits limits = br_kv_limits_default();
     uint64_t secret[2] = {bruit_host_random(kv->host), bruit_host_random(kv->host)};
     limits.keys_max = kv->options.keys_max;
     limits.bytes_max = kv->options.bytes_max;
-    limits.value_max = (uint32_t)kv->options.value_max;
+    limits.value_max = holds_large_values(&kv->options) ? BRUIT_KV_LARGE_VALUE_MAX : BRUIT_KV_VALUE_MAX;
     limits.actors_max = kv->options.actors_max;
     limits.runs_max = runs_for_keys(limits.keys_max);
     limits.changes_max = kv->options.changes_max;
@@ -229,8 +234,7 @@ int bruit_kv_configure(struct bruit_engine *engine, const struct bruit_kv_option
         return BRUIT_EBUSY;
     if (!is_sane(options))
         return BRUIT_EINVAL;
-    int status =
-        br_host_set_trait(kv->host, BRUIT_TRAIT_LARGE_VALUES, options->value_max > BRUIT_KV_VALUE_MAX);
+    int status = br_host_set_trait(kv->host, BRUIT_TRAIT_LARGE_VALUES, holds_large_values(options));
     if (status != 0)
         return status;
     kv->options = *options;

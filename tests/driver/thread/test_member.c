@@ -360,7 +360,7 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     remove_disk(folder);
 }
 
-static void test_large_values_on_a_disk_need_their_option(void **state)
+static void test_large_values_on_a_disk_show_with_their_option(void **state)
 {
     static const uint8_t value[BRUIT_KV_LARGE_VALUE_MAX];
     char folder[] = "/tmp/bruit-test-thread-XXXXXX", why[300];
@@ -373,8 +373,13 @@ static void test_large_values_on_a_disk_need_their_option(void **state)
                      0);
     bruit_thread_free(member);
     options.takes_large_values = false;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), BRUIT_ETOOBIG);
+    bruit_thread_free(member);
+    options.kv_memory = sizeof value / 2;
     assert_int_equal(bruit_thread_start(&member, &options, why, sizeof why), BRUIT_EFULL);
-    assert_non_null(strstr(why, "set takes_large_values"));
+    assert_non_null(strstr(why, "raise kv_memory"));
+    options.kv_memory = 0;
     options.takes_large_values = true;
     assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
     assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), sizeof value);
@@ -484,6 +489,144 @@ static void test_a_join_expects_no_state_of_members_without_it(void **state)
     bruit_thread_free(seed);
 }
 
+struct reports {
+    atomic_int failures;
+    atomic_int successes;
+    char why[200];
+};
+
+static void count_report(void *context, int error, const char *why)
+{
+    struct reports *reports = context;
+    if (error != 0 && reports->failures == 0)
+        (void)snprintf(reports->why, sizeof reports->why, "%s", why);
+    (*(error == 0 ? &reports->successes : &reports->failures))++;
+}
+
+/* The server starts before its seed. Until that is up, it must not take a missing key for one that does not exist. */
+static void test_a_join_in_the_background_waits_for_its_seed(void **state)
+{
+    const char *seeds[] = {"127.91.254.4:9", "127.91.254.4:17946", NULL};
+    struct program seed = {0}, server = {0};
+    struct reports reports = {0};
+    (void)state;
+    start_program(&server, "server", ANY_PORT);
+    assert_int_equal(bruit_thread_join_in_background(server.member, seeds, count_report, &reports, NULL, 0), 0);
+    wait_for_one(&reports.failures);
+    assert_non_null(strstr(reports.why, "127.91.254.4:9"));
+    assert_int_equal(bruit_thread_get(server.member, KEY, NULL, 0), BRUIT_EBUSY);
+    assert_int_equal(bruit_thread_wait_synced(server.member, SHORT), BRUIT_ETIMEOUT);
+    assert_int_equal(bruit_thread_join_in_background(server.member, seeds, NULL, NULL, NULL, 0), BRUIT_EBUSY);
+    start_program(&seed, "seed", seeds[1]);
+    assert_int_equal(bruit_thread_put(seed.member, KEY, bruit_text("500"), 1, 0), 0);
+    wait_for_one(&reports.successes);
+    assert_int_equal(bruit_thread_wait_synced(server.member, PATIENCE), 0);
+    assert_int_equal(bruit_thread_members(server.member, NULL, NULL), 2);
+    assert_int_equal(reports.failures, 1);
+    bruit_thread_free(server.member);
+    bruit_thread_free(seed.member);
+}
+
+static void test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member(void **state)
+{
+    const char *wrong[][2] = {{NULL}, {"host:port"}, {"http://host"}, {"exec://echo secret"}};
+    struct program a = {0};
+    char why[200];
+    (void)state;
+    for (int leaves = 0; leaves < 2; leaves++) {
+        start_program(&a, "a", ANY_PORT);
+        for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+            assert_int_equal(bruit_thread_join_in_background(a.member, wrong[i], NULL, NULL, why, sizeof why),
+                             BRUIT_EINVAL);
+            assert_non_null(strstr(why, "seed"));
+            assert_null(strstr(why, "secret"));
+        }
+        assert_int_equal(bruit_thread_join_in_background(a.member, (const char *[]){"127.91.254.4:9", NULL}, NULL,
+                                                         NULL, NULL, 0),
+                         0);
+        assert_int_equal(leaves ? bruit_thread_leave(a.member, PATIENCE) : 0, 0);
+        bruit_thread_free(a.member);
+    }
+}
+
+static struct bruit_thread *start_with(struct bruit_thread_options options, const struct bruit_thread *seed)
+{
+    struct bruit_thread *member;
+    options.bind = ANY_PORT;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    if (seed != NULL)
+        assert_int_equal(bruit_thread_join(member, bruit_thread_address(seed), PATIENCE, NULL, 0), 0);
+    return member;
+}
+
+static void expect_advice(int result, int error, const char *option)
+{
+    assert_int_equal(result, error);
+    assert_non_null(strstr(bruit_thread_strerror(result), option));
+}
+
+static int list_first_key(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct bruit_kv_entry entry;
+    (void)context, (void)now;
+    return bruit_kv_list(engine, bruit_text(""), bruit_text(""), &entry);
+}
+
+/* Its buffers may assume 64 KiB, so it must not see a larger value. It must not keep others from writing one either. */
+static void test_a_program_with_the_defaults_limits_nobody(void **state)
+{
+    struct bruit_bytes value = {large, 100000};
+    struct bruit_thread *writer =
+        start_with((struct bruit_thread_options){.name = "a", .takes_large_values = true}, NULL);
+    struct bruit_thread *plain = start_with((struct bruit_thread_options){.name = "b"}, writer);
+    (void)state;
+    assert_int_equal(bruit_thread_wait(writer, 2, PATIENCE), 0);
+    assert_int_equal(bruit_thread_put(writer, KEY, value, 2, PATIENCE), 0);
+    expect_advice(bruit_thread_get(plain, KEY, NULL, 0), BRUIT_ETOOBIG, "takes_large_values");
+    expect_advice(bruit_thread_put(plain, KEY, value, 1, 0), BRUIT_ETOOBIG, "takes_large_values");
+    assert_false(bruit_thread_call(plain, list_first_key, NULL));
+    bruit_thread_free(writer);
+    struct bruit_thread *reader =
+        start_with((struct bruit_thread_options){.name = "c", .takes_large_values = true}, plain);
+    assert_int_equal(bruit_thread_get(reader, KEY, NULL, 0), value.size);
+    bruit_thread_free(reader);
+    bruit_thread_free(plain);
+}
+
+static void test_each_limit_that_an_error_names_can_be_raised(void **state)
+{
+    struct bruit_bytes value = {large, 40000}, payload = {large, 1100};
+    struct bruit_thread *low =
+        start_with((struct bruit_thread_options){.name = "low", .kv_memory = 65536, .topic_feeds = 1}, NULL);
+    struct bruit_thread *high = start_with(
+        (struct bruit_thread_options){.name = "high", .user_event_size_limit = 1200, .query_size_limit = 1300}, NULL);
+    (void)state;
+    assert_int_equal(bruit_thread_put(low, bruit_text("a"), value, 1, 0), 0);
+    expect_advice(bruit_thread_put(low, bruit_text("b"), value, 1, 0), BRUIT_EFULL, "raise kv_memory");
+    assert_int_equal(bruit_thread_publish(low, "a", KEY, 0), 0);
+    expect_advice(bruit_thread_publish(low, "b", KEY, 0), BRUIT_EBUSY, "raise topic_feeds");
+    expect_advice(bruit_thread_send(low, "e", payload), BRUIT_ETOOBIG, "raise user_event_size_limit");
+    expect_advice(bruit_thread_ask(low, "q", payload, 1, NULL, NULL), BRUIT_ETOOBIG, "raise query_size_limit");
+    assert_int_equal(bruit_thread_send(high, "e", payload), 0);
+    assert_string_equal(bruit_thread_strerror(BRUIT_ETOOBIG), bruit_strerror(BRUIT_ETOOBIG));
+    assert_int_equal(bruit_thread_ask(high, "q", payload, 1, NULL, NULL), 0);
+    bruit_thread_free(low);
+    bruit_thread_free(high);
+}
+
+static void test_a_member_that_cannot_hold_the_store_says_so(void **state)
+{
+    struct bruit_thread *seed = start_with((struct bruit_thread_options){.name = "seed"}, NULL);
+    (void)state;
+    for (char key[] = "a"; key[0] < 'd'; key[0]++)
+        assert_int_equal(bruit_thread_put(seed, bruit_text(key), (struct bruit_bytes){large, 60000}, 1, 0), 0);
+    struct bruit_thread *small = start_with((struct bruit_thread_options){.name = "small", .kv_memory = 65536}, seed);
+    expect_advice(bruit_thread_wait_synced(small, PATIENCE), BRUIT_EFULL, "raise kv_memory");
+    expect_advice(bruit_thread_get(small, KEY, NULL, 0), BRUIT_EFULL, "raise kv_memory");
+    bruit_thread_free(small);
+    bruit_thread_free(seed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -494,7 +637,7 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
-        cmocka_unit_test(test_large_values_on_a_disk_need_their_option),
+        cmocka_unit_test(test_large_values_on_a_disk_show_with_their_option),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
         cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),
         cmocka_unit_test(test_a_join_expects_no_state_of_members_without_it),
@@ -503,6 +646,11 @@ int main(void)
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
         cmocka_unit_test(test_failed_start_says_why),
         cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
+        cmocka_unit_test(test_a_join_in_the_background_waits_for_its_seed),
+        cmocka_unit_test(test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member),
+        cmocka_unit_test(test_a_program_with_the_defaults_limits_nobody),
+        cmocka_unit_test(test_each_limit_that_an_error_names_can_be_raised),
+        cmocka_unit_test(test_a_member_that_cannot_hold_the_store_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,204 @@
+/* The settings and limits of the modules; see modules.h. */
+#include "driver/thread/modules.h"
+
+#include "base/check.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define KV_BYTES_PER_KEY 64 /* as the agent's kv_memory */
+/* Above this, memory_max could overflow. */
+#define MEMORY_LIMIT_MAX (SIZE_MAX / 16)
+/* A store of small keys takes 3.4 times its limit, and topics use at most a quarter of memory_max. */
+#define MEMORY_PER_BYTE 4
+#define MEMORY_PER_FEED 1024
+
+/* ---- limits ---- */
+
+static bool is_default_or_within(uint64_t limit, uint64_t lowest, uint64_t highest)
+{
+    return limit == 0 || (limit >= lowest && limit <= highest);
+}
+
+const char *br_thread_check_limits(const struct bruit_thread_options *options)
+{
+    if (!is_default_or_within(options->kv_memory, 64 << 10, MEMORY_LIMIT_MAX))
+        return "kv_memory is a number of bytes: at least 65536, and no more than a process can address";
+    if (!is_default_or_within(options->topic_memory, 64 << 10, MEMORY_LIMIT_MAX))
+        return "topic_memory is a number of bytes: at least 65536, and no more than a process can address";
+    if (!is_default_or_within(options->topic_keep, BRUIT_SECOND, 1800 * BRUIT_SECOND))
+        return "topic_keep must be from 1 second to 30 minutes";
+    if (options->topic_feeds > 1 << 20)
+        return "topic_feeds must be at most 1048576";
+    if (options->user_event_size_limit > BRUIT_USER_EVENT_SIZE_MAX)
+        return "user_event_size_limit must be at most 9216 bytes";
+    if (options->query_size_limit > UINT16_MAX || options->query_response_size_limit > UINT16_MAX)
+        return "query_size_limit and query_response_size_limit must be at most 65535 bytes";
+    return NULL;
+}
+
+static size_t excess_of(uint64_t limit, uint64_t standard)
+{
+    return limit > standard ? (size_t)(limit - standard) : 0;
+}
+
+void br_thread_fit_memory(struct bruit_config *config, const struct bruit_thread_options *options)
+{
+    BR_ASSERT(br_thread_check_limits(options) == NULL);
+    struct bruit_config profile;
+    struct bruit_kv_options state;
+    struct bruit_topic_options topics;
+    bruit_config_lan(&profile);
+    bruit_kv_options_default(&state);
+    bruit_topic_options_default(&topics);
+    if (config->memory_max != profile.memory_max)
+        return;
+    config->memory_max += MEMORY_PER_BYTE * excess_of(options->kv_memory, state.bytes_max) +
+                          MEMORY_PER_BYTE * excess_of(options->topic_memory, topics.keep_bytes) +
+                          MEMORY_PER_FEED * excess_of(options->topic_feeds, topics.feeds_max);
+}
+
+/* ---- settings: each bruit_..._configure() fails only if its module is absent ---- */
+
+static uint64_t limit_or(uint64_t limit, uint64_t standard)
+{
+    return limit != 0 ? limit : standard;
+}
+
+static void configure_state(struct bruit_engine *engine, const struct bruit_thread_options *options)
+{
+    struct bruit_kv_options state;
+    bruit_kv_options_default(&state);
+    state.holds_large_values = true;
+    if (options->takes_large_values)
+        state.value_max = BRUIT_KV_LARGE_VALUE_MAX;
+    state.bytes_max = (size_t)limit_or(options->kv_memory, state.bytes_max);
+    uint64_t keys_max = state.bytes_max / KV_BYTES_PER_KEY;
+    state.keys_max = keys_max < UINT32_MAX ? (uint32_t)keys_max : UINT32_MAX;
+    (void)bruit_kv_configure(engine, &state);
+}
+
+static void configure_messages(struct bruit_engine *engine, const struct bruit_thread_options *options)
+{
+    struct bruit_topic_options topics;
+    bruit_topic_options_default(&topics);
+    topics.keep_bytes = (size_t)limit_or(options->topic_memory, topics.keep_bytes);
+    topics.keep_time = limit_or(options->topic_keep, topics.keep_time);
+    topics.feeds_max = (uint32_t)limit_or(options->topic_feeds, topics.feeds_max);
+    (void)bruit_topic_configure(engine, &topics);
+
+    struct bruit_event_options events;
+    bruit_event_options_default(&events);
+    events.size_limit = (uint32_t)limit_or(options->user_event_size_limit, events.size_limit);
+    (void)bruit_event_configure(engine, &events);
+
+    struct bruit_query_options queries;
+    bruit_query_options_default(&queries);
+    queries.query_size_limit = (uint32_t)limit_or(options->query_size_limit, queries.query_size_limit);
+    queries.response_size_limit =
+        (uint32_t)limit_or(options->query_response_size_limit, queries.response_size_limit);
+    (void)bruit_query_configure(engine, &queries);
+}
+
+void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit_thread_options *options)
+{
+    BR_ASSERT(br_thread_check_limits(options) == NULL);
+    struct bruit_aggregate_options aggregates;
+    bruit_aggregate_options_default(&aggregates);
+    aggregates.life = (uint32_t)time(NULL);
+    (void)bruit_aggregate_configure(engine, &aggregates);
+    configure_state(engine, options);
+    configure_messages(engine, options);
+    (void)bruit_owner_configure(engine, bruit_owner_site_of_tags,
+                                NULL); /* so that agents find the same owners */
+}
+
+/* ---- sentences, which may all be cut ---- */
+
+static void add_advice(char *why, const char *advice)
+{
+    size_t size = strlen(why);
+    (void)snprintf(why + size, BR_THREAD_WHY_MAX - size, "%s", advice);
+}
+
+/* A slow disk or a crowded key only delays a write of others. With these limits, keys stay missing. */
+static const char *advice_for_limit(enum bruit_kv_limit limit)
+{
+    switch (limit) {
+    case BRUIT_KV_LIMIT_MEMORY:
+    case BRUIT_KV_LIMIT_KEYS: return "raise kv_memory to that of the other members, or delete keys";
+    case BRUIT_KV_LIMIT_WRITERS:
+        return "it has too many writers; rewrite or delete the keys of those that are gone";
+    default: return NULL;
+    }
+}
+
+int br_thread_doubt_state(const struct bruit_engine *engine, char *why)
+{
+    struct bruit_kv_stat stat;
+    char obstacle[BRUIT_KV_WHY_MAX] = "try again later";
+    const char *advice = bruit_kv_stat(engine, &stat) == 0 ? advice_for_limit(stat.limit) : NULL;
+    if (advice != NULL) {
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "this member can hold only a part of the cluster's state: %s",
+                       advice);
+        return BRUIT_EFULL;
+    }
+    if (bruit_kv_is_synced(engine))
+        return 0;
+    (void)bruit_kv_is_held_back(engine, obstacle, sizeof obstacle); /* else the text stays */
+    (void)snprintf(why, BR_THREAD_WHY_MAX, "this member has not got the cluster's state yet: %s", obstacle);
+    return BRUIT_EBUSY;
+}
+
+void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key,
+                             struct bruit_bytes value, int error, char *why)
+{
+    if (error == 0)
+        return;
+    if (bruit_kv_check(engine, key, value, why, BR_THREAD_WHY_MAX) != error)
+        why[0] = '\0';
+    else if (strstr(why, "is full") != NULL)
+        add_advice(why, ", or raise kv_memory on all members");
+    else if (strstr(why, "too large: the limit") != NULL && value.size <= BRUIT_KV_LARGE_VALUE_MAX)
+        add_advice(why, "; set takes_large_values for up to 512 KiB");
+}
+
+void br_thread_explain_publish(int error, char *why)
+{
+    if (error == BRUIT_EBUSY)
+        (void)snprintf(
+            why, BR_THREAD_WHY_MAX,
+            "no room for another feed, of which each pair of publisher and topic takes one: use fewer "
+            "topics, or raise topic_feeds on all members");
+    else if (error != 0)
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "%s", bruit_topic_strerror(error));
+}
+
+void br_thread_explain_event(const struct bruit_engine *engine, struct bruit_bytes name,
+                             struct bruit_bytes payload, int error, char *why)
+{
+    if (error != BRUIT_ETOOBIG ||
+        bruit_user_event_check(engine, name, payload, why, BR_THREAD_WHY_MAX) != error)
+        return;
+    add_advice(why, name.size + payload.size < BRUIT_USER_EVENT_SIZE_MAX
+                        ? ": publish it on a topic, or raise user_event_size_limit"
+                        : ": publish it on a topic");
+}
+
+void br_thread_explain_query(const struct bruit_engine *engine, int error, char *why)
+{
+    if (error != 0)
+        bruit_query_start_text(engine, error, why, BR_THREAD_WHY_MAX);
+    if (error == BRUIT_ETOOBIG)
+        add_advice(why, ": shorten it, or raise query_size_limit");
+}
+
+void br_thread_explain_response(const struct bruit_engine *engine, uint64_t handle,
+                                struct bruit_bytes payload, int error, char *why)
+{
+    if (error != 0)
+        bruit_query_respond_text(engine, handle, payload, error, why, BR_THREAD_WHY_MAX);
+    if (error == BRUIT_ETOOBIG)
+        add_advice(why, ": shorten it, or raise query_response_size_limit");
+}

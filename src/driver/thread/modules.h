@@ -1,0 +1,39 @@
+/*
+ * The modules as a member in C, Python or Go has them: the agent's settings, the limits of struct
+ * bruit_thread_options, and the sentences that tell a program which of those to raise. The Go module compiles this
+ * file too, so it needs no libuv.
+ */
+#ifndef BR_DRIVER_THREAD_MODULES_H
+#define BR_DRIVER_THREAD_MODULES_H
+
+#include <bruit/thread.h>
+
+/* The size of each `why` in this folder. */
+#define BR_THREAD_WHY_MAX (BRUIT_KV_WHY_MAX + 128)
+
+/* NULL, or a static sentence about the first limit that is out of its range. */
+const char *br_thread_check_limits(const struct bruit_thread_options *options);
+
+/* Raises config->memory_max by what the limits need beyond their defaults, unless the program has changed it. */
+void br_thread_fit_memory(struct bruit_config *config, const struct bruit_thread_options *options);
+
+/* Configures those modules that a new engine has. The limits must have passed the check. */
+void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit_thread_options *options);
+
+/*
+ * Returns 0 if a key or service that this member lacks does not exist. Otherwise it writes the reason to `why`, and
+ * returns BRUIT_EBUSY before the first sync, or BRUIT_EFULL while the cluster's state does not fit into the store.
+ */
+int br_thread_doubt_state(const struct bruit_engine *engine, char *why);
+
+/* Each takes the result of a request. If it can say more than bruit_strerror(), it writes a sentence to `why`. */
+void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key,
+                             struct bruit_bytes value, int error, char *why);
+void br_thread_explain_publish(int error, char *why);
+void br_thread_explain_event(const struct bruit_engine *engine, struct bruit_bytes name,
+                             struct bruit_bytes payload, int error, char *why);
+void br_thread_explain_query(const struct bruit_engine *engine, int error, char *why);
+void br_thread_explain_response(const struct bruit_engine *engine, uint64_t handle,
+                                struct bruit_bytes payload, int error, char *why);
+
+#endif
