@@ -43,6 +43,14 @@ type Config struct {
 	Meta       []byte // in place of Tags: metadata as it is
 	State      []byte // the first [Member.SetState]; may be empty. nil: the states of others are ignored until then
 
+	// LocalState is asked for the state before a sync, in place of State and [Member.SetState]: at each Join, and else
+	// at most ten times a second. A sync waits 200 ms for it, and then carries the last result.
+	LocalState func() []byte
+
+	// MergeState gets the states of others, one at a time, in place of the events. [Member.Join] returns only after it
+	// has merged the seeds' states, so it must not call Join. Both functions may call all other methods.
+	MergeState func(RemoteState)
+
 	Label      string         // members with different labels ignore each other
 	Datacenter string         // members that were given different ones refuse each other; "": joins any
 	Keys       [][]byte       // of 16, 24 or 32 bytes; the first one encrypts. None: no encryption
@@ -79,7 +87,15 @@ type Config struct {
 	GossipInterval time.Duration
 	SyncInterval   time.Duration // between full exchanges of state with a random member
 
-	MemoryMax int // of the engine, in bytes; by default 256 MiB
+	// The limits that the agent has too. Zero takes the default. Give all members of a cluster the same ones.
+	KVMemory     int           // bytes of keys, values and services, with one key for each 64 bytes; by default 64 MiB
+	TopicMemory  int           // bytes of kept messages; by default 32 MiB
+	TopicKeep    time.Duration // how long they are kept, from 1 s to 30 minutes; by default 2 minutes
+	TopicFeeds   int           // pairs of a publisher and a topic; by default 4,096
+	QuerySize    int           // bytes of a query that we send, with its filters and encoding; by default 1,024
+	ResponseSize int           // the same for a response
+
+	MemoryMax int // of the engine, in bytes; by default 256 MiB, and more if the limits above need that
 }
 
 // Profile is a set of timing values, which are memberlist's.
@@ -123,6 +139,10 @@ func (c *Config) complete() (err error) {
 	if c.EventSize == 0 {
 		c.EventSize = C.BRUIT_USER_EVENT_SIZE_LIMIT
 	}
+	hasDelegate := c.LocalState != nil || c.MergeState != nil
+	if hasDelegate && c.State == nil {
+		c.State = []byte{} // without a state, the engine would ignore those of others
+	}
 	switch {
 	case c.EventSize <= eventOverhead || c.EventSize > C.BRUIT_USER_EVENT_SIZE_MAX:
 		return fail(ErrInvalid, "EventSize is %d: write %d to %d", c.EventSize, eventOverhead+1,
@@ -130,7 +150,7 @@ func (c *Config) complete() (err error) {
 	case c.Meta != nil && c.Tags != nil:
 		return fail(ErrInvalid, "Tags and Meta fill the same field: set one of them")
 	case !c.Memberlist && c.State != nil:
-		return fail(ErrInvalid, "State is for a memberlist cluster: set Memberlist, or use Put")
+		return fail(ErrInvalid, "State, LocalState and MergeState are for a memberlist cluster: set Memberlist, or use Put")
 	case c.Memberlist && c.Heartbeats:
 		return fail(ErrInvalid, "a memberlist cluster uses SWIM: leave Heartbeats off")
 	case c.Memberlist && c.DataDir != "":
@@ -144,6 +164,9 @@ func (c *Config) complete() (err error) {
 	case min(c.WatchWindow, c.ProbeInterval, c.ProbeTimeout, c.GossipInterval, c.SyncInterval) < 0 || c.MemoryMax < 0:
 		return fail(ErrInvalid, "a timing value or MemoryMax is negative: write 0 for the default")
 	}
+	if err := c.limits().Check(); err != nil {
+		return err
+	}
 	for _, key := range c.Keys {
 		if err := checkKey(key); err != nil {
 			return err
@@ -153,6 +176,11 @@ func (c *Config) complete() (err error) {
 		c.Meta, err = encodeTags(c.Tags)
 	}
 	return err
+}
+
+func (c *Config) limits() core.Limits {
+	return core.Limits{KVMemory: c.KVMemory, TopicMemory: c.TopicMemory, TopicFeeds: c.TopicFeeds, TopicKeep: c.TopicKeep,
+		EventSize: c.EventSize, QuerySize: c.QuerySize, ResponseSize: c.ResponseSize}
 }
 
 func encodeTags(tags map[string]string) ([]byte, error) {
@@ -180,6 +208,7 @@ func (c *Config) toC(a *arena) (*C.struct_bruit_config, error) {
 	out.name, out.meta = a.bytes([]byte(c.Name)), a.bytes(c.Meta)
 	out.label, out.datacenter = a.bytes([]byte(c.Label)), a.bytes([]byte(c.Datacenter))
 	out.start_empty = C.bool(c.StartEmpty)
+	out.memory_max = C.size_t(c.limits().MemoryMax(uint64(out.memory_max)))
 	if c.MemoryMax != 0 {
 		out.memory_max = C.size_t(c.MemoryMax)
 	}
@@ -230,25 +259,8 @@ func (c *Config) setTiming(out *C.struct_bruit_config) {
 	}
 }
 
-// configureModules uses the agent's settings, so that both find the same owners. Each C function fails only if its
-// module is absent.
 func (c *Config) configureModules(engine *C.struct_bruit_engine) {
-	var events C.struct_bruit_event_options
-	C.bruit_event_options_default_sized(&events, C.sizeof_struct_bruit_event_options)
-	events.size_limit = C.uint32_t(c.EventSize)
-	C.bruit_event_configure(engine, &events)
-
-	var aggregates C.struct_bruit_aggregate_options
-	C.bruit_aggregate_options_default_sized(&aggregates, C.sizeof_struct_bruit_aggregate_options)
-	aggregates.life = C.uint64_t(uint32(time.Now().Unix()))
-	C.bruit_aggregate_configure(engine, &aggregates)
-
-	var kv C.struct_bruit_kv_options
-	C.bruit_kv_options_default_sized(&kv, C.sizeof_struct_bruit_kv_options)
-	kv.value_max = C.BRUIT_KV_LARGE_VALUE_MAX
-	C.bruit_kv_configure(engine, &kv)
-
-	C.bruit_owner_configure(engine, C.bruit_owner_site_fn(C.bruit_owner_site_of_tags), nil)
+	c.limits().Configure(unsafe.Pointer(engine))
 	if c.ServiceGrace != 0 {
 		C.bruit_service_set_grace(engine, nanoseconds(c.ServiceGrace))
 	}

@@ -73,12 +73,13 @@ func (q *eventQueue) add(event Event) {
 }
 
 func (m *Member) pullEvents() (hadAny bool) {
+	hasChanged := false // a message of a topic must cost nothing for the calls that wait for something else
 	for event := m.events.pulled; C.bruit_next_event_sized(m.engine, event, C.sizeof_struct_bruit_event); {
-		hadAny = true
+		hadAny, hasChanged = true, hasChanged || event._type != C.BRUIT_EVENT_TOPIC
 		m.passToRequest(event)
 		m.takeEvent(event)
 	}
-	if hadAny && m.changed != nil {
+	if hasChanged && m.changed != nil {
 		close(m.changed)
 		m.changed = nil
 	}
@@ -107,7 +108,9 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 	case C.BRUIT_EVENT_QUERY:
 		m.takeQuery(event)
 	case C.BRUIT_EVENT_DELEGATE_STATE:
-		m.events.add(RemoteState{copyBytes(event.data), event.changes != 0})
+		m.takeRemoteState(RemoteState{copyBytes(event.data), event.changes != 0})
+	case C.BRUIT_EVENT_TOPIC:
+		m.parking.route(m.engine)
 	case C.BRUIT_EVENT_CUT_OFF:
 		m.events.add(CutOff{event.changes != 0})
 	case C.BRUIT_EVENT_KV_SYNCED:

@@ -45,6 +45,9 @@ type seeds struct {
 //	exec://COMMAND    the hosts that a shell command prints, with Config.TrustSeeds
 //
 // The error names the cause for each address. Use Config.Seeds to keep trying.
+//
+// In a memberlist cluster, the seeds' states are in the channel of events when Join returns. With Config.MergeState,
+// the program has merged them by then.
 func (m *Member) Join(ctx context.Context, seeds ...string) error {
 	if len(seeds) == 0 {
 		return inOp("join", fail(ErrInvalid, "name at least one seed"))
@@ -54,6 +57,8 @@ func (m *Member) Join(ctx context.Context, seeds ...string) error {
 		err = m.join(ctx, seeds)
 		if err != nil { // a refusal shows that a cluster exists
 			m.input(func(now C.bruit_time) { C.bruit_kv_join_ended(m.engine, now) })
+		} else {
+			err = m.awaitMerges(ctx)
 		}
 	}
 	return inOp("join", err)
@@ -113,6 +118,7 @@ func (m *Member) join(ctx context.Context, seeds []string) error {
 	if m.life.Err() != nil { // without targets, nothing below would notice
 		return ErrClosed
 	}
+	m.refreshState(ctx, true)
 	contacted := 0
 	for len(targets) > 0 && contacted < 2 { // of two that have answered, one may be this member
 		batch := targets[:min(len(targets), joinTargetsMax)]

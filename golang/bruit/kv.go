@@ -7,6 +7,9 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"unsafe"
+
+	"bruit/golang/internal/core"
 )
 
 // Entry is a key of the replicated state with its value.
@@ -56,16 +59,31 @@ func (m *Member) explain(state string) string {
 // WaitSynced returns when this member has the replicated state of the cluster that it joins. A member without seeds
 // is synced at once; one that reaches nobody, after 30 s. One with an empty store goes on waiting while a seed
 // refuses it: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
+//
+// If the state does not fit into Config.KVMemory, the error is ErrFull. So is that of each read that might be wrong for
+// this reason: a key that is missing here, a listing, or a service without instances.
 func (m *Member) WaitSynced(ctx context.Context) error {
-	return inOp("wait", m.until(ctx, unsynced,
-		func(C.bruit_time) (bool, error) { return bool(C.bruit_kv_is_synced(m.engine)), nil }))
+	return inOp("wait", m.until(ctx, unsynced, func(C.bruit_time) (bool, error) { return m.hasState() }))
+}
+
+// hasState reports whether a key that this member lacks does not exist. It fails if waiting does not help.
+func (m *Member) hasState() (bool, error) {
+	code, why := core.DoubtState(unsafe.Pointer(m.engine))
+	if Code(code) == ErrFull {
+		return false, fail(ErrFull, "%s", why)
+	}
+	return code == 0, nil
 }
 
 // Synced reports whether WaitSynced would succeed at once.
 func (m *Member) Synced() bool {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	return m.engine != nil && bool(C.bruit_kv_is_synced(m.engine))
+	if m.engine == nil {
+		return false
+	}
+	isSynced, _ := m.hasState()
+	return isSynced
 }
 
 func (m *Member) whenSynced(ctx context.Context, look func() error) error {
@@ -84,10 +102,13 @@ func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
 		if err := m.needModules(); err != nil {
 			return false, err
 		}
-		if entry, isFound = m.entryOf(key); !isFound && bool(C.bruit_kv_is_synced(m.engine)) {
-			err = fail(ErrNotFound, "there is no key %q", key)
+		if entry, isFound = m.entryOf(key); isFound {
+			return true, nil
 		}
-		return isFound, err
+		if isCertain, err := m.hasState(); !isCertain {
+			return false, err
+		}
+		return false, fail(ErrNotFound, "there is no key %q", key)
 	})
 	return entry, inOp("get", err)
 }
@@ -95,7 +116,10 @@ func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
 // List returns the entries whose keys begin with prefix, in byte order.
 func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err error) {
 	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil || !C.bruit_kv_can_answer(m.engine, borrow(prefix), true) {
+		if err := m.needModules(); err != nil {
+			return false, err
+		}
+		if _, err := m.hasState(); err != nil || !C.bruit_kv_can_answer(m.engine, borrow(prefix), true) {
 			return false, err
 		}
 		entries = m.entriesOf(prefix)
@@ -161,7 +185,14 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 		return err
 	}
 	if how.mode == C.BRUIT_KV_COMPARE {
-		if err := m.WaitSynced(ctx); err != nil {
+		// A full store can still compare the version of a key that it holds.
+		err := m.whenSynced(ctx, func() (err error) {
+			if _, isHeld := m.entryOf(key); !isHeld {
+				_, err = m.hasState()
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -219,9 +250,8 @@ func (m *Member) explainWrite(result C.int, key string, value []byte) error {
 	if result == 0 {
 		return nil
 	}
-	var why reason
-	if C.bruit_kv_check(m.engine, borrow(key), borrow(value), &why[0], C.size_t(len(why))) == result {
-		return fail(Code(result), "%s", why.String())
+	if why := core.ExplainWrite(unsafe.Pointer(m.engine), key, value, int(result)); why != "" {
+		return fail(Code(result), "%s", why)
 	}
 	return check(result, whys{
 		ErrNotFound: fmt.Sprintf("there is no key %q", key),

@@ -28,6 +28,7 @@ type Member struct {
 	hasInbox   bool
 	eventSize  int
 	resolver   seed.Resolver
+	delegate   delegate
 	log        *logQueue
 	udp        *net.UDPConn
 	listener   *net.TCPListener
@@ -47,6 +48,7 @@ type Member struct {
 	disk      disk
 	seeds     seeds
 	events    eventQueue
+	parking   parking
 	requests  map[requestKey]*request
 	changed   chan struct{} // closed at the next event; nil if no call waits
 
@@ -66,6 +68,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		eventSize: config.EventSize, log: newLogQueue(config.Logger),
 		origin: time.Now().Add(-time.Hour), // the engine gives the time 0 other meanings
 		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{},
+		parking: parking{byName: map[string]map[*Subscription]struct{}{}},
 	}
 	m.life, m.endLife = context.WithCancel(context.Background())
 	if err := m.open(ctx, &config); err != nil {
@@ -73,6 +76,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		return nil, inOp("start", err)
 	}
 	m.input(func(now C.bruit_time) {
+		m.startDelegate(&config)
 		m.spawn(m.receiveDatagrams)
 		m.spawn(m.sendDatagrams)
 		m.spawn(m.acceptStreams)

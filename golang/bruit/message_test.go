@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"bruit/golang/bruit"
 )
@@ -94,4 +96,48 @@ func TestABroadcastReplacesTheWaitingOneOfItsName(t *testing.T) {
 	expect(t, b.BroadcastNamed(ctx, "color", []byte("red")), nil)
 	expect(t, b.Join(ctx, a.Addr().String()), nil)
 	expect(t, string(must(a.Receive(ctx)).Payload), "red")
+}
+
+// As in memberlist, the program is asked for its state, and has merged that of the seed when Join returns.
+func TestAJoinReturnsWithTheSeedsStateMerged(t *testing.T) {
+	ctx := begin(t)
+	var own, merged atomic.Value
+	own.Store("at the start")
+	seed := start(t, bruit.Config{Name: "seed", Memberlist: true, State: []byte("of the seed")})
+	member := start(t, bruit.Config{Name: "member", Memberlist: true,
+		LocalState: func() []byte { return []byte(own.Load().(string)) },
+		MergeState: func(remote bruit.RemoteState) {
+			time.Sleep(50 * time.Millisecond)
+			merged.Store(string(remote.State))
+		}})
+	own.Store("at the join")
+	expect(t, member.Join(ctx, seed.Addr().String()), nil)
+	expect(t, merged.Load(), "of the seed")
+	expect(t, string(next[bruit.RemoteState](ctx, t, seed).State), "at the join")
+	own.Store("when another one joins")
+	eventually(ctx, t, "the newer state", func() bool {
+		expect(t, seed.Join(ctx, member.Addr().String()), nil)
+		return string(next[bruit.RemoteState](ctx, t, seed).State) == "when another one joins"
+	})
+}
+
+// Waiting subscriptions are found by their name. The small memory makes the messages of others leave the log meanwhile.
+func TestAWaitingSubscriptionGetsExactlyItsTopics(t *testing.T) {
+	ctx := begin(t)
+	member := start(t, bruit.Config{Name: "a", TopicMemory: 64 << 10})
+	topics := make(chan string)
+	for name, isExact := range map[string]bool{"room/1": true, "room/2": false, "room/23": true} {
+		go func(name string, s *bruit.Subscription) {
+			for message, err := s.Next(ctx); err == nil; message, err = s.Next(ctx) {
+				topics <- name + " has " + message.Topic
+			}
+		}(name, member.SubscribeWith(name, bruit.SubscribeOptions{Exact: isExact}))
+	}
+	for i := 0; i < 200; i++ {
+		expect(t, member.Publish(ctx, "room/12", make([]byte, 1000)), nil)
+	}
+	for _, topic := range []string{"room/1", "room/21", "room/1"} {
+		expect(t, member.Publish(ctx, topic, nil), nil)
+		expect(t, <-topics, topic[:6]+" has "+topic)
+	}
 }

@@ -7,9 +7,11 @@ import "C"
 
 import (
 	"context"
-	"fmt"
 	"regexp"
 	"time"
+	"unsafe"
+
+	"bruit/golang/internal/core"
 )
 
 // UserEvent is an event that some member has sent.
@@ -63,7 +65,8 @@ func (m *Member) takeQuery(event *C.struct_bruit_event) {
 	}
 }
 
-// Respond sends the one response, of about 950 bytes at most. It returns ErrTimeout after the query's deadline.
+// Respond sends the one response, of about 950 bytes or as Config.ResponseSize allows.
+// It returns ErrTimeout after the query's deadline.
 func (q Query) Respond(ctx context.Context, payload []byte) error {
 	return inOp("respond", q.member.call(ctx, func(now C.bruit_time) error {
 		engine, bytes := q.member.engine, borrow(payload)
@@ -71,9 +74,7 @@ func (q Query) Respond(ctx context.Context, payload []byte) error {
 		if result == 0 {
 			return nil
 		}
-		var why reason
-		C.bruit_query_respond_text(engine, q.handle, bytes, result, &why[0], C.size_t(len(why)))
-		return fail(Code(result), "%s", why.String())
+		return fail(Code(result), "%s", core.ExplainResponse(unsafe.Pointer(engine), uint64(q.handle), payload, int(result)))
 	}))
 }
 
@@ -109,8 +110,8 @@ func (m *Member) Query(ctx context.Context, name string, payload []byte, options
 			if err := m.needModules(); err != nil {
 				return err
 			}
-			return check(C.bruit_query_start(m.engine, params, number, now), whys{ErrTooBig: fmt.Sprintf(
-				"name and payload have %d bytes: a query has 1,024 with its filters and encoding", len(name)+len(payload))})
+			result := C.bruit_query_start(m.engine, params, number, now)
+			return check(result, whys{ErrTooBig: core.ExplainQuery(unsafe.Pointer(m.engine), int(result))})
 		},
 		answer: func(event *C.struct_bruit_event) {
 			var answer C.struct_bruit_query_answer

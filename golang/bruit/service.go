@@ -70,7 +70,7 @@ func (m *Member) Register(ctx context.Context, service Service) error {
 			return check(C.bruit_service_put(m.engine, raw, now), whys{
 				ErrInvalid: "the Health of a check is not Passing, Warning or Critical",
 				ErrTooBig:  "ID and name may have 240 bytes each, and the whole service 64 KiB",
-				ErrFull:    "the replicated state is full: delete keys or services",
+				ErrFull:    "the replicated state is full: delete keys, or raise Config.KVMemory",
 			})
 		})
 	}
@@ -139,8 +139,10 @@ func (m *Member) Deregister(ctx context.Context, id string) error {
 // It waits for the first sync.
 func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
 	err = m.whenSynced(ctx, func() error {
-		instances = m.instancesOf(name)
-		return nil
+		if instances = m.instancesOf(name); len(instances) == 0 {
+			_, err = m.hasState()
+		}
+		return err
 	})
 	return instances, inOp("instances", err)
 }
@@ -155,7 +157,10 @@ func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, e
 		if len(healthy) == 0 && isInDoubt {
 			return fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
 		}
-		return nil
+		if len(healthy) == 0 {
+			_, err = m.hasState()
+		}
+		return err
 	})
 	return healthy, inOp("lookup", err)
 }

@@ -72,7 +72,10 @@ func (m *Member) takeStream(conn *net.TCPConn, peer netip.AddrPort, now C.bruit_
 	s := &stream{number: number}
 	s.attach(conn)
 	m.streams.open[number] = s
-	m.spawn(func() { m.readStream(s) })
+	m.spawn(func() {
+		m.refreshStateForStream()
+		m.readStream(s)
+	})
 	return true
 }
 
@@ -107,6 +110,9 @@ func (m *Member) openStream(number C.uint32_t, to netip.AddrPort) {
 	m.spawn(func() {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 		cancel()
+		if err == nil {
+			m.refreshStateForStream()
+		}
 		m.input(func(now C.bruit_time) {
 			if err != nil {
 				m.endStream(s, err, now)

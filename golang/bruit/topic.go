@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"bruit/golang/internal/core"
 )
 
 // TopicMessage is a message that some member has published.
@@ -50,16 +52,19 @@ func (m *Member) Publish(ctx context.Context, topic string, payload []byte) erro
 		if result == 0 || result == C.BRUIT_EFULL {
 			return result == 0, nil
 		}
-		return true, fail(Code(result), "%s", C.GoString(C.bruit_topic_strerror(result)))
+		return true, fail(Code(result), "%s", core.ExplainPublish(int(result)))
 	}))
 }
 
 // Subscription reads the topics with a prefix. One goroutine at a time may use it. It needs no closing, and a slow one
-// delays nobody.
+// delays nobody. One that waits costs nothing when other topics have messages.
 type Subscription struct {
-	member *Member
-	reader *C.struct_bruit_topic_reader
-	err    error // of subscribing; Next reports it
+	member  *Member
+	name    string
+	isExact bool
+	reader  *C.struct_bruit_topic_reader
+	ready   chan struct{} // says that it is no longer parked
+	err     error         // of subscribing; Next reports it
 }
 
 // SubscribeOptions say which messages a subscription gets besides those that are published from now on.
@@ -75,7 +80,7 @@ func (m *Member) Subscribe(prefix string) *Subscription {
 	return m.SubscribeWith(prefix, SubscribeOptions{})
 }
 
-// Replay is Subscribe, but begins with the oldest message that is kept: those of two minutes, up to 32 MiB.
+// Replay is Subscribe, but begins with the oldest message that is kept: see Config.TopicKeep.
 func (m *Member) Replay(prefix string) *Subscription {
 	return m.SubscribeWith(prefix, SubscribeOptions{Replay: true})
 }
@@ -92,7 +97,8 @@ func (m *Member) SubscribeWith(name string, options SubscribeOptions) *Subscript
 	if options.Newest {
 		flags |= C.BRUIT_TOPIC_NEWEST
 	}
-	s := &Subscription{member: m, reader: new(C.struct_bruit_topic_reader)}
+	s := &Subscription{member: m, name: name, isExact: options.Exact, reader: new(C.struct_bruit_topic_reader),
+		ready: make(chan struct{}, 1)}
 	s.err = m.read(func() error {
 		if err := m.needModules(); err != nil {
 			return err
@@ -107,22 +113,40 @@ func (m *Member) SubscribeWith(name string, options SubscribeOptions) *Subscript
 // Next waits for the next message. If messages were missed, the error is a [*Gap].
 func (s *Subscription) Next(ctx context.Context) (message TopicMessage, err error) {
 	m := s.member
-	err = m.until(ctx, "no message has come", func(now C.bruit_time) (bool, error) {
-		var raw C.struct_bruit_topic_message
-		if s.err != nil {
-			return true, s.err
+	for s.err == nil {
+		var isFound bool
+		if err = m.read(func() (err error) {
+			message, isFound, err = s.readOrPark()
+			return err
+		}); isFound || err != nil {
+			return message, inOp("subscription", err)
 		}
-		if !C.bruit_topic_read_sized(m.engine, s.reader, &raw, now, C.sizeof_struct_bruit_topic_message) {
-			return false, nil
+		select {
+		case <-s.ready:
+		case <-m.life.Done():
+		case <-ctx.Done():
+			m.lock.Lock()
+			m.parking.remove(s)
+			m.lock.Unlock()
+			return message, inOp("subscription", interrupted(ctx, "no message has come"))
 		}
-		if raw.gap != C.BRUIT_GAP_NONE {
-			return true, &Gap{C.GoString(C.bruit_gap_text(raw.gap)), copyText(raw.topic), copyText(raw.publisher),
-				uint64(raw.lost)}
-		}
-		message = newTopicMessage(&raw)
-		return true, nil
-	})
-	return message, inOp("subscription", err)
+	}
+	return message, inOp("subscription", s.err)
+}
+
+func (s *Subscription) readOrPark() (message TopicMessage, isFound bool, err error) {
+	m := s.member
+	var raw C.struct_bruit_topic_message
+	m.parking.remove(s)
+	switch {
+	case !bool(C.bruit_topic_read_sized(m.engine, s.reader, &raw, m.now(), C.sizeof_struct_bruit_topic_message)):
+		m.parking.add(s)
+		return message, false, nil
+	case raw.gap != C.BRUIT_GAP_NONE:
+		return message, true, &Gap{C.GoString(C.bruit_gap_text(raw.gap)), copyText(raw.topic), copyText(raw.publisher),
+			uint64(raw.lost)}
+	}
+	return newTopicMessage(&raw), true, nil
 }
 
 func newTopicMessage(raw *C.struct_bruit_topic_message) TopicMessage {

@@ -29,6 +29,9 @@ func (w *Watcher) Next(ctx context.Context) (changes Changes, err error) {
 		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
 			return false, err
 		}
+		if _, err := m.hasState(); err != nil && w.cursor == 0 { // the first result claims to have all keys
+			return false, err
+		}
 		changes = w.collect()
 		return changes.All || len(changes.Entries)+len(changes.Deleted) > 0, nil
 	})

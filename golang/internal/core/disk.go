@@ -3,6 +3,7 @@ package core
 /*
 #cgo linux LDFLAGS: -ldl
 #include "driver/disk/load.h"
+#include <bruit/error.h>
 #include <stdlib.h>
 
 static int open_disk(struct br_sqlite **out, const char *folder, char *why) {
@@ -32,7 +33,11 @@ func OpenDisk(folder string) (*Disk, error) {
 func (d *Disk) Load(engine unsafe.Pointer) error {
 	var why reason
 	var counts C.struct_br_disk_counts
-	return why.failure(C.br_disk_load(d.store, (*C.struct_bruit_engine)(engine), &counts, &why[0]))
+	code := C.br_disk_load(d.store, (*C.struct_bruit_engine)(engine), &counts, &why[0])
+	if code == C.BRUIT_EFULL {
+		return &Failure{int(code), C.GoString(&why[0]) + ": raise Config.KVMemory"}
+	}
+	return why.failure(code)
 }
 
 // Write makes an array of struct bruit_store_op durable: all operations or none.

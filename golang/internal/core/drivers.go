@@ -7,6 +7,7 @@ package core
 // #include "driver/disk/sqlite.c"
 // #include "driver/disk/tables.c"
 // #include "driver/disk/wal.c"
+// #include "driver/thread/modules.c"
 // #include "driver/uv/advertise.c"
 // #include "driver/uv/sock.c"
 // #include "text/blob.c"
