@@ -8,10 +8,13 @@
 #ifndef BR_PYTHON_BRIDGE_H
 #define BR_PYTHON_BRIDGE_H
 
+#include "parking.h"
+
 #include "text/blob.h"
 
 #include <bruit/bruit.h>
 #include <bruit/sim.h>
+#include <bruit/thread.h>
 #include <bruit/uv.h>
 
 struct br_py_member;
@@ -24,6 +27,7 @@ struct br_py_call {
     uint64_t number;
     double real;
     const void *options;
+    bool is_read; /* the operation is no input to the engine, so the caller's thread may run it */
     /* The results, one value after the other. After an error: a sentence, or nothing. The caller releases it. */
     struct br_blob out;
 };
@@ -31,15 +35,18 @@ struct br_py_call {
 /* Adapts a profile to plain memberlist, with the modules that send those programs nothing unasked. */
 void br_py_config_memberlist(struct bruit_config *config);
 
-/* Starts a member, which writes to the descriptor `wakeup` when it has news. Returns as bruit_thread_start(). */
-int br_py_start(struct br_py_member **out, const struct bruit_config *config, const char *bind,
-                const char *data_dir, int trace_level, int wakeup, char *why, size_t why_size);
+/*
+ * Starts a member, which writes to the descriptor `wakeup` when it has news. Of `given` it takes the configuration,
+ * the address, the directory and the limits. Returns as bruit_thread_start().
+ */
+int br_py_start(struct br_py_member **out, const struct bruit_thread_options *given, int trace_level, int wakeup,
+                char *why, size_t why_size);
 
 /* Ends the thread and closes the sockets, also during calls of other threads. Later calls return BRUIT_ECLOSED. */
 void br_py_stop(struct br_py_member *member);
 void br_py_free(struct br_py_member *member);
 
-/* Runs an operation on the member's thread, and returns 0 or an error. No operation waits for the network. */
+/* Runs an operation on the member's engine, and returns 0 or an error. No operation waits for the network. */
 int br_py_call(struct br_py_member *member, struct br_py_call *call);
 
 /* The same for an engine of the calling thread. */
@@ -48,12 +55,32 @@ int br_py_execute(void *call, struct bruit_engine *engine, bruit_time now);
 /* Starts one attempt to join. The news ["joined", ticket, ...] ends it. Returns as bruit_uv_join_names(). */
 int br_py_join(struct br_py_member *member, const char *name, bool replay, bool is_trusted, uint32_t ticket);
 
+/* Joins trusted seeds, and logs why that fails. Returns as bruit_thread_join_in_background(). */
+int br_py_join_in_background(struct br_py_member *member, const char *const *names, size_t count, char *why,
+                             size_t why_size);
+
 /* Returns as bruit_uv_keep_seeds(). */
 int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size_t count, bool replay,
                      bool is_trusted);
 
 /* Moves all news to `out`, which the caller releases. Returns the number of events that were dropped after them. */
 uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out);
+
+/* ---- topics: these run on the caller's thread, because a switch of threads costs more than a message ---- */
+
+/* Returns as bruit_topic_publish(). */
+int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_size, const char *payload,
+                  size_t payload_size);
+
+/*
+ * Writes an array of the reader's next messages to `page`, which the caller releases, and returns 1. If there is
+ * none, it returns 0, and with `may_park` it parks the reader (parking.h). Or it returns an error.
+ *
+ * The memory of a parked reader must stay until a read has not parked it again, br_py_unpark() has succeeded, or the
+ * member has stopped. The news ["ready", ticket] say that it should read.
+ */
+int br_py_read(struct br_py_member *member, struct br_py_reader *reader, bool may_park, struct br_blob *page);
+int br_py_unpark(struct br_py_member *member, struct br_py_reader *reader);
 
 /* ---- simulations ---- */
 

@@ -1,6 +1,6 @@
 /* A member on its own thread, and the queue of its news: events, log lines and the ends of requests. */
-#include "bridge.h"
-#include "records.h"
+#include "loop.h"
+#include "operations.h"
 
 #include "base/check.h"
 #include "driver/thread/call.h"
@@ -17,6 +17,9 @@ struct br_py_member {
     struct bruit_cipher cipher;
     bool has_cipher;
     int wakeup;
+
+    struct br_py_loop loop; /* its lock guards the engine and `parking` */
+    struct br_py_parking parking;
 
     uv_mutex_t lock; /* guards the fields below */
     struct br_blob news;
@@ -43,35 +46,47 @@ static void unlock_news(struct br_py_member *member)
     }
 }
 
+static void report_ready(void *news, uint64_t ticket)
+{
+    br_py_pack_head(news, "ready", 1);
+    br_pack_uint(news, NULL, ticket);
+}
+
 static void on_event(struct bruit_thread *thread, void *context, const struct bruit_event *event)
 {
     struct br_py_member *member = context;
     bool may_drop = event->type == BRUIT_EVENT_STATUS || event->type == BRUIT_EVENT_USER ||
                     event->type == BRUIT_EVENT_QUERY || event->type == BRUIT_EVENT_QUERY_RESPONSE ||
                     event->type == BRUIT_EVENT_DELEGATE_STATE;
-    const struct bruit_engine *engine = bruit_uv_engine(thread->uv);
+    struct bruit_engine *engine = bruit_uv_engine(thread->uv);
     may_drop |= event->type == BRUIT_EVENT_MEMBER && br_py_is_plain(engine);
     uv_mutex_lock(&member->lock);
-    if (may_drop && member->news.size > NEWS_SIZE_MAX)
+    if (event->type == BRUIT_EVENT_TOPIC)
+        br_py_parking_route(&member->parking, engine, report_ready, &member->news);
+    else if (may_drop && member->news.size > NEWS_SIZE_MAX)
         member->dropped_count++;
     else
         br_py_pack_event(&member->news, engine, event);
     unlock_news(member);
 }
 
-static void on_trace(void *context, const struct bruit_trace_record *record)
+static void add_log_line(struct br_py_member *member, int level, const char *kind, const char *line)
 {
-    struct br_py_member *member = context;
-    char line[1024];
-    (void)bruit_trace_text(record, line, sizeof line); /* may be cut */
     uv_mutex_lock(&member->lock);
     if (member->news.size < NEWS_SIZE_MAX / 2) { /* log lines must not crowd out events */
         br_py_pack_head(&member->news, "log", 3);
-        br_pack_uint(&member->news, NULL, (uint64_t)record->level);
-        br_pack_string(&member->news, NULL, bruit_trace_name(record));
+        br_pack_uint(&member->news, NULL, (uint64_t)level);
+        br_pack_string(&member->news, NULL, kind);
         br_pack_string(&member->news, NULL, line);
     }
     unlock_news(member);
+}
+
+static void on_trace(void *context, const struct bruit_trace_record *record)
+{
+    char line[1024];
+    (void)bruit_trace_text(record, line, sizeof line); /* may be cut */
+    add_log_line(context, (int)record->level, bruit_trace_name(record), line);
 }
 
 uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out)
@@ -98,31 +113,40 @@ void br_py_config_memberlist(struct bruit_config *config)
     config->module_count = sizeof modules / sizeof modules[0];
 }
 
-int br_py_start(struct br_py_member **out, const struct bruit_config *config, const char *bind,
-                const char *data_dir, int trace_level, int wakeup, char *why, size_t why_size)
+static void run_loop(struct bruit_thread *thread)
+{
+    struct br_py_member *member = thread->context;
+    br_py_loop_run(&member->loop, &thread->loop, thread->uv);
+}
+
+static struct br_py_member *new_member(int wakeup)
+{
+    struct br_py_member *member = malloc(sizeof *member);
+    if (member == NULL)
+        return NULL;
+    *member = (struct br_py_member){.call_lock = PTHREAD_MUTEX_INITIALIZER,
+                                    .wakeup = wakeup,
+                                    .loop = BR_PY_LOOP_INITIALIZER,
+                                    .lock = PTHREAD_MUTEX_INITIALIZER};
+    br_py_parking_init(&member->parking);
+    return member;
+}
+
+int br_py_start(struct br_py_member **out, const struct bruit_thread_options *given, int trace_level, int wakeup,
+                char *why, size_t why_size)
 {
     BR_ASSERT(wakeup >= 0);
-    struct br_py_member *member = calloc(1, sizeof *member);
-    if (member == NULL || uv_mutex_init(&member->lock) != 0) {
-        free(member);
+    struct br_py_member *member = new_member(wakeup);
+    if (member == NULL)
         return BRUIT_ENOMEM;
-    }
-    if (uv_mutex_init(&member->call_lock) != 0) {
-        uv_mutex_destroy(&member->lock);
-        free(member);
-        return BRUIT_ENOMEM;
-    }
-    member->wakeup = wakeup;
     struct bruit_env env = {.context = member, .trace = on_trace, .trace_level = trace_level};
-    struct bruit_thread_options options = {.bind = bind,
-                                           .config = config,
-                                           .env = &env,
-                                           .on_event = on_event,
-                                           .context = member,
-                                           .data_dir = data_dir,
-                                           .takes_large_values = true};
+    struct bruit_thread_options options = *given;
+    options.env = &env;
+    options.on_event = on_event;
+    options.context = member;
+    options.takes_large_values = true;
     int error = 0;
-    if (config->key_count > 0) {
+    if (options.config->key_count > 0) {
         error = bruit_cipher_openssl(&member->cipher);
         member->has_cipher = error == 0;
         env.cipher = &member->cipher;
@@ -130,7 +154,7 @@ int br_py_start(struct br_py_member **out, const struct bruit_config *config, co
     if (error == BRUIT_ENOSYS)
         (void)snprintf(why, why_size, "%s", bruit_cipher_openssl_hint()); /* may be cut */
     if (error == 0)
-        error = bruit_thread_start(&member->thread, &options, why, why_size);
+        error = br_thread_start(&member->thread, &options, run_loop, why, why_size);
     if (error == 0)
         *out = member;
     else
@@ -153,8 +177,7 @@ void br_py_free(struct br_py_member *member)
 {
     br_py_stop(member);
     br_blob_release(&member->news);
-    uv_mutex_destroy(&member->call_lock);
-    uv_mutex_destroy(&member->lock);
+    br_py_parking_fini(&member->parking);
     free(member);
 }
 
@@ -167,9 +190,72 @@ static int call_unless_stopped(struct br_py_member *member, bruit_thread_call_fn
     return error;
 }
 
+/* Lets the calling thread use the engine until give_back(). NULL after the stop. */
+static struct bruit_uv *borrow_driver(struct br_py_member *member)
+{
+    uv_mutex_lock(&member->call_lock);
+    if (member->thread == NULL) {
+        uv_mutex_unlock(&member->call_lock);
+        return NULL;
+    }
+    br_py_loop_lock(&member->loop);
+    return member->thread->uv;
+}
+
+static void give_back(struct br_py_member *member, bool must_wake)
+{
+    br_py_loop_unlock(&member->loop);
+    if (must_wake) /* only now, or the thread would wake up and wait for the lock */
+        br_py_loop_wake(member->thread->uv);
+    uv_mutex_unlock(&member->call_lock);
+}
+
 int br_py_call(struct br_py_member *member, struct br_py_call *call)
 {
-    return call_unless_stopped(member, br_py_execute, call);
+    if (!call->is_read)
+        return call_unless_stopped(member, br_py_execute, call);
+    struct bruit_uv *uv = borrow_driver(member);
+    if (uv == NULL)
+        return BRUIT_ECLOSED;
+    int error = br_py_execute(call, bruit_uv_engine(uv), bruit_uv_now(uv));
+    give_back(member, false);
+    return error;
+}
+
+/* ---- topics ---- */
+
+int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_size, const char *payload,
+                  size_t payload_size)
+{
+    struct bruit_uv *uv = borrow_driver(member);
+    if (uv == NULL)
+        return BRUIT_ECLOSED;
+    int error = bruit_topic_publish(bruit_uv_engine(uv), br_bytes(topic, topic_size),
+                                    br_bytes(payload, payload_size), bruit_uv_now(uv));
+    give_back(member, br_py_loop_note_input(&member->loop));
+    return error;
+}
+
+int br_py_read(struct br_py_member *member, struct br_py_reader *reader, bool may_park, struct br_blob *page)
+{
+    struct bruit_uv *uv = borrow_driver(member);
+    if (uv == NULL)
+        return BRUIT_ECLOSED;
+    br_py_parking_remove(&member->parking, reader);
+    int result = br_py_pack_messages(page, bruit_uv_engine(uv), &reader->place, bruit_uv_now(uv));
+    if (result == 0 && may_park)
+        result = br_py_parking_add(&member->parking, reader);
+    give_back(member, false);
+    return result;
+}
+
+int br_py_unpark(struct br_py_member *member, struct br_py_reader *reader)
+{
+    if (borrow_driver(member) == NULL)
+        return BRUIT_ECLOSED;
+    br_py_parking_remove(&member->parking, reader);
+    give_back(member, false);
+    return 0;
 }
 
 /* ---- joins: bruit_thread_join() would block, and asyncio could not cancel it ---- */
@@ -227,6 +313,7 @@ struct seeds {
     const char *const *names;
     size_t count;
     uint32_t flags;
+    char *why;
 };
 
 static int keep_seeds(void *context, struct bruit_engine *engine, bruit_time now)
@@ -240,5 +327,31 @@ int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size
                      bool is_trusted)
 {
     return call_unless_stopped(member, keep_seeds,
-                               &(struct seeds){member, names, count, join_flags(replay, is_trusted)});
+                               &(struct seeds){member, names, count, join_flags(replay, is_trusted), NULL});
+}
+
+static void log_join_failure(void *member, int error, const char *why)
+{
+    char line[BR_THREAD_WHY_MAX + 32];
+    (void)snprintf(line, sizeof line, "Cannot join yet, and keeps trying: %s", why); /* may be cut */
+    if (error != 0)
+        add_log_line(member, BRUIT_TRACE_WARN, "join_failed", line);
+}
+
+static int start_background_join(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    const struct seeds *seeds = context;
+    (void)engine, (void)now;
+    return br_background_join_start(&seeds->member->thread->background, seeds->names, seeds->count, seeds->flags,
+                                    log_join_failure, seeds->member, seeds->why);
+}
+
+int br_py_join_in_background(struct br_py_member *member, const char *const *names, size_t count, char *why,
+                             size_t why_size)
+{
+    char reason[BR_THREAD_WHY_MAX] = "";
+    int error = call_unless_stopped(member, start_background_join,
+                                    &(struct seeds){member, names, count, join_flags(false, true), reason});
+    (void)snprintf(why, why_size, "%s", reason); /* may be cut */
+    return error;
 }

@@ -9,7 +9,7 @@ static int publish_message(struct br_py_context *c)
 {
     int error = bruit_topic_publish(c->engine, c->call->name, c->call->value, c->now);
     if (error != 0 && error != BRUIT_EFULL) {
-        (void)snprintf(c->why, sizeof c->why, "%s", bruit_topic_strerror(error)); /* may be cut */
+        br_thread_explain_publish(error, c->why);
         return error;
     }
     br_pack_bool(c->out, NULL, error == 0);
@@ -43,12 +43,21 @@ static void pack_message(struct br_blob *out, const struct bruit_topic_message *
     br_pack_uint(out, NULL, message->lost);
 }
 
-static int read_messages(struct br_py_context *c)
+bool br_py_pack_messages(struct br_blob *out, struct bruit_engine *engine, struct bruit_topic_reader *reader,
+                         bruit_time now)
 {
+    BR_ASSERT(out->size == 0);
+    static const uint8_t array32[5] = {0xdd}; /* MessagePack's header with a count of four bytes */
     struct bruit_topic_message message;
-    while (c->out->size < BR_PY_PAGE_SIZE && bruit_topic_read(c->engine, reader_of(c), &message, c->now))
-        pack_message(c->out, &message);
-    return 0;
+    uint32_t count = 0;
+    while (out->size < BR_PY_PAGE_SIZE && bruit_topic_read(engine, reader, &message, now)) {
+        if (count++ == 0)
+            br_blob_add(out, br_bytes(array32, sizeof array32));
+        pack_message(out, &message);
+    }
+    if (count > 0 && !out->failed)
+        br_store_u32(out->data + 1, count);
+    return count > 0;
 }
 
 static int set_checked(struct br_py_context *c)
@@ -184,7 +193,6 @@ static int set_plain_state(struct br_py_context *c)
 const struct br_py_operation br_py_message_operations[] = {
     {"publish", publish_message, &bruit_topic_module},    /* name, value -> false for back-pressure */
     {"subscribe", subscribe_reader, &bruit_topic_module}, /* name, number: how long ago, options: reader */
-    {"read topic", read_messages, &bruit_topic_module},   /* options: reader -> messages */
     {"check", set_checked, &bruit_topic_module},          /* name: prefix, number: is checked */
     {"unchecked", take_unchecked, &bruit_topic_module},   /* -> ticket and message, or nothing */
     {"judge", judge_message, &bruit_topic_module},        /* number: ticket, options: verdict */

@@ -11,8 +11,7 @@
 static int send_event(struct br_py_context *c)
 {
     int error = bruit_user_event(c->engine, c->call->name, c->call->value, c->call->number != 0, c->now);
-    if (error == BRUIT_ETOOBIG)
-        (void)bruit_user_event_check(c->engine, c->call->name, c->call->value, c->why, sizeof c->why);
+    br_thread_explain_event(c->engine, c->call->name, c->call->value, error, c->why);
     return error;
 }
 
@@ -45,8 +44,7 @@ static int start_query(struct br_py_context *c)
         if (!is_valid_filter(c, params->tags[i].expr))
             return BRUIT_EINVAL;
     int error = bruit_query_start(c->engine, params, &request, c->now);
-    if (error != 0)
-        bruit_query_start_text(c->engine, error, c->why, sizeof c->why);
+    br_thread_explain_query(c->engine, error, c->why);
     br_pack_uint(c->out, NULL, request);
     return error;
 }
@@ -59,30 +57,28 @@ static int stop_query(struct br_py_context *c)
 static int respond_to_query(struct br_py_context *c)
 {
     int error = bruit_query_respond(c->engine, c->call->number, c->call->value, c->now);
-    if (error != 0)
-        bruit_query_respond_text(c->engine, c->call->number, c->call->value, error, c->why, sizeof c->why);
+    br_thread_explain_response(c->engine, c->call->number, c->call->value, error, c->why);
     return error;
 }
 
 /* ---- replicated state ---- */
 
-/* With `number`, a join has ended. Gives whether we are synced, and what holds that back. */
-static int check_synced(struct br_py_context *c)
+static int note_join_ended(struct br_py_context *c)
 {
-    char why[BRUIT_KV_WHY_MAX] = "";
-    if (c->call->number != 0)
-        bruit_kv_join_ended(c->engine, c->now);
-    (void)bruit_kv_is_held_back(c->engine, why, sizeof why); /* else it stays empty */
-    br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
-    br_pack_string(c->out, NULL, why);
+    bruit_kv_join_ended(c->engine, c->now);
     return 0;
 }
 
-/* With `number`, the name is a prefix. */
-static int check_answerable(struct br_py_context *c)
+static int require_whole_state(struct br_py_context *c)
 {
-    br_pack_bool(c->out, NULL, bruit_kv_can_answer(c->engine, c->call->name, c->call->number != 0));
-    return 0;
+    return br_thread_doubt_state(c->engine, c->why);
+}
+
+/* A store that was loaded from its disk may list its keys before a sync. */
+static int require_whole_prefix(struct br_py_context *c)
+{
+    int doubt = require_whole_state(c);
+    return doubt == BRUIT_EBUSY && bruit_kv_can_answer(c->engine, c->call->name, true) ? 0 : doubt;
 }
 
 static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
@@ -108,7 +104,7 @@ static int read_key(struct br_py_context *c)
     struct bruit_kv_entry entry;
     for (uint32_t sibling = 0; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
         pack_entry(c->out, &entry);
-    return 0;
+    return c->out->size == 0 && c->call->number != 0 ? require_whole_state(c) : 0;
 }
 
 static int list_keys(struct br_py_context *c)
@@ -126,8 +122,7 @@ static int write_key(struct br_py_context *c, bool is_delete)
     uint32_t number = 0, *request = call->number != 0 ? &number : NULL;
     int error = is_delete ? bruit_kv_delete(c->engine, call->name, how, request, c->now)
                           : bruit_kv_put(c->engine, call->name, call->value, how, request, c->now);
-    if (error != 0 && bruit_kv_check(c->engine, call->name, call->value, c->why, sizeof c->why) != error)
-        c->why[0] = '\0';
+    br_thread_explain_write(c->engine, call->name, call->value, error, c->why);
     br_pack_uint(c->out, NULL, number);
     return error;
 }
@@ -221,7 +216,8 @@ static const struct br_py_operation operations[] = {
     {"stop query", stop_query, &bruit_query_module},    /* number: request */
     {"respond", respond_to_query, &bruit_query_module}, /* number: handle, value */
 
-    {"get", read_key, &bruit_kv_module}, /* name -> entries, the winner first */
+    /* name, number: a miss must be certain -> entries, the winner first */
+    {"get", read_key, &bruit_kv_module},
     /* name, value, number: is awaited, options: bruit_kv_write -> request */
     {"put", put_key, &bruit_kv_module},
     {"delete", delete_key, &bruit_kv_module},         /* the same without a value */
@@ -229,8 +225,9 @@ static const struct br_py_operation operations[] = {
     {"list", list_keys, &bruit_kv_module},            /* name: prefix, value: the last key -> entries */
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
     {"changes", list_changes, &bruit_kv_module},
-    {"synced", check_synced, NULL}, /* number: a join has ended -> bool, what holds it back */
-    {"can answer", check_answerable, NULL}, /* name; number: it is a prefix -> bool */
+    {"join ended", note_join_ended, NULL},
+    {"require state", require_whole_state, NULL},   /* fails while a key that we lack may exist */
+    {"require prefix", require_whole_prefix, NULL}, /* name: the same for a listing */
 
     {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
     {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */

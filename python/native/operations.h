@@ -5,6 +5,8 @@
 #include "bridge.h"
 #include "records.h"
 
+#include "driver/thread/modules.h"
+
 /* A listing pauses after this many bytes, so that a large one does not keep the member from its probes. */
 #define BR_PY_PAGE_SIZE (256 * 1024)
 
@@ -13,7 +15,7 @@ struct br_py_context {
     struct br_blob *out;
     struct bruit_engine *engine;
     bruit_time now;
-    char why[256]; /* explains an error; may stay empty */
+    char why[BR_THREAD_WHY_MAX]; /* explains an error; may stay empty */
 };
 
 /* A table ends with {0}. */
@@ -22,6 +24,10 @@ struct br_py_operation {
     int (*execute)(struct br_py_context *context);
     const struct bruit_module *module; /* that it needs, or NULL */
 };
+
+/* Packs an array of the reader's next messages, up to a page. Returns false, and packs nothing, if there is none. */
+bool br_py_pack_messages(struct br_blob *out, struct bruit_engine *engine, struct bruit_topic_reader *reader,
+                         bruit_time now);
 
 extern const struct br_py_operation br_py_cluster_operations[];
 extern const struct br_py_operation br_py_message_operations[];

@@ -275,7 +275,6 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_DIRECT_DONE: pack_direct_done(out, event); break;
     case BRUIT_EVENT_DELEGATE_STATE: pack_remote_state(out, event); break;
     case BRUIT_EVENT_DIRECT: pack_signal(out, "inbox"); break;
-    case BRUIT_EVENT_TOPIC: pack_signal(out, "topic"); break;
     case BRUIT_EVENT_TOPIC_WRITABLE: pack_signal(out, "writable"); break;
     case BRUIT_EVENT_TOPIC_UNCHECKED: pack_signal(out, "unchecked"); break;
     case BRUIT_EVENT_USER: pack_user_event(out, event); break;

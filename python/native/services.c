@@ -12,7 +12,7 @@ static int put_service(struct br_py_context *c)
                        "a service has at most %d bytes of name or ID, %d tags or pairs, and %d bytes in all",
                        BRUIT_SERVICE_ID_MAX, BRUIT_SERVICE_ITEMS_MAX, BRUIT_SERVICE_SIZE_MAX);
     if (error == BRUIT_EFULL)
-        (void)snprintf(c->why, sizeof c->why, "replicated state is full: delete keys or services");
+        (void)snprintf(c->why, sizeof c->why, "replicated state is full: delete keys, or raise kv_memory");
     return error;
 }
 

@@ -119,6 +119,26 @@ with m:
         "the member belongs to the parent process: start members after the fork", "child", "0 {}"]
 
 
+@pytest.mark.parametrize("order", ["patch(); m.start()", "m.start(); patch()"])
+def test_waits_let_other_greenlets_run(order):
+    pytest.importorskip("gevent")
+    script = start_script(f"""
+import asyncio, gevent, gevent.monkey
+patch = gevent.monkey.patch_all
+{order}
+with bruit.BlockingMember('other', bind='{HOST}:0', join=m.addr) as other:
+    checked = m.topic('t', check=lambda message: m.kv.put('k', 'v', ack=2, timeout={PATIENCE}) is None)
+    reader = gevent.spawn(next, checked)
+    gevent.sleep(0)
+    other.topic('t').publish('hello')
+    print(reader.get().payload, asyncio._get_running_loop())
+    with gevent.Timeout(0.01, False):
+        next(checked)
+m.leave()
+""")
+    assert script.communicate(timeout=PATIENCE)[0] == "b'hello' None\n"
+
+
 @pytest.mark.parametrize("text", ["m.start()", "import atexit; atexit.register(m.start().leave)"])
 def test_a_process_exits_quietly_with_a_running_member(text):
     script = start_script(text)

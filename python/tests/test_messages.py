@@ -182,3 +182,53 @@ async def test_a_send_ends_at_its_own_timeout_behind_longer_ones():
         for send in large:
             send.cancel()
         await asyncio.gather(*large, return_exceptions=True)
+
+
+async def test_a_message_wakes_only_its_own_readers(monkeypatch):
+    async with member("a", config={"topic_memory": 65536}) as a:
+        readers = {name: a.topic(name) for name in ["room/1", "room/12", *(f"idle/{i}" for i in range(100))]}
+        readers |= {"room/": a.subscribe("room/"), "room/1*": a.subscribe("room/1"), "room/2*": a.subscribe("room/2")}
+        waiting = {name: asyncio.ensure_future(anext(reader)) for name, reader in readers.items()}
+        await until(lambda: len(a._inbox.parked) == len(readers))
+        reads, read = [], a._engine.read
+        monkeypatch.setattr(a._engine, "read", lambda *arguments: reads.append(arguments) or read(*arguments))
+        await a.topic("room/12").publish("hello")
+        for name in "room/12", "room/", "room/1*":
+            assert (await waiting.pop(name)).topic == "room/12"
+        assert len(reads) == 3
+
+        # These push each other out of the member's memory, but the waiting readers have missed nothing.
+        for _ in range(300):
+            await a.topic("other").publish(bytes(1000))
+        await a.topic("room/1").publish("later")
+        assert (await waiting.pop("room/1")).payload == b"later"
+        assert not any(task.done() for task in waiting.values())
+    assert {type(task.exception()) for task in waiting.values()} == {StopAsyncIteration}
+
+
+async def test_tasks_share_a_subscription_and_a_cancelled_wait_loses_nothing():
+    async with member("a") as a:
+        with a.topic("t") as topic:
+            tasks = [asyncio.ensure_future(anext(topic)) for _ in range(4)]
+            await until(lambda: a._inbox.parked)
+            tasks.pop(0).cancel()
+            for payload in "123":
+                await topic.publish(payload)
+            assert sorted(each.payload for each in await asyncio.gather(*tasks)) == [b"1", b"2", b"3"]
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(anext(topic), 0.01)
+            assert not a._inbox.parked and not a._engine._parked
+            await topic.publish("4")
+            assert (await anext(topic)).payload == b"4"
+        assert await anext(topic, "closed") == "closed"
+
+
+async def test_a_busy_topic_lets_other_tasks_run():
+    async with member("a") as a:
+        topic, other = a.topic("t"), asyncio.ensure_future(asyncio.sleep(0))
+        for _ in range(200):
+            await topic.publish("")
+        assert other.done()
+        other = asyncio.ensure_future(asyncio.sleep(0))
+        await take(topic, 200)
+        assert other.done()

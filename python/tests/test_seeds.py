@@ -57,3 +57,27 @@ async def test_a_cancelled_start_leaves() -> None:
             await start
         assert start.cancelled()
         assert (await next_event(a, (bruit.Left, bruit.Failed))).member.state == "left"
+
+
+async def test_an_unset_variable_means_no_seeds() -> None:
+    async with member("a", join=None, join_in_background=True) as a:
+        assert a.kv.synced
+
+
+async def test_a_join_in_the_background_waits_for_its_seed(caplog: pytest.LogCaptureFixture) -> None:
+    address = f"{HOST}:17947"
+    async with member("web", join=[NOBODY, address], join_in_background=True) as web:
+        await until(lambda: "Cannot join yet" in caplog.text and address in caplog.text)
+        with pytest.raises(bruit.Unsynced):
+            web.kv.get("color")
+        with pytest.raises(bruit.Timeout, match="has not got"):
+            await web.kv.wait_synced(0.01)
+        async with member("seed", bind=address) as seed:
+            await seed.wait(2)
+            await web.kv.wait_synced()
+            assert web.kv.get("color") is None
+
+
+async def test_a_malformed_seed_fails_also_in_the_background() -> None:
+    with pytest.raises(bruit.Invalid, match="http://seed"):
+        await member("web", join="http://seed", join_in_background=True).start()

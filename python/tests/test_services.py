@@ -33,7 +33,7 @@ def test_no_list_is_given_before_the_first_sync():
     world.join(1)
     while len(world[1].alive) < 2:
         world.run(0.0001)
-    world[1]._engine.call("synced", number=1)  # as join() does
+    world[1]._engine.call("join ended")  # as join() does
     with pytest.raises(bruit.Unsynced):
         world[1].services.find("web")
     world.run(1)

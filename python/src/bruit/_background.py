@@ -1,12 +1,11 @@
 """The asyncio loop that all blocking members share, on a thread in the background."""
 import asyncio
 import os
-import queue
-import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
 from ._inbox import within
+from ._unpatched import Handover, RLock, original, start_thread, thread_id
 
 T = TypeVar("T")
 
@@ -16,16 +15,20 @@ class BackgroundLoop:
         self.reset()
 
     def reset(self) -> None:
-        self._lock = threading.RLock()  # a signal handler may call complete() again
+        self._lock = RLock()  # a signal handler may call complete() again
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._thread_id: int | None = None
+
+    def _run(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._thread_id = thread_id()
+        loop.run_forever()
 
     def complete(self, work: Coroutine[Any, Any, T]) -> T:
         with self._lock:
             if self._loop is None:
-                self._loop = asyncio.new_event_loop()
-                self._thread = threading.Thread(target=self._loop.run_forever, name="bruit", daemon=True)
-                self._thread.start()
-        if threading.current_thread() is self._thread:
+                loop = self._loop = asyncio.SelectorEventLoop(original("selectors", "DefaultSelector")())
+                start_thread(lambda: self._run(loop))
+        if thread_id() == self._thread_id:
             work.close()
             raise RuntimeError("a handler of bruit's log cannot wait for a member: use logging.handlers.QueueHandler")
         return complete_on(self._loop, work)
@@ -38,18 +41,17 @@ class BackgroundLoop:
 
 
 def complete_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
-    """Unlike a concurrent future, this holds no lock that would stop the loop while a signal handler runs."""
     started: list[asyncio.Task[T]] = []
-    finished: queue.SimpleQueue[asyncio.Task[T]] = queue.SimpleQueue()
+    finished: Handover[asyncio.Task[T]] = Handover()
 
     def start_task() -> None:
         started.append(loop.create_task(work))
-        started[0].add_done_callback(finished.put)
+        started[0].add_done_callback(finished.give)
 
     try:
         loop.call_soon_threadsafe(start_task)
-        task = finished.get()
-    except BaseException:  # Ctrl-C
+        task = finished.take()
+    except BaseException:  # Ctrl-C, or the end of a greenlet
         loop.call_soon_threadsafe(lambda: started and started[0].cancel())
         raise
     return task.result()

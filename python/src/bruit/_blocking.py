@@ -1,14 +1,14 @@
 """A member for programs with threads. Its calls run the coroutines of Member on a loop in the background."""
-import asyncio
+import functools
 import inspect
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
 
 from ._background import BlockingIterator, background
 from ._config import Profile, Settings, Watching
-from ._convert import Data
+from ._convert import Data, to_bytes
 from ._direct import Direct, DirectMessage, Listener
 from ._events import Event, Lost
 from ._keyring import Keyring
@@ -17,6 +17,9 @@ from ._member import SEND_PAUSE, Member
 from ._services import Health, Instance, LocalServices, Services
 from ._store import Change, LocalStore, Store
 from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
+from ._worker import Worker
+
+S = TypeVar("S", bound="BlockingSubscription")
 
 
 class BlockingStore(LocalStore):
@@ -33,6 +36,9 @@ class BlockingStore(LocalStore):
 
     def delete(self, key: Data, *, ack: int = 1, timeout: float = 5, version: int | None = None) -> bool:
         return background.complete(self._store.delete(key, ack=ack, timeout=timeout, version=version))
+
+    def wait_synced(self, timeout: float | None = None) -> None:
+        background.complete(self._store.wait_synced(timeout))
 
     def watch(self, prefix: Data = "", timeout: float | None = None) -> Iterator[Change]:
         """As Store.watch(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
@@ -79,6 +85,12 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
         self.name = subscription.name
         self._subscription = subscription
 
+    def __enter__(self: S) -> S:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
     def __next__(self) -> Message | Lost:
         try:
             return self._subscription._take()  # spares two switches of threads for most of a burst
@@ -97,7 +109,7 @@ class BlockingTopic(BlockingSubscription):
         self._topic = topic
 
     def publish(self, payload: Data) -> None:
-        if not self._topic._inbox.engine.call("publish", self.name, payload)[0]:
+        if not self._topic._inbox.engine.try_publish(self._topic._raw_name, to_bytes(payload)):
             background.complete(self._topic.publish(payload))
 
 
@@ -105,10 +117,10 @@ def on_own_thread(check: Check | None) -> Check | None:
     """A check may block, or use the member, so it cannot run on the shared loop."""
     if check is None or not callable(check):
         return check
-    executor = ThreadPoolExecutor(1, "bruit-check")
+    worker = Worker()
 
     async def run(message: Message) -> Verdict:
-        result = await asyncio.get_running_loop().run_in_executor(executor, check, message)
+        result = await worker.run(functools.partial(check, message))
         return await result if inspect.isawaitable(result) else result
 
     return run
@@ -120,6 +132,12 @@ class BlockingListener(BlockingIterator[DirectMessage]):
     def __init__(self, listener: Listener, timeout: float | None) -> None:
         super().__init__(listener, timeout)
         self._listener = listener
+
+    def __enter__(self) -> "BlockingListener":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
 
     def close(self) -> None:
         background.call(self._listener.close)
@@ -146,15 +164,16 @@ class BlockingMember(LocalMember):
     """Member without `async` and `await`. Any number of threads may use it at once."""
 
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
-                 join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
+                 join: str | Iterable[str] | None = (), join_timeout: float | None = 10,
+                 join_in_background: bool = False, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
                  memberlist: bool = False, meta: Data | None = None, start_empty: bool = False) -> None:
-        self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout, tags=tags,
-                              key=key, label=label, profile=profile, config=config, backlog=backlog,
-                              datacenter=datacenter, watch=watch, data_dir=data_dir, service_grace=service_grace,
-                              memberlist=memberlist, meta=meta, start_empty=start_empty)
+        self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout,
+                              join_in_background=join_in_background, tags=tags, key=key, label=label, profile=profile,
+                              config=config, backlog=backlog, datacenter=datacenter, watch=watch, data_dir=data_dir,
+                              service_grace=service_grace, memberlist=memberlist, meta=meta, start_empty=start_empty)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)

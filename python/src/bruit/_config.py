@@ -20,6 +20,9 @@ WATCHES = {"off": lib.BRUIT_WATCH_OFF, "on": lib.BRUIT_WATCH_ON, "fast": lib.BRU
 # The fields that are settings, by their C type. All 64-bit ones are durations.
 FIELDS = {name: field.type for name, field in ffi.typeof("struct bruit_config").fields
           if field.type.kind in ("primitive", "enum") and name != "key_count"}
+# The limits of the modules, which `config` takes beside those fields.
+LIMITS = ("kv_memory", "topic_memory", "topic_keep", "topic_feeds", "user_event_size_limit", "query_size_limit",
+          "query_response_size_limit")
 
 
 def choose(what: str, word: object, choices: Mapping[str, Any]) -> Any:
@@ -30,11 +33,16 @@ def choose(what: str, word: object, choices: Mapping[str, Any]) -> Any:
     raise Invalid(f"there is no {what} {word!r}: {hint}")
 
 
-def configure(config: Any, profile: Profile, settings: Mapping[str, Any]) -> None:
+def configure(config: Any, profile: Profile, settings: Mapping[str, Any], options: Any = None) -> None:
+    """The limits go to `options`, a struct bruit_thread_options. Without one they are unknown settings."""
     choose("profile", profile, PROFILES)(config)
     for name, value in settings.items():
-        kind = choose("setting", name, FIELDS)
-        if name == "detector":
+        kind = choose("setting", name, FIELDS if options is None else FIELDS | dict.fromkeys(LIMITS))
+        if name == "topic_keep":
+            options.topic_keep = max(1, to_nanoseconds(name, value))
+        elif name in LIMITS:
+            setattr(options, name, to_count(name, value, 1, 2**63))
+        elif name == "detector":
             config.detector = choose("detector", value, DETECTORS)
         elif name == "watch":
             config.watch = choose("way to watch", ("off", "on")[value] if isinstance(value, bool) else value, WATCHES)

@@ -74,7 +74,7 @@ class Arena:
 
 def call_explained(function: Callable[..., int], *arguments: Any) -> None:
     """Calls a C function whose last parameters are `why` and `why_size`."""
-    why = ffi.new("char[512]")
+    why = ffi.new("char[1024]")
     check(function(*arguments, why, len(why)), ffi.string(why).decode(errors="replace"))
 
 
@@ -102,10 +102,10 @@ class Engine:
         raise NotImplementedError
 
     def call(self, operation: str, name: Data = b"", value: Data = b"", *, number: int = 0, real: float = 0,
-             options: Any = ffi.NULL) -> list[Any]:
+             options: Any = ffi.NULL, is_read: bool = False) -> list[Any]:
         arena = Arena()
         call = ffi.new("struct br_py_call *", (arena.new("char[]", operation.encode()), arena.borrow(name),
-                                               arena.borrow(value), number, real, options))
+                                               arena.borrow(value), number, real, options, is_read))
         code = self.execute(call)
         out = take_blob(ffi.addressof(call, "out"))
         if code < 0:

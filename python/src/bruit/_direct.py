@@ -124,11 +124,23 @@ class Direct:
 
 
 class Listener(AsyncIterator[DirectMessage]):
-    """Yields DirectMessage and Request, until close() or until the member stops."""
+    """Yields DirectMessage and Request, until close() or until the member stops. A `with` block closes it."""
 
     def __init__(self, inbox: Inbox, listeners: set["Listener"]) -> None:
         self._inbox, self._listeners = inbox, listeners
         listeners.add(self)
+
+    def __enter__(self) -> "Listener":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> "Listener":
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
 
     async def __anext__(self) -> DirectMessage:
         inbox = self._inbox

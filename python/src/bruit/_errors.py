@@ -44,6 +44,13 @@ class Unsynced(Error):
     code = "BRUIT_EBUSY"
 
 
+class Incomplete(Unsynced):
+    """The cluster's state does not fit into this member, so it has only a part. Waiting does not help."""
+
+    __module__ = "bruit"
+    code = "BRUIT_EFULL"
+
+
 class Unreachable(Error):
     """The other member has failed, has left or is unknown, or we are cut off from it."""
 

@@ -5,17 +5,19 @@ import logging
 import weakref
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
 from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
 from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, RemoteState, UserEvent
 from ._thread import EngineThread
+from ._worker import Worker
 
 T = TypeVar("T")
 logger = logging.getLogger("bruit")
 LOG_LEVELS = {1: logging.ERROR, 2: logging.WARNING, 3: logging.INFO, 4: logging.DEBUG, 5: 5}  # by bruit_trace_level
+# A task that never has to wait lets others run after so many messages. A turn of the loop costs as much as ten.
+MESSAGES_PER_TURN = 64
 
 
 def trace_level() -> int:
@@ -43,11 +45,14 @@ class Inbox:
         self.backlog = Backlog(backlog)
         self.responses: dict[int, dict[str, bytes]] = {}
         self.keys_answers: dict[int, dict[str, tuple[Any, ...]]] = {}
+        self.parked: dict[int, Callable[[], None]] = {}  # wakes a reader of topics, by its ticket
+        self.waiting_publishers = 0
         self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
         self.is_stopping = False  # because the program asked for it
         self.stopped: asyncio.Future[None] | None = None
         self._name = name
+        self._messages_left = MESSAGES_PER_TURN
         self._loop: asyncio.AbstractEventLoop | None = None
         self._wakeup = -1
         self._news: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
@@ -92,6 +97,11 @@ class Inbox:
         """Whether any caller has or awaits its turn()."""
         return queue in self._turns
 
+    def is_turn_over(self) -> bool:
+        """Counts a message that was published or read without a wait. If it returns True, let other tasks run."""
+        self._messages_left = (self._messages_left or MESSAGES_PER_TURN) - 1
+        return self._messages_left == 0
+
     def close(self) -> asyncio.Future[None]:
         """Stops the member and ends all waits. The future is done when the sockets are closed."""
         assert self._loop is not None
@@ -100,16 +110,15 @@ class Inbox:
             self._read_news()
             for subject in self._news:
                 self.wake(subject)
+            self._wake_readers()
             for task in self._tasks:
                 task.cancel()
-            executor = ThreadPoolExecutor(1)  # all threads of the loop's own executor may be waiting for this stop
-            try:
-                self.stopped = self._loop.run_in_executor(executor, self.engine.stop)
+            try:  # all threads of the loop's own executor may be waiting for this stop
+                self.stopped = Worker().run(self.engine.stop)
             except RuntimeError:  # the interpreter is exiting and starts no more threads
                 self.engine.stop()
                 self.stopped = self._loop.create_future()
                 self.stopped.set_result(None)
-            executor.shutdown(wait=False)
             for future in self._requests.values():
                 if not future.done():
                     future.set_exception(Closed(self.engine.why_closed))
@@ -154,12 +163,23 @@ class Inbox:
 
     def _read_news(self) -> None:
         records, dropped = self.engine.take_news()
+        has_other_news = False  # a message of a topic must cost nothing for those who wait for events or keys
         for record in records:
-            self._dispatch(record)
+            if record[0] != "ready":
+                has_other_news = True
+                self._dispatch(record)
+            elif wake := self.parked.get(record[1]):
+                wake()
         if dropped:
             self.backlog.add(Lost(dropped))
             self.wake("services")
-        self.wake("")
+            self._wake_readers()
+        if has_other_news or dropped:
+            self.wake("")
+
+    def _wake_readers(self) -> None:
+        for wake in list(self.parked.values()):
+            wake()
 
     def wake(self, subject: str) -> None:
         self._news[subject].set()

@@ -1,4 +1,5 @@
 """What a member does without waiting for others. It is the same for asyncio, threads and the simulator."""
+import warnings
 from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
@@ -85,7 +86,27 @@ class LocalMember:
         return [Peer(*fields) for fields in self._engine.call("owners", key, number=count)]
 
     def publish(self, name: str, value: float | str) -> None:
+        """The earlier name of set_number() and set_text(). It sends no message: that is topic(name).publish()."""
+        if isinstance(value, (bytes, bytearray, memoryview)):
+            raise TypeError(f"publish() sets a value for aggregates: for a message, use topic({name!r}).publish()")
+        if isinstance(value, str):  # only a text can have been meant as a message
+            warnings.warn(f"publish() sets a value for aggregates, as set_text() does: for a message, use "
+                          f"topic({name!r}).publish()", DeprecationWarning, stacklevel=2)
+        self._set_value(name, value)
+
+    def set_number(self, name: str, number: float) -> None:
         """Sets our value of `name`, for aggregate() and top() on all members."""
+        if isinstance(number, str):
+            raise TypeError(f"{number!r} is no number: use set_text()")
+        self._set_value(name, number)
+
+    def set_text(self, name: str, text: str) -> None:
+        """As set_number(), for a text."""
+        if not isinstance(text, str):
+            raise TypeError(f"{text!r} is no str: use set_number()")
+        self._set_value(name, text)
+
+    def _set_value(self, name: str, value: float | str) -> None:
         try:
             if isinstance(value, str):
                 self._engine.call("publish text", name, value)

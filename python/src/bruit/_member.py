@@ -41,11 +41,12 @@ class Member(LocalMember):
     bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one
     advertise   the address that others use, if it differs
     join        trusted seeds, as for join(); one must answer within `join_timeout` seconds (None: no limit)
+    join_in_background  the start does not wait for a seed, and the member tries them until one answers
     key         encrypts the gossip: bytes, or base64 from `bruit keygen`; in a list, all decrypt and the first encrypts
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster
-    config      single fields of <bruit/config.h>, with durations in seconds
+    config      single fields of <bruit/config.h> and limits such as `kv_memory`, with durations in seconds
     backlog     the number of events kept for events()
     watch       keeps idle connections, which show a crash in milliseconds; "fast" also finds dead hosts sooner
     data_dir    keeps replicated state and the members in this directory; unless we have left, we join them again
@@ -58,7 +59,8 @@ class Member(LocalMember):
     _engine: EngineThread
 
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
-                 join: str | Iterable[str] = (), join_timeout: float | None = 10, tags: Mapping[str, str] | None = None,
+                 join: str | Iterable[str] | None = (), join_timeout: float | None = 10,
+                 join_in_background: bool = False, tags: Mapping[str, str] | None = None,
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
@@ -66,18 +68,23 @@ class Member(LocalMember):
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
-        self._bind, self._advertise = bind, advertise
-        self._seeds, self._join_timeout = to_list(join), join_timeout
+        self._advertise = advertise
+        self._seeds, self._join_timeout = to_list(() if join is None else join), join_timeout
+        self._joins_in_background = join_in_background
         self._arena = arena = Arena()
         self._config = ffi.new("struct bruit_config *")
-        configure(self._config, profile, {"watch": watch, "start_empty": start_empty, **(config or {})})
+        self._options = ffi.new("struct bruit_thread_options *", {"config": self._config})
+        self._options.bind = arena.new("char[]", to_address(bind))
+        configure(self._config, profile, {"watch": watch, "start_empty": start_empty, **(config or {})}, self._options)
         if memberlist:
             if data_dir is not None or service_grace is not None:
                 raise Invalid("a plain memberlist cluster has no state or services: omit data_dir and service_grace")
             lib.br_py_config_memberlist(self._config)
-        self._data_dir = None if data_dir is None else os.fsencode(data_dir)
-        if self._data_dir is not None and (not self._data_dir or b"\0" in self._data_dir):
-            raise Invalid(f"data_dir is no path: {data_dir!r}; pass None to keep the state in memory")
+        if data_dir is not None:
+            path = os.fsencode(data_dir)
+            if not path or b"\0" in path:
+                raise Invalid(f"data_dir is no path: {data_dir!r}; pass None to keep the state in memory")
+            self._options.data_dir = arena.new("char[]", path)
         self._config.name = arena.borrow(self.name)
         self._config.label = arena.borrow(label)
         self._config.datacenter = arena.borrow(datacenter)
@@ -128,12 +135,14 @@ class Member(LocalMember):
             advertise = ffi.addressof(self._config, "advertise")
             call_explained(lib.bruit_uv_resolve, to_address(self._advertise), 0, advertise)
         try:
-            self._inbox.open(self._engine.start(self._config, self._bind, self._data_dir, trace_level()))
+            self._inbox.open(self._engine.start(self._options, trace_level()))
             self._was_started = True
             self._inbox.run_prepared()
-            if self._seeds:
+            if self._seeds and self._joins_in_background:
+                self._engine.join_in_background(self._seeds)
+            elif self._seeds:
                 await self.join(self._seeds, timeout=self._join_timeout, trusted=True)
-            elif self._data_dir is not None:
+            elif self._options.data_dir and not self._joins_in_background:
                 with contextlib.suppress(Timeout):
                     await within(REJOIN_GRACE, self.kv._until_synced, str)
         except BaseException as error:
@@ -220,7 +229,7 @@ class Member(LocalMember):
         try:
             done, _ = await asyncio.wait(attempts, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
             if not done:
-                self._engine.call("synced", number=1)  # a refusal shows that a cluster exists
+                self._engine.call("join ended")  # a refusal shows that a cluster exists
                 raise Timeout(f"could not join in {timeout} s: " + "; ".join(reasons.values()))
             for attempt in done:
                 attempt.result()
@@ -229,7 +238,7 @@ class Member(LocalMember):
             for attempt in attempts:
                 attempt.cancel()
             await asyncio.gather(*attempts, return_exceptions=True)
-        self._engine.call("synced", number=1)
+        self._engine.call("join ended")
         left = None if timeout is None else max(0, started + timeout - asyncio.get_running_loop().time())
         with contextlib.suppress(Timeout):
             await within(left, self.kv._until_synced, str)

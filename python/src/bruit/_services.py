@@ -1,6 +1,5 @@
 """Registers and finds services; docs/concepts/services.md has the guarantees."""
 import contextlib
-import threading
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
@@ -10,6 +9,8 @@ from ._convert import Arena, Engine, host_of, to_count, to_list
 from ._errors import Invalid, Unreachable, Unsynced
 from ._ffi import ffi, lib
 from ._inbox import Inbox
+from ._store import read_certainly
+from ._unpatched import RLock
 
 Health = Literal["passing", "warning", "critical"]
 HEALTHS = {"passing": lib.BRUIT_HEALTH_PASSING, "warning": lib.BRUIT_HEALTH_WARNING,
@@ -42,7 +43,7 @@ class LocalServices:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._own: dict[str, tuple[Any, Arena]] = {}  # by ID: a struct bruit_service, and the memory of its fields
-        self._lock = threading.RLock()
+        self._lock = RLock()
 
     def register(self, name: str, port: int = 0, *, id: str | None = None, address: str = "",
                  tags: str | Iterable[str] = (), meta: Mapping[str, str] | None = None,
@@ -94,16 +95,20 @@ class LocalServices:
         found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
         if not found and any(HEALTHS[last] <= worst for _, last in tagged):
             raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last list")
+        if not found:
+            read_certainly(self._engine, f"{name!r} may well have instances", "require state")
         return sorted(found, key=lambda instance: (instance.member, instance.id))
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
+        read_certainly(self._engine, "any service may be missing", "require state")
         return sorted({instance.name for instance, _ in self._list("")})
 
     def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
         """Each instance with the health that it had while we reached it."""
         is_synced, *rows = self._engine.call("instances", wanted)
         if not is_synced:
+            read_certainly(self._engine, "services may be missing", "require state")  # it may know the reason
             raise Unsynced("this member has not got the cluster's services yet: try again, or use watch()")
         return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)
                 for name, member, id, member_addr, address, port, tags, meta, health, last in rows]

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
-from ._errors import Error, Invalid, Timeout, Unsynced, check
+from ._errors import Error, Incomplete, Invalid, Timeout, Unsynced, check
 from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 
@@ -28,6 +28,17 @@ class Entry:
     index: int = 0
 
 
+def read_certainly(engine: Engine, consequence: str, operation: str, name: Data = b"") -> list[Any]:
+    """Runs an operation that fails while this member may lack what the cluster has."""
+    try:
+        return engine.call(operation, name, number=True, is_read=True)
+    except Error as error:
+        for doubt in Unsynced, Incomplete:
+            if error.code == doubt.code:
+                raise doubt(f"{consequence}, because {error}") from None
+        raise
+
+
 class LocalStore:
     """Reads the member's own copy of the state, from any thread."""
 
@@ -36,8 +47,15 @@ class LocalStore:
 
     @property
     def synced(self) -> bool:
-        """False while a join has not brought the cluster's state yet: a missing key may then exist."""
-        return bool(self._engine.call("synced")[0])
+        """False while a missing key may exist: a join has not brought the cluster's state yet, or that is too large."""
+        return self._doubt() is None
+
+    def _doubt(self) -> Unsynced | None:
+        try:
+            read_certainly(self._engine, "keys may be missing", "require state")
+        except Unsynced as doubt:
+            return doubt
+        return None
 
     def get(self, key: Data, default: bytes | None = None) -> bytes | None:
         """The value; of concurrent values, the one that wins on all members. Raises Unsynced as entries() does."""
@@ -46,30 +64,21 @@ class LocalStore:
 
     def entries(self, key: Data) -> list[Entry]:
         """All concurrent values of the key, the winner first. Raises Unsynced if we lack it, and are not synced."""
-        was_synced = self.synced
-        entries = self._held_entries(key)
-        if not entries and not was_synced:
-            raise self._unsynced(f"the key {key!r} may well exist")
-        return entries
+        return [Entry(*fields) for fields in read_certainly(self._engine, f"{key!r} may well exist", "get", key)]
 
     def items(self, prefix: Data = "") -> Iterator[tuple[str, bytes]]:
         """The keys that begin with `prefix`, in byte order, with their values. Raises Unsynced in doubt."""
-        if not self._engine.call("can answer", prefix, number=1)[0]:
-            raise self._unsynced("any key may be missing")
+        read_certainly(self._engine, "any key may be missing", "require prefix", prefix)
         return self._held_items(prefix)
 
     def _held_entries(self, key: Data) -> list[Entry]:
-        return [Entry(*fields) for fields in self._engine.call("get", key)]
+        return [Entry(*fields) for fields in self._engine.call("get", key, is_read=True)]
 
     def _held_items(self, prefix: Data) -> Iterator[tuple[str, bytes]]:
         last = ""
         while page := self._engine.call("list", prefix, last):
             for last, value, *_ in page:
                 yield last, value
-
-    def _unsynced(self, consequence: str) -> Unsynced:
-        advice = self._engine.call("synced")[1] or "try again, or use watch()"
-        return Unsynced(f"this member has not got the cluster's state yet, so {consequence}: {advice}")
 
     def __getitem__(self, key: Data) -> bytes:
         value = self.get(key)
@@ -141,8 +150,15 @@ class Store(LocalStore):
         """
         return Watch(self, self._inbox, prefix)
 
+    async def wait_synced(self, timeout: float | None = None) -> None:
+        """Waits until we have the cluster's keys and services. Raises Timeout, or Incomplete if they do not fit."""
+        await within(timeout, self._until_synced, lambda: f"not synced in {timeout} s: {self._doubt()}")
+        if (doubt := self._doubt()) is not None:
+            raise doubt
+
     async def _until_synced(self) -> None:
-        while not self.synced:
+        """Also returns if the state does not fit."""
+        while type(self._doubt()) is Unsynced:
             await self._inbox.news()
 
     async def _write(self, operation: str, key: Data, value: Data, how: Any) -> None:
@@ -151,6 +167,7 @@ class Store(LocalStore):
         if (how.mode == lib.BRUIT_KV_COMPARE or is_missing) and not self.synced:
             await within(how.ack_timeout / 1e9, self._until_synced,
                          lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
+            self.entries(key)  # raises Incomplete if we lack the key, and it may exist
         is_awaited = how.ack > 1 or self._has_disk
         [request] = self._engine.call(operation, key, value, number=is_awaited, options=how)
         if not is_awaited:

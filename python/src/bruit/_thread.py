@@ -2,13 +2,15 @@
 import atexit
 import contextlib
 import os
-import threading
 import weakref
 from typing import Any
+
+import msgpack
 
 from ._convert import Engine, call_explained, take_blob, to_address, unpack
 from ._errors import Closed, check
 from ._ffi import ffi, lib
+from ._unpatched import RLock
 
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
 
@@ -27,16 +29,17 @@ class EngineThread(Engine):
     def __init__(self) -> None:
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
         self.is_inherited = False
-        self._lock = threading.RLock()  # keeps the descriptors open while they are read
+        self._lock = RLock()  # keeps the descriptors open while they are read
+        self._stopping = RLock()  # makes the end of the program wait for a stop on another thread
+        self._parked: set[Any] = set()  # keeps the readers that C may point to
         self._pointer: Any = None
         self._wakeup: tuple[int, ...] = ()
 
-    def start(self, config: Any, bind: str, data_dir: bytes | None, trace_level: int) -> int:
+    def start(self, options: Any, trace_level: int) -> int:
         """Returns a descriptor that is readable when there is news. Call stop() also after a failure."""
         out = ffi.new("struct br_py_member **")
         self._wakeup = open_wakeup()
-        call_explained(lib.br_py_start, out, config, to_address(bind), data_dir or ffi.NULL, trace_level,
-                       self._wakeup[-1])
+        call_explained(lib.br_py_start, out, options, trace_level, self._wakeup[-1])
         self._pointer = ffi.gc(out[0], lib.br_py_free)  # a call under way keeps the memory beyond stop()
         self.why_closed = "the member has stopped: make a new one to join again"
         running.add(self)
@@ -44,11 +47,12 @@ class EngineThread(Engine):
 
     def stop(self) -> None:
         """Frees everything, after a running name lookup."""
-        with self._lock:
-            pointer, self._pointer = self._pointer, None
-            wakeup, self._wakeup = self._wakeup, ()
-        if pointer is not None:
-            lib.br_py_stop(pointer)
+        with self._stopping:
+            with self._lock:
+                pointer, self._pointer = self._pointer, None
+                wakeup, self._wakeup = self._wakeup, ()
+            if pointer is not None:
+                lib.br_py_stop(pointer)
         for descriptor in wakeup:
             os.close(descriptor)
 
@@ -56,7 +60,7 @@ class EngineThread(Engine):
 
     def disown(self) -> None:
         """The child of a fork has no such thread, and a call would wait for it forever."""
-        self._lock = threading.RLock()
+        self._lock, self._stopping = RLock(), RLock()
         if self._pointer is not None:
             ffi.gc(self._pointer, None)
         self._pointer = None
@@ -78,6 +82,34 @@ class EngineThread(Engine):
     def keep_seeds(self, addresses: list[str], replay: bool, trusted: bool) -> None:
         texts = [ffi.new("char[]", to_address(address)) for address in addresses[-SEEDS_MAX:]]
         check(lib.br_py_keep_seeds(self.require_running(), texts, len(texts), replay, trusted))
+
+    def join_in_background(self, addresses: list[str]) -> None:
+        texts = [ffi.new("char[]", to_address(address)) for address in addresses]
+        call_explained(lib.br_py_join_in_background, self.require_running(), texts, len(texts))
+
+    def try_publish(self, topic: bytes, payload: bytes) -> bool:
+        """Returns False if the neighbours are behind."""
+        if lib.br_py_publish(self.require_running(), topic, len(topic), payload, len(payload)) == 0:
+            return True
+        return bool(self.call("publish", topic, payload)[0])  # the slower way explains an error
+
+    def read(self, reader: Any, may_park: bool) -> tuple[Any, ...]:
+        """As br_py_read(). Returns the fields of each message."""
+        page = ffi.new("struct br_blob *")
+        self._parked.add(reader)
+        code = lib.br_py_read(self.require_running(), reader, may_park, page)
+        if code < 0:
+            check(code)
+        if code > 0 or not may_park:
+            self._parked.discard(reader)
+        if code == 0:
+            return ()
+        rows: tuple[Any, ...] = msgpack.unpackb(take_blob(page), use_list=False, unicode_errors="surrogateescape")
+        return rows
+
+    def unpark(self, reader: Any) -> None:
+        check(lib.br_py_unpark(self.require_running(), reader))
+        self._parked.discard(reader)
 
     def take_news(self) -> tuple[list[Any], int]:
         """The records of python/native/records.c, and the number of dropped events."""

@@ -6,7 +6,7 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from ._config import choose
 from ._convert import Data, to_bytes
@@ -14,9 +14,11 @@ from ._errors import Closed, Invalid
 from ._events import Lost
 from ._ffi import ffi, lib
 from ._inbox import Inbox, logger
+from ._reader import Reader
 
 Verdict = bool | Literal["accept", "ignore", "reject"]
 VERDICTS = {"accept": lib.BRUIT_TOPIC_ACCEPT, "ignore": lib.BRUIT_TOPIC_IGNORE, "reject": lib.BRUIT_TOPIC_REJECT}
+S = TypeVar("S", bound="Subscription")
 CHECKS_MAX = 64  # that run at once; further messages wait in the engine, which bounds their memory
 
 
@@ -58,7 +60,8 @@ def decode(fields: tuple[Any, ...], waited: float) -> Message | Lost:
 class Subscription(AsyncIterator[Message | Lost]):
     """Iterates over the messages of all topics with a prefix, until close() or until the member stops.
 
-    It is a position in the messages that the member keeps, so an unread subscription costs nothing.
+    It is a position in the messages that the member keeps, so an unread subscription costs nothing, and a waiting one
+    only wakes for its own topics. A `with` or `async with` block closes it at its end.
     """
 
     _flags: int = 0
@@ -67,7 +70,8 @@ class Subscription(AsyncIterator[Message | Lost]):
                  check: Check | None) -> None:
         if replay and newest:
             raise Invalid("a subscription begins either with a replay or with the newest message: choose one")
-        if len(to_bytes(name)) > lib.BRUIT_TOPIC_NAME_MAX:
+        self._raw_name = to_bytes(name)
+        if len(self._raw_name) > lib.BRUIT_TOPIC_NAME_MAX:
             raise Invalid(f"the name of a topic has at most {lib.BRUIT_TOPIC_NAME_MAX} bytes")
         self.name = name
         self._inbox, self._judge = inbox, judge
@@ -76,49 +80,59 @@ class Subscription(AsyncIterator[Message | Lost]):
         self._is_closed = False
         if check is not None:  # before the cursor is taken, so that no unchecked message lies behind it
             judge.add(self, check)
-        self._reader = ffi.new("struct bruit_topic_reader *")
-        self._reader.flags = self._flags | replay * lib.BRUIT_TOPIC_REPLAY | newest * lib.BRUIT_TOPIC_NEWEST
-        inbox.prepare(lambda: self._subscribe(time.monotonic() - made_at))
+        flags = self._flags | replay * lib.BRUIT_TOPIC_REPLAY | newest * lib.BRUIT_TOPIC_NEWEST
+        self._reader = Reader(inbox, flags)
+        inbox.prepare(lambda: self._reader.subscribe(name, time.monotonic() - made_at))
         if replay or newest:  # they begin with what is kept at the first read
-            inbox.prepare(self._fetch)
+            inbox.prepare(lambda: self._keep(self._reader.read()))
 
     def __repr__(self) -> str:
         return f"<bruit.{type(self).__name__} {self.name!r}>"
 
+    def __enter__(self: S) -> S:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self: S) -> S:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
+
     def _covers(self, topic: str) -> bool:
-        return to_bytes(topic).startswith(to_bytes(self.name))
+        return to_bytes(topic).startswith(self._raw_name)
 
     async def __anext__(self) -> Message | Lost:
-        with self._inbox.until_stopped():
-            if not self._pending:
-                await asyncio.sleep(0)  # a busy topic must not starve other tasks
-            while not self._is_closed:
-                with contextlib.suppress(IndexError):  # other threads take from it too
+        if self._inbox.is_turn_over():
+            await asyncio.sleep(0)
+        while not self._is_closed:
+            if self._pending:
+                try:
                     return self._take()
+                except IndexError:  # another thread has taken the last one
+                    continue
+            with self._inbox.until_stopped():
                 self._inbox.require_open()
-                if not self._fetch():
-                    await self._inbox.news("topic")
+                self._keep(await self._reader.read_or_wait())
         raise StopAsyncIteration
 
     def _take(self) -> Message | Lost:
         """Raises IndexError if nothing has been fetched."""
         return decode(self._pending.popleft(), time.monotonic() - self._fetched_at)
 
-    def _subscribe(self, seconds_ago: float) -> None:
-        self._inbox.engine.call("subscribe", self.name, number=int(seconds_ago * 1e9), options=self._reader)
-
-    def _fetch(self) -> bool:
-        rows = self._inbox.engine.call("read topic", options=self._reader)
-        self._fetched_at = time.monotonic()
-        self._pending.extend(rows)
-        return bool(rows)
+    def _keep(self, rows: tuple[Any, ...]) -> None:
+        if rows:
+            self._fetched_at = time.monotonic()
+            self._pending.extend(rows)
 
     def close(self) -> None:
         """Ends the iteration and the check."""
         self._is_closed = True
         self._pending.clear()
         self._judge.remove(self)
-        self._inbox.wake("topic")
+        self._reader.release()
 
 
 class Topic(Subscription):
@@ -133,16 +147,28 @@ class Topic(Subscription):
         super().__init__(inbox, judge, name, replay, newest, check)
 
     def _covers(self, topic: str) -> bool:
-        return to_bytes(topic) == to_bytes(self.name)
+        return to_bytes(topic) == self._raw_name
 
     async def publish(self, payload: Data) -> None:
         """Publishes up to 8 MiB. Callers that are faster than the network wait for their turn, in their order."""
         inbox = self._inbox
         inbox.require_open()
-        async with inbox.turn("topic", self.name):
-            while not inbox.engine.call("publish", self.name, payload)[0]:
-                await inbox.news("writable")
-        await asyncio.sleep(0)  # a loop of publishing must not starve the readers
+        raw = to_bytes(payload)
+        if inbox.waiting_publishers > 0 or not inbox.engine.try_publish(self._raw_name, raw):
+            await self._publish_in_turn(raw)
+        elif inbox.is_turn_over():
+            await asyncio.sleep(0)
+
+    async def _publish_in_turn(self, payload: bytes) -> None:
+        inbox = self._inbox
+        inbox.waiting_publishers += 1
+        try:
+            async with inbox.turn("topic", self.name):
+                while not inbox.engine.try_publish(self._raw_name, payload):
+                    await inbox.news("writable")
+        finally:
+            inbox.waiting_publishers -= 1
+        await asyncio.sleep(0)
 
 
 class Judge:
