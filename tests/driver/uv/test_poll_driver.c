@@ -21,10 +21,29 @@ void bruit_config_local(struct bruit_config *config)
     *config = (struct bruit_config){.struct_size = sizeof *config};
 }
 
-size_t bruit_member_alive_count(const struct bruit_engine *engine)
+bool bruit_link_get(const struct bruit_engine *engine, size_t index, struct bruit_link *out)
 {
-    (void)engine;
+    (void)engine, (void)index;
+    *out = (struct bruit_link){0};
+    return false;
+}
+
+bruit_node bruit_member_find(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    (void)engine, (void)name;
     return 0;
+}
+
+int bruit_member_get(const struct bruit_engine *engine, bruit_node node, struct bruit_member *out)
+{
+    (void)engine, (void)node, (void)out;
+    return BRUIT_ENOENT;
+}
+
+const char *bruit_cause_text(enum bruit_cause cause)
+{
+    (void)cause;
+    return "";
 }
 
 #define main example_main
@@ -45,8 +64,6 @@ static struct bruit_addr begin(struct host *host)
     struct bruit_env env = {.entropy = entropy};
     struct bruit_addr at = addr4(127, 83, 7, 1, 0);
     *host = (struct host){.stream_timeout = config.stream_timeout};
-    for (int i = 0; i < STREAMS; i++)
-        host->streams[i].fd = -1;
     open_both(host, &at);
     assert_int_equal(bruit_engine_new(&host->engine, &config, &env, now()), 0);
     return at;
@@ -54,7 +71,7 @@ static struct bruit_addr begin(struct host *host)
 
 static void turn_once(struct host *host)
 {
-    struct pollfd sockets[2 + STREAMS];
+    struct pollfd sockets[SOCKETS];
     assert_true(poll(sockets, list_sockets(host, sockets), 1) >= 0);
     serve(host, sockets);
 }
@@ -135,12 +152,55 @@ static void test_a_flood_does_not_take_the_loop(void **state)
     stop(&host);
 }
 
+static int option_of(int fd, int level, int name)
+{
+    int value = -1;
+    assert_int_equal(getsockopt(fd, level, name, &value, &(socklen_t){sizeof value}), 0);
+    return value;
+}
+
+/* Without keepalives, only a probe would show that the host at the other end is dead. */
+static void test_a_watched_link_has_keepalives(void **state)
+{
+    static struct host host;
+    struct bruit_addr peer = addr4(127, 83, 7, 3, 0);
+    int listener = open_socket(SOCK_STREAM, &peer);
+    (void)state;
+    (void)begin(&host);
+    fake_op(fake, BRUIT_STREAM_OPEN, 5, &peer, (struct bruit_bytes){0});
+    while (fake_lines("opened 5") == 0)
+        turn_once(&host);
+    fake->ops[fake->op_end++ % FAKE_QUEUE] = (struct bruit_stream_op){
+        .type = BRUIT_STREAM_SEND, .stream = 5, .bytes = bruit_text("hello"), .is_link = true, .is_watched = true};
+    turn_once(&host);
+    assert_int_not_equal(option_of(host.streams[0].fd, SOL_SOCKET, SO_KEEPALIVE), 0);
+    assert_int_equal(option_of(host.streams[0].fd, IPPROTO_TCP, TCP_KEEPINTVL), 1);
+    assert_int_equal(option_of(host.streams[0].fd, IPPROTO_TCP, TCP_KEEPCNT), 1);
+    stop(&host);
+    close(listener);
+}
+
+static void test_a_closed_port_refuses_a_datagram_that_wants_it(void **state)
+{
+    static struct host host;
+    (void)state;
+    (void)begin(&host);
+    host.held_info = (struct bruit_datagram){.size = 4, .to = addr4(127, 83, 7, 4, 9), .token = 7};
+    assert_true(send_for_refusal(&host));
+    while (host.refusals[0].fd >= 0)
+        turn_once(&host);
+    assert_int_equal(fake_lines("send_failed 7 BRUIT_EREFUSED"), 1);
+    stop(&host);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sends_nothing_to_strangers),
         cmocka_unit_test(test_gives_up_a_peer_that_does_not_read),
         cmocka_unit_test(test_a_flood_does_not_take_the_loop),
+        cmocka_unit_test(test_a_watched_link_has_keepalives),
+        cmocka_unit_test(test_a_closed_port_refuses_a_datagram_that_wants_it),
     };
     return cmocka_run_group_tests_name("poll_driver", tests, NULL, NULL);
 }
