@@ -394,7 +394,7 @@ TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, f
                                   failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
                                   discovery_rest, machine, program)}
 TABLES.update({name: functools.partial(kept, name=name)
-               for name in ("simulated", "state", "backup", "writers", "delays", "store")})
+               for name in ("simulated", "state", "backup", "writers", "delays", "store", "python")})
 
 
 # ----------------------------------------------------------------------------------------------------------------- page
