@@ -344,8 +344,15 @@ def _discovery_row(row):
 
 
 def discovery(results):
-    names = [name for name in ("discovery-small", "discovery-large", "discovery-rate", "discovery-checks")
-             if name in results]
+    return _beside_consul(results, "discovery-small", "discovery-large", "discovery-rate", "discovery-checks")
+
+
+def processes(results):
+    return _beside_consul(results, "processes-crash", "processes-balancer", "processes-rolling")
+
+
+def _beside_consul(results, *parts):
+    names = [name for name in parts if name in results]
     if not names:
         return "The comparison with Consul was not measured."
     rows = [_discovery_row(row) for name in names for row in results[name]["rows"]]
@@ -392,7 +399,7 @@ def kept(results, name):
 
 TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, forming, events, topics, idle, watching,
                                   failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
-                                  discovery_rest, machine, program)}
+                                  discovery_rest, processes, machine, program)}
 TABLES.update({name: functools.partial(kept, name=name)
                for name in ("simulated", "state", "backup", "writers", "delays", "store", "python")})
 
