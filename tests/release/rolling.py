@@ -1,6 +1,7 @@
 """A cluster of a release is upgraded agent by agent, as docs/operating/upgrade.md says, while its users go on."""
 import http.client
 import json
+import os
 import random
 import signal
 import subprocess
@@ -177,6 +178,25 @@ class Rollback(Cluster):
         agent.command("restore", str(self.scratch / "keys"))
         self.wait_for_all()
         self.replace_all(self.build / "bruit")
+
+
+class TiedServices(Case):
+    """A release that cannot follow a process still opens the data directory, and does not pass a dead service."""
+
+    releases = since("0.3")
+
+    def test_the_release_checks_the_port_instead(self) -> None:
+        def checks(agent: Agent) -> dict[str, tuple[str, str]]:
+            return {check["id"]: (check["type"], check["status"]) for check in agent.json("check", "list")["checks"]}
+        agent = Agent(self, self.build / "bruit", "a", 17001, "-data-dir=data")
+        for name, port in (("up", 17101), ("down", 17999), ("portless", 0)):
+            agent.command("service", "register", "-name=" + name, "-address=" + agent.address, f"-port={port}",
+                          f"-pid={os.getpid()}")
+        agent.stop(signal.SIGTERM)
+        agent = Agent(self, self.released_program(), "a", 17001, "-data-dir=data")
+        wait_until(lambda: checks(agent) == {"service:up:process": ("tcp", "passing"),
+                                             "service:down:process": ("tcp", "critical"),
+                                             "service:portless:process": ("ttl", "critical")})
 
 
 class LargeValues(Cluster):
