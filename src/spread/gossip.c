@@ -305,7 +305,7 @@ static int put_rumour(struct br_gossip *g, const struct br_rumour *news, size_t 
     }
     g->rumours[index] = *news;
     br_queue_insert_sent(&g->queue, index, (uint16_t)size, sent);
-    want_round(g, was_waiting, sent == 0, BR_GOSSIP_JITTER, now);
+    want_round(g, was_waiting, sent == 0 || br_gossip_is_small(g->core), BR_GOSSIP_JITTER, now);
     g->has_news = true;
     return 0;
 }

@@ -48,7 +48,10 @@
 /* Joins are a *storm* once so many have come beyond the rate, and until they have kept below it for two seconds. */
 #define BR_GOSSIP_CALM_JOINS 16
 #define BR_GOSSIP_CALM_JOINS_RATE 2
-/* A storm widens the grid by one interval for each so many members: a packet costs more than the joins in it. */
+/*
+ * From so many members on, the joins of a storm wait for the grid, which widens by one interval for each so many: a
+ * packet costs more than the joins in it.
+ */
 #define BR_GOSSIP_SLOW_MEMBERS 100
 #define BR_GOSSIP_SLOWNESS_MAX 10
 #define BR_GOSSIP_SLOW_FOR (2 * BRUIT_SECOND)
@@ -126,10 +129,19 @@ int br_gossip_dead(struct br_gossip *g, uint32_t name, uint32_t incarnation, str
                    bruit_time now);
 /* An alive about a member that we did not know. It may be dropped: see BR_GOSSIP_JOINS_MAX. */
 int br_gossip_join(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
-/* The same in a storm: it waits for the grid, behind all other news, and goes to the targets of one round. */
+/* The same in a storm: it goes to the targets of one round, behind all other news. See br_gossip_is_small(). */
 int br_gossip_join_once(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
 /* A refutation: an alive about ourselves that answers an accusation. */
 int br_gossip_refute(struct br_gossip *g, uint32_t record, uint32_t incarnation, bruit_time now);
+
+/*
+ * In a small cluster the joins of a storm are eager too. There are too few of them to fill the packets of a round, so
+ * waiting would save next to nothing, and cost an interval for each hop.
+ */
+static inline bool br_gossip_is_small(const struct br_core *core)
+{
+    return core->view.count < BR_GOSSIP_SLOW_MEMBERS;
+}
 
 /* Is there a storm of joins? The first function counts a join before it answers. */
 bool br_gossip_count_join(struct br_gossip *g, bruit_time now);

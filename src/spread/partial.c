@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "member/pick.h"
 #include "member/traits.h"
+#include "spread/gossip.h"
 
 #include <string.h>
 
@@ -15,6 +16,9 @@
 
 /* A member that has learnt so many from syncs is far behind, and does not wait for the joins to pause. */
 #define BEHIND_MIN 64
+
+/* In a small cluster, eager rounds bring the joins of a storm. A quarter of the delay is then three of them. */
+#define EAGER_DELAY_DIVISOR 4
 
 void br_partial_init(struct br_partial *partial, struct br_core *core, struct br_successors *successors)
 {
@@ -30,14 +34,16 @@ void br_partial_heard_join(struct br_partial *partial, enum br_join_kind kind, b
     BR_ASSERT(kind != BR_JOIN_PLAIN);
     const struct br_core *core = partial->core;
     bruit_time delay = core->config.early_sync_delay;
-    bruit_time soon = br_time_add(core->now, delay + br_rng_time_below(&partial->rng, delay + 1));
+    bool is_burst = kind == BR_JOIN_STORM || kind == BR_JOIN_CAUGHT_UP;
+    bruit_time pause = is_burst && br_gossip_is_small(core) ? delay / EAGER_DELAY_DIVISOR : delay;
+    bruit_time soon = br_time_add(core->now, pause + br_rng_time_below(&partial->rng, pause + 1));
     partial->late_joins += late;
     partial->owes_random |= late || kind == BR_JOIN_DROPPED;
     partial->expects_gaps |= late || kind != BR_JOIN_CALM;
     bool is_behind = kind == BR_JOIN_DROPPED || partial->late_joins >= BEHIND_MIN;
     bruit_time latest = is_behind ? soon : br_time_add(soon, br_time_mul(delay, BR_PARTIAL_PATIENCE));
-    if (kind == BR_JOIN_STORM ||
-        kind == BR_JOIN_CAUGHT_UP) /* rounds of gossip bring them, so a pause means more than one round */
+    if (is_burst &&
+        !br_gossip_is_small(core)) /* the grid brings them, so a pause means more than one round */
         soon = br_time_add(soon, br_time_mul(core->config.gossip_interval, 2));
     partial->latest = br_time_min(partial->latest, latest);
     partial->due_at = br_time_max(br_time_min(soon, partial->latest), partial->rest_until);

@@ -108,6 +108,19 @@ static void test_all_start_at_once(void **state)
     expect_one_view(5 * S);
 }
 
+/* If the joins wait for the grid, and the syncs for two of its rounds, the last member needs 1.5 s. */
+static void test_a_small_cluster_forms_without_a_tail(void **state)
+{
+    for (bruit_time gap = 0; gap <= 6 * MS; gap += 6 * MS) {
+        begin(NODES);
+        start(0, 49, gap);
+        bruit_sim_run(cluster.sim, 400 * MS);
+        for (uint32_t node = 0; node < 50; node++)
+            assert_int_equal(bruit_member_alive_count(bruit_sim_engine(cluster.sim, node)), 50);
+        (void)end(state);
+    }
+}
+
 static void test_syncs_alone_spread_the_joins_if_gossip_loses_all(void **state)
 {
     struct bruit_sim_rule rule;
@@ -160,6 +173,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_forming_costs_a_few_times_its_news_and_then_ends, end),
         cmocka_unit_test_teardown(test_all_start_at_once, end),
+        cmocka_unit_test(test_a_small_cluster_forms_without_a_tail),
         cmocka_unit_test_teardown(test_syncs_alone_spread_the_joins_if_gossip_loses_all, end),
         cmocka_unit_test_teardown(test_older_members_hear_of_every_join, end),
         cmocka_unit_test_teardown(test_a_few_older_members_leave_the_savings, end),
