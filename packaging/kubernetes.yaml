@@ -1,21 +1,37 @@
-# One agent on each node. Push the image of the Containerfile to your registry, name it below, and then:
+# bruit as a DaemonSet, rendered from packaging/chart by packaging/render-manifests. docs/operating/kubernetes.md explains it.
+# Push the image of the Containerfile to your registry, name it below in both places, and then:
 #
 #   kubectl create secret generic bruit --from-literal=key.json="{\"encrypt_key\": \"$(bruit keygen)\"}"
 #   kubectl create secret generic bruit-tokens \
 #       --from-literal=tokens="$(printf 'read %s\nwrite %s' "$(bruit keygen)" "$(bruit keygen)")"
 #   kubectl apply -f packaging/kubernetes.yaml
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: bruit
+  labels:
+    app.kubernetes.io/name: "bruit"
+data:
+  settings.json: |
+    {
+      "reconnect_timeout": "6h",
+      "retry_interval": "10s",
+      "service_grace": "2m"
+    }
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: bruit
   labels:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
   ports:
     - {name: gossip-tcp, port: 7946, protocol: TCP}
     - {name: gossip-udp, port: 7946, protocol: UDP}
@@ -26,12 +42,12 @@ kind: Service
 metadata:
   name: bruit-http
   labels:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
 spec:
   # A service belongs to the agent that registered it, so a pod must always reach the same one.
   internalTrafficPolicy: Local
   selector:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
   ports:
     - {name: http, port: 8500, protocol: TCP}
 ---
@@ -41,10 +57,10 @@ kind: Service
 metadata:
   name: bruit-dns
   labels:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
 spec:
   selector:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
   ports:
     - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
     - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}
@@ -54,46 +70,86 @@ kind: DaemonSet
 metadata:
   name: bruit
   labels:
-    app.kubernetes.io/name: bruit
+    app.kubernetes.io/name: "bruit"
 spec:
-  # During an update, a new pod gets this time to fetch the replicated state before the next pod stops.
-  minReadySeconds: 30
+  # A ready pod has the replicated state. Clients get this time to find it before the next pod stops.
+  minReadySeconds: 10
   selector:
     matchLabels:
-      app.kubernetes.io/name: bruit
+      app.kubernetes.io/name: "bruit"
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: bruit
+        app.kubernetes.io/name: "bruit"
+      annotations:
+        # Most settings need a restart.
+        checksum/settings: "a11e6866b6d0a501f31a6b4bcaf59d7ff3bf7dcc0dd0d8404ddb445360288923"
+        kubectl.kubernetes.io/default-container: bruit
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
-      terminationGracePeriodSeconds: 45
+      # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
+      terminationGracePeriodSeconds: 50
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      tolerations:
+        - operator: Exists
+      initContainers:
+        - name: prepare
+          image: localhost/bruit:0.3.0
+          imagePullPolicy: IfNotPresent
+          command:
+            - sh
+            - -ec
+            - |
+              # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
+              # say that there are no seeds, and cache that for 30 s.
+              [ -e /data/state.db ] || sleep 3
+              # The kubelet creates a hostPath for root, and ignores fsGroup.
+              chown 65532:65532 /data
+              chmod 700 /data
+          resources:
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 10m
+              memory: 32Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            runAsNonRoot: false
+            runAsUser: 0
+            capabilities: {drop: [ALL], add: [CHOWN, DAC_OVERRIDE, FOWNER]}
+          env:
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          volumeMounts:
+            - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       containers:
         - name: bruit
           image: localhost/bruit:0.3.0
+          imagePullPolicy: IfNotPresent
           args:
             - agent
-            # A new pod has a new address. With the name of its node, it would conflict with a crashed predecessor.
-            - -node=$(POD_NAME)
+            # The next pod has this name and this disk, so the stop signal announces a restart, and the services stay.
+            - -node=$(NODE_NAME)
+            - -skip-leave-on-interrupt
             - -tag=node=$(NODE_NAME)
             - -advertise=[$(POD_IP)]:7946
             - -retry-join=bruit
+            - -config-dir=/etc/bruit-settings
             - -config-dir=/etc/bruit
+            - -auto-reload-config
             - -data-dir=/data
-            - -leave-on-terminate
             - -http-addr=0.0.0.0:8500
             - -http-token-file=/etc/bruit-tokens/tokens
             - -dns-addr=0.0.0.0:8600
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
           ports:
@@ -102,6 +158,10 @@ spec:
             - {name: http, containerPort: 8500, protocol: TCP}
             - {name: dns-tcp, containerPort: 8600, protocol: TCP}
             - {name: dns-udp, containerPort: 8600, protocol: UDP}
+          # The nodes need a moment until they send no more questions to a pod that ends.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           # These paths need no token. The loop that runs the failure detector also answers them.
           startupProbe:
             httpGet: {path: /, port: http}
@@ -110,30 +170,36 @@ spec:
             failureThreshold: 60
           readinessProbe:
             httpGet: {path: /v1/bruit/ready, port: http}
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 1
+            failureThreshold: 2
           livenessProbe:
             httpGet: {path: /, port: http}
             periodSeconds: 20
             timeoutSeconds: 10
-          # No CPU limit: the others suspect a throttled member.
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 512Mi}
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 10m
+              memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
+            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
             - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {name: tokens, mountPath: /etc/bruit-tokens, readOnly: true}
-            - {name: data, mountPath: /data}
+            - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       volumes:
+        - name: settings
+          configMap: {name: bruit}
         - name: config
           secret: {secretName: bruit}
         - name: tokens
           secret: {secretName: bruit-tokens}
-        # This outlives a restart of the container, but not the pod.
         - name: data
-          emptyDir: {}
+          hostPath:
+            path: /var/lib/bruit-pods
+            type: DirectoryOrCreate

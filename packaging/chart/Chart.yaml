@@ -1,0 +1,6 @@
+apiVersion: v2
+name: bruit
+description: Cluster membership, replicated keys and Consul's service discovery, by gossip
+type: application
+version: 0.3.0
+appVersion: 0.3.0

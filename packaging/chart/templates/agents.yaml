@@ -1,0 +1,236 @@
+{{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
+{{- $hasHostPath := and $isDaemonSet .Values.storage.hostPath }}
+{{- $hasLastingDisk := or $hasHostPath (not $isDaemonSet) }}
+{{- $dataMount := "{name: data, mountPath: /data}" }}
+{{- if $hasHostPath }}
+{{- /* The pod finds out its namespace, because the plain manifest may be applied to several. */}}
+{{- $dataMount = printf "{name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/%s}" .Release.Name }}
+{{- end }}
+{{- if not $isDaemonSet }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{ include "bruit.label" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{ include "bruit.label" . }}
+---
+{{- end }}
+apiVersion: apps/v1
+kind: {{ .Values.kind }}
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{ include "bruit.label" . }}
+spec:
+  {{- if not $isDaemonSet }}
+  serviceName: {{ .Release.Name }}
+  replicas: {{ .Values.replicas }}
+  # No agent is the first: each joins whichever others run.
+  podManagementPolicy: Parallel
+  {{- end }}
+  # A ready pod has the replicated state. Clients get this time to find it before the next pod stops.
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{ include "bruit.label" . }}
+  template:
+    metadata:
+      labels:
+        {{ include "bruit.label" . }}
+      annotations:
+        # Most settings need a restart.
+        checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
+        kubectl.kubernetes.io/default-container: bruit
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
+      terminationGracePeriodSeconds: 50
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ . }}
+        {{- end }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if .Values.tolerations }}
+      tolerations:
+        {{- toYaml .Values.tolerations | nindent 8 }}
+      {{- else if and $isDaemonSet (not (kindIs "slice" .Values.tolerations)) }}
+      tolerations:
+        - operator: Exists
+      {{- end }}
+      {{- if not $isDaemonSet }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{ include "bruit.label" . }}
+      {{- end }}
+      initContainers:
+        - name: prepare
+          image: {{ include "bruit.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command:
+            - sh
+            - -ec
+            - |
+              # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
+              # say that there are no seeds, and cache that for 30 s.
+              [ -e /data/state.db ] || sleep 3
+              {{- if $hasHostPath }}
+              # The kubelet creates a hostPath for root, and ignores fsGroup.
+              chown 65532:65532 /data
+              chmod 700 /data
+              {{- end }}
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            {{- if $hasHostPath }}
+            runAsNonRoot: false
+            runAsUser: 0
+            capabilities: {drop: [ALL], add: [CHOWN, DAC_OVERRIDE, FOWNER]}
+            {{- else }}
+            capabilities: {drop: [ALL]}
+            {{- end }}
+          {{- if $hasHostPath }}
+          env:
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          {{- end }}
+          volumeMounts:
+            - {{ $dataMount }}
+      containers:
+        - name: bruit
+          image: {{ include "bruit.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - agent
+            {{- if $hasLastingDisk }}
+            # The next pod has this name and this disk, so the stop signal announces a restart, and the services stay.
+            - -node=$({{ ternary "NODE_NAME" "POD_NAME" $isDaemonSet }})
+            - -skip-leave-on-interrupt
+            {{- else }}
+            # The disk ends with the pod, so the member does too.
+            - -node=$(POD_NAME)
+            - -leave-on-terminate
+            {{- end }}
+            - -tag=node=$(NODE_NAME)
+            - -advertise=[$(POD_IP)]:7946
+            - -retry-join={{ .Release.Name }}
+            - -config-dir=/etc/bruit-settings
+            - -config-dir=/etc/bruit
+            - -auto-reload-config
+            - -data-dir=/data
+            - -http-addr=0.0.0.0:8500
+            - -http-token-file=/etc/bruit-tokens/tokens
+            - -dns-addr=0.0.0.0:8600
+            {{- if .Values.secrets.certificate }}
+            - -https-addr=0.0.0.0:8501
+            - -https-cert-file=/etc/bruit-certificate/tls.crt
+            - -https-key-file=/etc/bruit-certificate/tls.key
+            {{- end }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- if $hasHostPath }}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            {{- end }}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+          ports:
+            - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
+            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            - {name: http, containerPort: 8500, protocol: TCP}
+            {{- if .Values.secrets.certificate }}
+            - {name: https, containerPort: 8501, protocol: TCP}
+            {{- end }}
+            - {name: dns-tcp, containerPort: 8600, protocol: TCP}
+            - {name: dns-udp, containerPort: 8600, protocol: UDP}
+          # The nodes need a moment until they send no more questions to a pod that ends.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
+          # These paths need no token. The loop that runs the failure detector also answers them.
+          startupProbe:
+            httpGet: {path: /, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /v1/bruit/ready, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 2
+          livenessProbe:
+            httpGet: {path: /, port: http}
+            periodSeconds: 20
+            timeoutSeconds: 10
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
+            - {name: config, mountPath: /etc/bruit, readOnly: true}
+            - {name: tokens, mountPath: /etc/bruit-tokens, readOnly: true}
+            {{- if .Values.secrets.certificate }}
+            - {name: certificate, mountPath: /etc/bruit-certificate, readOnly: true}
+            {{- end }}
+            - {{ $dataMount }}
+      volumes:
+        - name: settings
+          configMap: {name: {{ .Release.Name }}}
+        - name: config
+          secret: {secretName: {{ include "bruit.keySecret" . }}}
+        - name: tokens
+          secret: {secretName: {{ include "bruit.tokenSecret" . }}}
+        {{- with .Values.secrets.certificate }}
+        - name: certificate
+          secret: {secretName: {{ . }}}
+        {{- end }}
+        {{- if $hasHostPath }}
+        - name: data
+          hostPath:
+            path: {{ .Values.storage.hostPath }}
+            type: DirectoryOrCreate
+        {{- else if $isDaemonSet }}
+        - name: data
+          emptyDir: {}
+        {{- end }}
+  {{- if not $isDaemonSet }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}
+  {{- end }}

@@ -1,0 +1,22 @@
+{{- if .Values.prometheus.podMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{ include "bruit.label" . }}
+    {{- with .Values.prometheus.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{ include "bruit.label" . }}
+  podMetricsEndpoints:
+    - port: http
+      interval: {{ .Values.prometheus.interval }}
+      authorization:
+        credentials:
+          name: {{ include "bruit.tokenSecret" . }}
+          key: {{ .Values.prometheus.tokenKey }}
+{{- end }}

@@ -1,0 +1,9 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}
+  labels:
+    {{ include "bruit.label" . }}
+data:
+  settings.json: |
+    {{- toPrettyJson .Values.settings | nindent 4 }}

@@ -1,0 +1,58 @@
+# docs/operating/kubernetes.md explains the chart. All objects are named after the release.
+
+# DaemonSet: one agent on each node. StatefulSet: `replicas` agents, each with a volume.
+kind: DaemonSet
+replicas: 3
+
+image:
+  repository: localhost/bruit
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of secrets
+
+secrets:
+  # Make the two secrets if they do not exist. Set false for tools that render without the cluster, such as Argo CD:
+  # they would make new ones each time.
+  create: true
+  # The secret with key.json. Default: the release's name.
+  key: ""
+  # The secret with the file `tokens`. Default: the release's name and "-tokens".
+  tokens: ""
+  # A secret of the type kubernetes.io/tls. With it, the agents also serve HTTPS on port 8501.
+  certificate: ""
+
+storage:
+  # DaemonSet: a folder on each node. The agent's data is in NAMESPACE/RELEASE below it. With "", the agent has an
+  # emptyDir, and each pod loses the services that clients have registered. Namespaces that forbid a hostPath need that.
+  hostPath: /var/lib/bruit-pods
+  # StatefulSet: the claim of each agent.
+  size: 1Gi
+  className: ""
+
+# Keys of docs/reference/options.md. A change rolls the pods.
+settings:
+  # The services of an agent keep their state for this long while its pod is replaced.
+  service_grace: 2m
+  # Addresses change with each pod, so look the seeds up often.
+  retry_interval: 10s
+  # A pod never leaves, so that of a removed node is listed as failed for this long.
+  reconnect_timeout: 6h
+
+# No CPU limit: the others suspect a throttled member.
+resources:
+  requests: {cpu: 10m, memory: 32Mi}
+  limits: {memory: 512Mi}
+
+# Default: a DaemonSet tolerates every taint, because a pod reaches only the agent of its node. A StatefulSet none.
+tolerations: null
+nodeSelector: {}
+priorityClassName: ""
+podAnnotations: {}
+
+prometheus:
+  # A PodMonitor for the Prometheus operator.
+  podMonitor: false
+  labels: {}
+  interval: 30s
+  # The key of the secret with the tokens that holds a read token alone.
+  tokenKey: read
