@@ -13,6 +13,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.dont_write_bytecode = True
+
+from manual import place_of, script_of, shell_blocks  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 # Each page works on the cluster that the pages before it have left.
@@ -23,18 +27,7 @@ PACKAGED_SETTINGS = ROOT / "packaging/systemd/agent.json"
 HOSTS = ["web1", "web2", "web3"]
 # The PID namespace ends all agents with the test.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-# News needs a moment to reach another host, so a command that is to print something gets several tries.
-PRELUDE = """
-sudo() { "$@"; }
-prints() {
-    for _ in $(seq 100); do
-        output=$(eval "$2") && case $output in *"$1"*) return ;; esac
-        sleep 0.1
-    done
-    echo "'$2' did not print '$1', but: $output"
-    return 1
-}
-"""
+SUDO = 'sudo() { "$@"; }'
 
 
 class Host:
@@ -57,10 +50,8 @@ class Host:
         return re.sub(r"/etc/bruit|/var/lib/bruit", lambda path: f"{self.folder}{path[0]}", text)
 
     def run(self, script: str) -> None:
-        script = re.sub(r"^(\S.*?) +# prints (.*)$",
-                        lambda line: f"prints {shlex.quote(line[2])} {shlex.quote(line[1])}",
-                        self.localize(script), flags=re.MULTILINE)
-        subprocess.run(["nsenter", "--target", str(self.holder.pid), "--net", "--uts", "sh", "-ec", PRELUDE + script],
+        script = SUDO + script_of(self.localize(script))
+        subprocess.run(["nsenter", "--target", str(self.holder.pid), "--net", "--uts", "sh", "-ec", script],
                        cwd=self.folder.parent, env={**os.environ, "HOST_ROOT": str(self.folder)}, check=True,
                        stdin=subprocess.DEVNULL, timeout=120)
 
@@ -70,11 +61,10 @@ def run_shell(script: str) -> None:
 
 
 def run_page(page: str, hosts: list[Host]) -> None:
-    blocks = re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.DOTALL | re.MULTILINE)
+    blocks = shell_blocks(page)
     assert blocks, f"{page} has no commands"
     for block in blocks:
-        place = re.match(r"# on (.*)", block)
-        where = place[1] if place else HOSTS[0]
+        where = place_of(block) or HOSTS[0]
         chosen = [host for host in hosts if where in (host.name, "each host")]
         assert chosen, f"{page}: there is no host {where}"
         for host in chosen:

@@ -16,29 +16,18 @@ build_image() {
     echo '127.0.0.1 localhost' >hosts
 }
 
-# new_container NAME [NUMBER]: unpacks the image into NAME/, and makes a network with the address 10.9.0.NUMBER.
+# new_container NAME NUMBER: unpacks the image into NAME/, and makes a network with the address 10.9.0.NUMBER.
 new_container() {
     cp -a "$image" "$1"
     mkdir -p "$1/dev" "$1/proc" "$1/etc"
     touch "$1/dev/null" "$1/etc/hosts"
     mount --bind /dev/null "$1/dev/null"
     mount --bind hosts "$1/etc/hosts"
-    [ $# = 1 ] || new_network "$1" "$2"
-}
-
-new_network() {
     ip netns add "$1"
     ip link add "veth$2" master bridge0 up type veth peer name eth0 netns "$1"
     ip -n "$1" address add "10.9.0.$2/24" dev eth0
     ip -n "$1" link set eth0 up
     ip -n "$1" link set lo up
-}
-
-# make_read_only NAME: all but /data.
-make_read_only() {
-    mount --bind "$1/data" "$1/data"
-    mount --rbind "$1" "$1"
-    mount -o remount,bind,ro "$1"
 }
 
 # run_container NAME NETWORK COMMAND...: as PID 1, with the image's user and environment. Sets $pid.
@@ -143,128 +132,4 @@ use_as_consul() {
     await has dropin exec_in consul wget -qO- http://localhost:8500/v1/catalog/nodes
     await has dropin exec_in consul consul members
     [ -n "$(ls consul/data)" ] || fail "consul does not use the data folder"
-}
-
-# ---------------------------------------------------------------------------------------------------- Compose
-
-test_compose() {
-    for tool in buildah curl dig docker-compose; do need $tool; done
-    docker-compose -f "$top/packaging/compose/compose.yaml" config >compose.yaml
-    grep -q "image: bruit:${version:?}\$" compose.yaml || fail "the file names another version"
-    isolated use_compose
-    echo "three agents find the service"
-}
-
-# compose_words SERVICE KEY...: a value of the file, quoted for a shell.
-compose_words() {
-    /usr/bin/python3 -c '
-import shlex, sys, yaml
-value = yaml.safe_load(open("compose.yaml"))["services"]
-for key in sys.argv[1:]:
-    value = value[key]
-print(value if isinstance(value, str) else shlex.join(value))' "$@"
-}
-
-use_compose() {
-    build_image "$top/build/container/root"
-    for number in 1 2 3; do echo "10.9.0.1$number agent$number"; done >>hosts
-    for number in 1 2 3; do
-        new_container agent$number 1$number
-        for volume in $(compose_words agent$number volumes); do
-            case $volume in /*) cp "${volume%%:*}" "agent$number$(echo "$volume" | cut -d: -f2)" ;; esac
-        done
-        make_read_only agent$number
-        eval "run_container agent$number agent$number $entrypoint $(compose_words agent$number command)"
-    done
-    new_container web
-    eval "run_container web $(compose_words web network_mode | cut -d: -f2) $(compose_words web entrypoint)"
-    await exec_in agent1 bruit wait -members=3 -timeout=1s
-    eval "await exec_in agent2 $(compose_words agent2 healthcheck test | cut -d' ' -f2-)"
-    await has 10.9.0.13 dig +short @10.9.0.11 -p 8600 web.service.consul
-    await has hello get http://10.9.0.13:8080/
-    await has '"Node":"agent3"' get -H 'Host: localhost:8500' 'http://10.9.0.11:8500/v1/health/service/web?passing'
-    kill -KILL "$pid"
-    await has '"Status":"critical"' get http://10.9.0.11:8500/v1/health/checks/web
-}
-
-# ---------------------------------------------------------------------------------------------------- Kubernetes
-
-test_kubernetes() {
-    for tool in buildah curl dig kube-apiserver etcd kubectl openssl; do need $tool; done
-    for manifest in "$top"/packaging/kubernetes*.yaml; do
-        grep -q "/bruit:$version\$" "$manifest" || fail "$manifest names another version"
-    done
-    isolated use_manifests
-    echo "accepted by the api server, and the pods form a cluster"
-}
-
-private_kubectl() {
-    kubectl --kubeconfig=/dev/null --cache-dir=cache --server=https://127.0.0.1:6443 --token=test --namespace=default \
-        --certificate-authority=certificates/apiserver.crt --warnings-as-errors "$@"
-}
-
-# A real API server checks the manifests, also against the strictest pod security standard. No kubelet runs here.
-use_manifests() {
-    openssl ecparam -name prime256v1 -genkey -noout -out key
-    echo test,test,1,system:masters >tokens
-    etcd --data-dir=etcd >etcd.log 2>&1 &
-    kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 --advertise-address=10.0.0.1 \
-        --cert-dir=certificates --token-auth-file=tokens --service-cluster-ip-range=10.1.0.0/24 \
-        --service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key \
-        >server.log 2>&1 &
-    build_image "$top/build/container/root"
-    printf '10.9.0.%s bruit\n' 2 3 4 >>hosts
-    await grep -q 'Serving securely' server.log
-    await private_kubectl label namespace default pod-security.kubernetes.io/warn=restricted
-    private_kubectl apply --validate=strict -f "$top/packaging/kubernetes.yaml"
-    new_pod daemon 2
-    start_pod daemonset daemon 2
-    private_kubectl delete -f "$top/packaging/kubernetes.yaml" --wait=false
-    private_kubectl apply --validate=strict -f "$top/packaging/kubernetes-statefulset.yaml"
-    new_pod bruit-0 3
-    start_pod statefulset bruit-0 3
-    await has 10.9.0.3 dig +short @10.9.0.2 -p 8600 bruit-0.node.consul
-    await has '# TYPE bruit_' get -H 'Authorization: Bearer reader' http://10.9.0.3:8500/metrics
-    if get http://10.9.0.3:8500/v1/catalog/nodes 2>/dev/null; then fail "the API needs no token"; fi
-    replace_crashed_pod
-}
-
-# A pod of the StatefulSet comes back with its name and its disk, at a new address.
-replace_crashed_pod() {
-    exec_in bruit-0 bruit kv put color red
-    kill -KILL "$pid"
-    ip link delete veth3
-    ip netns delete bruit-0
-    new_network bruit-0 4
-    start_pod statefulset bruit-0 4
-    await has 10.9.0.4 dig +short @10.9.0.2 -p 8600 bruit-0.node.consul
-    await has red exec_in bruit-0 bruit kv get color
-}
-
-# new_pod NAME NUMBER: the secrets have the kubelet's links.
-new_pod() {
-    new_container "$1" "$2"
-    mkdir -p "$1/etc/bruit/..data" "$1/etc/bruit-tokens/..data"
-    echo '{"encrypt_key": "AAAAAAAAAAAAAAAAAAAAAA=="}' >"$1/etc/bruit/..data/key.json"
-    printf 'read reader\nwrite writer' >"$1/etc/bruit-tokens/..data/tokens"
-    ln -s ..data/key.json "$1/etc/bruit"
-    ln -s ..data/tokens "$1/etc/bruit-tokens"
-    make_read_only "$1"
-}
-
-container_field() { private_kubectl get "$1" bruit -o "jsonpath={.spec.template.spec.containers[0].$2}"; }
-
-# start_pod KIND NAME NUMBER: with the manifest's arguments, until its probes pass.
-start_pod() {
-    arguments=$(container_field "$1" 'args[*]' | sed "s/\$(POD_IP)/10.9.0.$3/; s/\$([A-Z]*_NAME)/$2/g")
-    set -f # the advertised address has brackets
-    # shellcheck disable=SC2086 # the words of the command
-    run_container "$2" "$2" $entrypoint $arguments
-    set +f
-    for probe in startup readiness liveness; do
-        port=$(container_field "$1" "${probe}Probe.httpGet.port")
-        port=$(container_field "$1" "ports[?(@.name=='$port')].containerPort")
-        await get "http://10.9.0.$3:$port$(container_field "$1" "${probe}Probe.httpGet.path")"
-    done
-    grep -q 'Encrypted: true' "$2.log" || fail "the key is not used"
 }

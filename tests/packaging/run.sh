@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tries the results of packaging/build as a user would.
 #
-#   tests/packaging/run.sh unit|debian|static|static_container|container|compose|kubernetes
+#   tests/packaging/run.sh unit|debian|static|static_container|container
 #
 # All but `unit` need root. They install only into a temporary folder, and agents run in network and PID namespaces of
 # their own.
@@ -101,7 +101,7 @@ case ${1:-} in
     "$2"
     exit ;;
 unit) ;;
-debian | static | static_container | container | compose | kubernetes)
+debian | static | static_container | container)
     unshare --net --pid --fork true || { echo "needs root"; exit 77; } ;;
 *) sed -n '2,7s/^# \{0,1\}//p' "$0"; exit 1 ;;
 esac

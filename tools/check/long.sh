@@ -75,13 +75,6 @@ largest_worlds() {
     if [ $largest_rc = 4 ]; then return 77; else return $largest_rc; fi
 }
 
-kubernetes_manifests() {
-    if [ ! -d build/kubernetes ] && command -v micromamba >/dev/null; then
-        micromamba create -q -y -p "$PWD/build/kubernetes" -c conda-forge kubernetes-server kubernetes-client etcd
-    fi
-    PATH=$PWD/build/kubernetes/bin:$PATH sh tests/packaging/run.sh kubernetes
-}
-
 part_packages() {
     if step "build debian packages" packaging/build debian; then
         step "debian packages" sh tests/packaging/run.sh debian
@@ -92,9 +85,13 @@ part_packages() {
     fi
     if step "build container" packaging/build container; then
         step "container image" sh tests/packaging/run.sh container
-        step "compose file" sh tests/packaging/run.sh compose
-        step "kubernetes manifests" kubernetes_manifests
     fi
+}
+
+part_surroundings() {
+    step "kubernetes manifests" python3 tests/surroundings/run.py manifests
+    sh tools/needs surroundings
+    for trial in systemd compose kubernetes; do step "under $trial" python3 tests/surroundings/run.py $trial; done
 }
 
 part_ports() {

@@ -1,0 +1,102 @@
+"""The parts of a lab: a Debian root and the programs of Kubernetes, which are kept between runs, and bruit's packages.
+
+Packages and images are made by the project's own rules, around programs that are built already. No image is pulled.
+"""
+import email.utils
+import platform
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+from lab import Lab, output_of, say
+from rig.waiting import Skip
+
+ROOT = Path(__file__).resolve().parents[2]
+DEBIAN_PACKAGES = ("systemd-sysv,dbus,sudo,procps,iproute2,iptables,conntrack,curl,bind9-dnsutils,openssl,"
+                   "ca-certificates,libuv1,libjansson4,libsqlite3-0,libmicrohttpd12,docker.io,"
+                   "containernetworking-plugins")
+CONDA_PACKAGES = ("kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "kubernetes-helm",
+                  "etcd", "coredns", "docker-compose")
+NO_COMPILER = "override_dh_auto_configure override_dh_auto_build override_dh_auto_install override_dh_missing:\n"
+
+
+@dataclass
+class Release:
+    name: str           # of its folder in /share, which stands for a clone with its package and image built
+    version: str        # of its package
+    build: Path         # the folder with its programs
+    commit: str | None  # of its packaging; None for the working tree
+
+
+def need(*programs: str) -> None:
+    for program in programs:
+        if shutil.which(program) is None:
+            raise Skip("needs " + program)
+
+
+def fetch_programs(folder: Path) -> None:
+    if not (folder / "bin/helm").exists():
+        need("micromamba")
+        say("installing Kubernetes, Helm and Compose from conda-forge, once")
+        output_of(["micromamba", "create", "-q", "-y", "-p", str(folder), "-c", "conda-forge", *CONDA_PACKAGES], 1800)
+
+
+def fetch_root(root: Path) -> None:
+    """The root has this machine's release of Debian, because the programs were linked against its libraries."""
+    if root.exists():
+        return
+    need("mmdebstrap", "apt-get")
+    release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+    mirrors = output_of(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Release: " + release,
+                         "Origin: Debian"]).split()
+    if not mirrors:
+        raise Skip("needs Debian, and a mirror that apt knows")
+    say("making a Debian root, once")
+    new = root.with_suffix(".new")
+    shutil.rmtree(new, ignore_errors=True)
+    output_of(["unshare", "--mount", "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io",
+               "--dpkgopt=path-exclude=/usr/share/locale/*", "--include=" + DEBIAN_PACKAGES, release, str(new),
+               f"deb {mirrors[0]} {release} main"], 1800)
+    settle_root(new)
+    new.rename(root)
+
+
+def settle_root(root: Path) -> None:
+    for words in ("enable systemd-networkd.service", "disable docker.service docker.socket containerd.service",
+                  "mask apt-daily.timer apt-daily-upgrade.timer console-getty.service fstrim.timer"):
+        output_of(["systemctl", f"--root={root}", *words.split()])
+    (root / "etc/apt/sources.list").write_text("")
+    (root / "etc/apt/apt.conf.d/yes").write_text('APT::Get::Assume-Yes "true";\n')
+    (root / "etc/machine-id").write_text("")
+    (root / "usr/local/lib/docker/cli-plugins").mkdir(parents=True)
+    (root / "usr/local/lib/docker/cli-plugins/docker-compose").symlink_to("/programs/docker-compose")
+
+
+def share_release(lab: Lab, release: Release) -> None:
+    clone = lab.share / release.name
+    clone.mkdir()
+    if release.commit is None:
+        shutil.copytree(ROOT / "packaging", clone / "packaging", symlinks=True)
+    else:
+        output_of(["sh", "-ec", 'git archive "$0" packaging | tar -xC "$1"', release.commit, str(clone)], folder=ROOT)
+    shutil.copy(ROOT / "LICENSE", clone)
+    output_of([str(clone / "packaging/container-files"), str(release.build), str(clone / "build/container/root")])
+    wrap_package(clone, release)
+
+
+def wrap_package(clone: Path, release: Release) -> None:
+    """Makes the package `bruit` with its unit, settings and maintainer scripts, but without its documents."""
+    debian = clone / "source/debian"
+    shutil.copytree(clone / "packaging/debian", debian)
+    shutil.copytree(clone / "packaging/systemd", debian, dirs_exist_ok=True)
+    (debian / "tmp/usr/bin").mkdir(parents=True)
+    shutil.copy(release.build / "bruit", debian / "tmp/usr/bin")
+    (debian / "bruit.install").write_text("usr/bin\ndebian/agent.json etc/bruit\n")
+    (debian / "bruit.docs").unlink()
+    (debian / "bruit.links").unlink()
+    (debian / "changelog").write_text(f"bruit ({release.version}) unstable; urgency=medium\n\n  * Test.\n\n"
+                                      f" -- Test <test@bruit.example>  {email.utils.formatdate(localtime=True)}\n")
+    rules = (debian / "rules").read_text().splitlines(keepends=True)
+    kept = [line for line in rules if "dh_auto_configure" not in line]
+    (debian / "rules").write_text("".join(kept) + "\noverride_dh_prep " + NO_COMPILER)
+    output_of(["env", "DH_OPTIONS=-pbruit", "debian/rules", "binary"], folder=debian.parent)
