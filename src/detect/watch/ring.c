@@ -188,7 +188,7 @@ void br_watch_recall(struct br_watch *w)
         br_watch_set_timer(w, &w->recall_at, br_rng_time_below(&w->rng, RECALL_INTERVAL));
 }
 
-static void recall(struct br_watch *w)
+static void ping_the_missed(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     for (unsigned i = 0; i < RECALL_DRAWS; i++) {
@@ -282,7 +282,7 @@ void br_watch_tick(struct br_watch *w)
     if (w->beat_at <= now)
         beat(w);
     if (w->recall_at <= now)
-        recall(w);
+        ping_the_missed(w);
     bruit_time next = br_roll_call_tick(w);
     next = br_time_min(next, br_exams_tick(w));
     next = br_time_min(next, br_time_min(br_verdicts_tick(w), w->second_at));

@@ -127,7 +127,7 @@ static uint64_t count_lacking_dots(const struct br_kv_actor *ours, const struct 
     return count;
 }
 
-static const struct br_kv_actor *listed_actor(const struct br_kv_context *context, uint64_t id)
+static const struct br_kv_actor *find_actor_of_context(const struct br_kv_context *context, uint64_t id)
 {
     uint32_t slot = br_kv_context_find(context, id);
     return slot == BR_KV_ACTOR_NONE ? NULL : &context->actors[slot];
@@ -137,8 +137,8 @@ static uint64_t count_unseen_of(const struct br_kv *kv, const struct br_kv_conte
                                 struct br_kv_dot last)
 {
     const struct br_kv_context *context = &kv->store.context;
-    const struct br_kv_actor *ours = listed_actor(context, last.actor),
-                             *other = listed_actor(theirs, last.actor);
+    const struct br_kv_actor *ours = find_actor_of_context(context, last.actor),
+                             *other = find_actor_of_context(theirs, last.actor);
     struct br_kv_actor archived = {.base = br_kv_context_base(context, last.actor)};
     /* A peer does not list the actors that it has archived, which are those without values. */
     if (other == NULL && last.actor != kv->store.actor && (ours == NULL || ours->sibling_count == 0))

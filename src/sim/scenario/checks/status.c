@@ -103,7 +103,8 @@ static void judge_join(struct br_run *run, void *state, uint32_t node, uint32_t 
 {
     (void)state;
     if (change == BRUIT_MEMBER_JOIN && is_witness_of_end(run, node, about) &&
-        br_truth_is_sure_of_end(run, node, about) && br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
+        br_truth_is_sure_of_end(run, node, about) &&
+        br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
         br_run_find(run, &br_check_revival, "n%u reports that n%u has joined, although it saw it end %.1f s ago",
                     (unsigned)node, (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
 }
