@@ -424,8 +424,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
     truth->standing = BR_STANDING_UNSURE;
     for (uint32_t i = 0; i < run->count; i++) {
         struct br_truth_pair *of_it = br_truth_pair(run, i, node), *own = br_truth_pair(run, node, i);
-        of_it->was_witness = of_it->is_witness;
-        of_it->is_witness = own->is_witness = own->was_witness = own->lists = own->lists_old_address = false;
+        of_it->is_witness = own->is_witness = own->lists = own->lists_old_address = false;
         if (of_it->lists)
             read_belief(run, i, node);
         own->lists_since = br_run_now(run);

@@ -60,7 +60,6 @@ struct br_truth_pair {
     bool may_count;           /* nothing has happened that would force it to */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
     bool is_witness;
-    bool was_witness; /* the same for the process before it, at the start of the last one */
 };
 
 struct br_truth {

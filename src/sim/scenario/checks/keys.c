@@ -5,7 +5,7 @@
  * its time is over. An owned one "ends 30 s after that member has failed or left, and as soon as the member starts
  * again", unless the restart was announced and kept its disk. A verdict of a minority is no failure.
  * Lifetimes: expiring and owned values do end then.
- * Handover: a value outlives the orderly stop of its writer, if that could reach another member.
+ * Handover: a value outlives the orderly stop of its writer, or the stop says that it could not hand it over.
  * Replication: it reaches all nodes that are in touch with one that holds it.
  * Synced: a new process that says it is synced has what all its possible sources had at its start.
  *
@@ -36,6 +36,7 @@ struct copy {
     bool is_owed;           /* it must show the value from now on */
     bool is_durable;
     bool is_owed_when_synced;
+    bool could_be_heir; /* when the writer stopped */
 };
 
 struct value {
@@ -53,6 +54,7 @@ struct ledger {
     uint32_t count;
     bool has_wrong_clock, has_wrong_wall_clock;
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
+    bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
     bruit_time *gone_since;
     struct value *values[VALUES_MAX];
@@ -138,6 +140,17 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     ledger->values[ledger->count++] = value;
 }
 
+/* A stop may "say that it could not" hand over, but not to a member with which it was in touch without any fault. */
+static bool could_be_heir(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                          uint32_t node)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, value->writer);
+    if (ledger->has_owned_up[value->writer])
+        return pair->is_witness &&
+               br_time_max(pair->clear_since, run->nodes[value->writer].well_since) <= value->written;
+    return pair->is_witness || br_truth_pair(run, value->writer, node)->lists;
+}
+
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct ledger *ledger = state;
@@ -147,11 +160,15 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     ledger->keeps_its_values[node] = process->has_announced && process->has_ended_in_order;
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
-        if (value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
-            process->has_ended_in_order && process->well_since <= value->written)
+        bool is_handed_over = value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
+                              process->has_ended_in_order;
+        if (is_handed_over)
             value->writer_ended = br_run_now(run);
-        for (uint32_t other = 0; other < run->count; other++) /* it may have been their source */
-            value->copies[other].is_owed_when_synced = false;
+        for (uint32_t other = 0; other < run->count; other++) {
+            value->copies[other].is_owed_when_synced = false; /* the node may have been their source */
+            if (is_handed_over && other != node)
+                value->copies[other].could_be_heir = could_be_heir(run, ledger, value, other);
+        }
     }
 }
 
@@ -284,11 +301,8 @@ static bool is_shown_by_neighbour(const struct br_run *run, const struct value *
 /* Whether the node could have taken the value from its writer at any time. */
 static bool was_ready_for(const struct br_run *run, const struct value *value, uint32_t node)
 {
-    const struct br_truth_pair *pair = br_truth_pair(run, node, value->writer);
-    bool has_restarted = bruit_sim_starts(run->sim, value->writer) != value->writer_starts;
-    return node != value->writer && has_store(run, node) && pair->clear_since <= value->written &&
-           run->truth->nodes[node].sound_since <= value->written &&
-           (has_restarted ? pair->was_witness : pair->is_witness);
+    return value->copies[node].could_be_heir && has_store(run, node) &&
+           run->truth->nodes[node].sound_since <= value->written;
 }
 
 static void judge_handover(struct br_run *run, struct value *value)
@@ -305,7 +319,7 @@ static void judge_handover(struct br_run *run, struct value *value)
     for (uint32_t i = 0; i < run->count; i++)
         if (value->copies[i].is_owed && (i != value->writer || br_truth_runs(run, i)))
             return;
-    find(run, &br_check_handover, value, taker, "was in reach, but nobody has what a member accepted before its stop");
+    find(run, &br_check_handover, value, taker, "ran on, but nobody has what a member accepted before its stop");
 }
 
 /* ------------------------------------------------------------------ looking */
@@ -367,6 +381,8 @@ static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     struct ledger *ledger = state;
+    if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
+        ledger->has_owned_up[node] = event->error != 0;
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
         ledger->values[i]->may_end |= may_have_ended(run, ledger, ledger->values[i]);
         judge_copy(run, ledger->values[i], node);
