@@ -62,8 +62,9 @@ foreach(source IN LISTS tests)
     endif()
     add_dependencies(${group} ${target})
 
-    # A test that defines __wrap_NAME receives the calls to NAME, for example to inject a bug.
-    file(STRINGS ${source} lines REGEX "__wrap_|agent/rpc/lab.h")
+    # A test that defines __wrap_NAME, also by the macro PLANT, receives the calls to NAME, for example to inject a bug.
+    file(STRINGS ${source} lines REGEX "__wrap_|^PLANT|agent/rpc/lab.h")
+    list(TRANSFORM lines REPLACE "^PLANT.[^,]+, " "__wrap_")
     if(lines MATCHES "agent/rpc/lab.h") # its stand-in for the driver
         file(STRINGS tests/agent/rpc/lab_driver.h shared_lines REGEX "__wrap_")
         list(APPEND lines ${shared_lines})
@@ -235,8 +236,10 @@ if(TARGET bruit AND NOT BRUIT_FUZZ)
 endif()
 
 if(NOT BRUIT_FUZZ)
-    add_test(NAME docs/features COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/features.py)
-    set_tests_properties(docs/features PROPERTIES LABELS unit TIMEOUT 300)
+    foreach(table features promises)
+        add_test(NAME docs/${table} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/${table}.py)
+        set_tests_properties(docs/${table} PROPERTIES LABELS unit TIMEOUT 300)
+    endforeach()
 endif()
 
 # The recorded vectors, checked by the decoders that came with them.

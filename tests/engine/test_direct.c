@@ -1,5 +1,6 @@
-/* Direct messages, with public headers only: each send ends once, and its result is true. */
+/* Direct messages, through the public headers: each send ends once, and its result is true. */
 #include "support/world.h"
+#include "support/planted.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -424,6 +425,25 @@ static void test_a_refusal_from_before_a_restart_fails_no_send(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail ---- */
+
+enum bug { RESET_IS_SUCCESS = 1 /* a call whose connection ends is said to have arrived */ };
+
+struct br_direct;
+struct br_direct_peer;
+struct br_list;
+
+PLANT(void, br_direct_calls_end, struct br_direct *d, struct br_direct_peer *peer, struct br_list *calls, int error)
+{
+    __real_br_direct_calls_end(d, peer, calls, planted_bug == RESET_IS_SUCCESS ? 0 : error);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(RESET_IS_SUCCESS, test_results_stay_true_under_faults, "0 is not within the range 1-1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -440,6 +460,7 @@ int main(void)
         cmocka_unit_test(test_a_request_outlasts_a_pause_of_its_receiver),
         cmocka_unit_test(test_a_member_that_only_dials_out_is_reached),
         cmocka_unit_test(test_heartbeats_tell_who_takes_links),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     for (size_t i = 0; i < sizeof payload; i++)
         payload[i] = (uint8_t)(i % 251);

@@ -10,8 +10,10 @@
 #include <cmocka.h>
 
 #include "codec/crc32.h"
+#include "driver/disk/database.h"
 #include "driver/disk/sqlite.h"
 #include "support/memory.h"
+#include "support/planted.h"
 #include "text/blob.h"
 
 #include <dlfcn.h>
@@ -301,12 +303,32 @@ static void test_pages_of_two_times_are_harmless_or_refused(void **state)
     }
 }
 
+/* ---- these tests can fail ---- */
+
+enum bug { TRUSTS_ANY_LOG = 1 /* the seal is made to fit whatever rows the files show */ };
+
+PLANT(int, br_tables_walk, struct br_sqlite *store, br_sqlite_record_fn fn, void *context, int *error)
+{
+    bool is_sealed = store->is_sealed;
+    store->is_sealed &= planted_bug != TRUSTS_ANY_LOG;
+    int code = __real_br_tables_walk(store, fn, context, error);
+    store->is_sealed = is_sealed;
+    return code;
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(TRUSTS_ANY_LOG, test_a_log_of_another_time_is_harmless_or_refused, "never were together");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_of_one_moment_open_whole),
         cmocka_unit_test(test_a_log_of_another_time_is_harmless_or_refused),
         cmocka_unit_test(test_pages_of_two_times_are_harmless_or_refused),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests_name("mixtures", tests, play_history, forget_history);
 }

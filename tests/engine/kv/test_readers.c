@@ -3,7 +3,9 @@
  *
  * Each test draws its cases from seeds. BRUIT_TEST_SEED chooses the first one.
  */
+#include "module/kv/store/map.h"
 #include "support/kv.h"
+#include "support/planted.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -315,6 +317,35 @@ static void test_a_newcomer_shows_the_same_index(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail ---- */
+
+enum bug {
+    HIDES_EXPIRY = 1, /* a watch hears only of values that are there */
+    INDEX_BY_CLOCK,   /* an index follows the writer's clock alone */
+};
+
+PLANT(bool, br_native_kv_next_change, struct bruit_engine *engine, uint64_t cursor, struct bruit_bytes prefix,
+      struct bruit_kv_change *out)
+{
+    struct bruit_kv_entry entry;
+    for (; __real_br_native_kv_next_change(engine, cursor, prefix, out); cursor = out->cursor)
+        if (planted_bug != HIDES_EXPIRY || out->is_gap || bruit_kv_get(engine, out->key, 0, &entry) == 0)
+            return true;
+    return false;
+}
+
+PLANT(uint64_t, br_kv_store_choose_index, const struct br_kv_store *s, uint32_t key, const struct br_kv_write *write)
+{
+    return planted_bug == INDEX_BY_CLOCK ? 0 : __real_br_kv_store_choose_index(s, key, write);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(HIDES_EXPIRY, test_a_watch_says_what_reads_say, "has missed a change");
+    expect_test_finds(INDEX_BY_CLOCK, test_a_write_has_a_higher_index_than_what_it_replaces, "with index");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -326,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_a_low_limit_of_siblings_harms_nobody),
         cmocka_unit_test(test_a_write_has_a_higher_index_than_what_it_replaces),
         cmocka_unit_test(test_a_newcomer_shows_the_same_index),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

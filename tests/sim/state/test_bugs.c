@@ -34,6 +34,7 @@ enum bug {
     MISCOUNTS,   /* acknowledgements of one are told as of three */
     ENDS_EARLY,  /* a value expires after half of its ttl */
     DISOWNS,     /* an owned value ends after a second, although its owner lives */
+    NEVER_ENDS,  /* a value with a ttl is stored as a permanent one */
 };
 
 static enum bug bug;
@@ -88,6 +89,10 @@ int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, b
     }
     if (bug == ENDS_EARLY && put->life == BR_KV_EXPIRES)
         blind.ttl_ms = (put->ttl_ms + 1) / 2;
+    if (bug == NEVER_ENDS && put->life == BR_KV_EXPIRES) {
+        blind.life = BR_KV_FOREVER;
+        blind.ttl_ms = 0;
+    }
     if (bug == DISOWNS && put->owner.size > 0) {
         blind.life = BR_KV_EXPIRES;
         blind.ttl_ms = 1000;
@@ -121,19 +126,15 @@ static struct br_judgement judge(enum bug which, uint64_t seed)
 
 static void expect_found(enum bug which, const char *check)
 {
-    uint32_t found = 0, others = 0;
-    struct br_judgement first = {.outcome = BR_OUTCOME_GOOD};
-    for (uint64_t seed = 1; seed <= SEEDS && found < 3; seed++) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         struct br_judgement verdict = judge(which, seed);
-        bool is_it = verdict.outcome == BR_OUTCOME_WRONG && strcmp(verdict.check, check) == 0;
-        others += verdict.outcome != BR_OUTCOME_GOOD && !is_it;
-        if (is_it && found++ == 0)
-            first = verdict;
+        if (verdict.outcome == BR_OUTCOME_WRONG && strcmp(verdict.check, check) == 0) {
+            assert_non_null(strstr(verdict.text, "key-")); /* which key, and where */
+            print_message("%s: %s\n", check, verdict.text);
+            return;
+        }
     }
-    if (found == 0)
-        fail_msg("no seed up to %d was found to be \"%s\" (%u to be something else)", SEEDS, check, others);
-    assert_non_null(strstr(first.text, "key-")); /* which key, and where */
-    print_message("%s: %s\n", check, first.text);
+    fail_msg("no seed up to %d was found to be \"%s\"", SEEDS, check);
 }
 
 static void test_nothing_is_found_where_nothing_is_wrong(void **state)
@@ -158,6 +159,12 @@ static void test_values_that_end_too_early_are_found(void **state)
     (void)state;
     expect_found(ENDS_EARLY, "lost");
     expect_found(DISOWNS, "lost");
+}
+
+static void test_values_that_do_not_end_are_found(void **state)
+{
+    (void)state;
+    expect_found(NEVER_ENDS, "expired");
 }
 
 static void test_a_resurrection_is_found(void **state)
@@ -199,6 +206,7 @@ int main(void)
         cmocka_unit_test(test_nothing_is_found_where_nothing_is_wrong),
         cmocka_unit_test(test_a_lost_acknowledged_write_is_found),
         cmocka_unit_test(test_values_that_end_too_early_are_found),
+        cmocka_unit_test(test_values_that_do_not_end_are_found),
         cmocka_unit_test(test_a_resurrection_is_found),
         cmocka_unit_test(test_unequal_stores_are_found),
         cmocka_unit_test(test_a_wrong_sibling_is_found),

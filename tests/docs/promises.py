@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""Checks the table in docs/internals/promises.md against the manual and the tests. It needs no build."""
+import re
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/internals/promises.md"
+ROW = re.compile(r"^\| \[.+?\]\((.+?)\) \| (.+) \| `(.+)` \| `(\w+)` \|$", re.MULTILINE)
+
+
+def plain(text: str) -> str:
+    """Without emphasis, capitals and the places where lines break."""
+    return " ".join(text.replace("*", "").lower().split())
+
+
+def proofs() -> set[tuple[str, str]]:
+    """Each checker with each bug that a test makes it find."""
+    found = set()
+    for path in ROOT.glob("tests/**/test_*.c"):
+        text = path.read_text()
+        prefix = "state/" if path.parent == ROOT / "tests/sim/state" else ""
+        found |= {(prefix + check, bug) for bug, check in re.findall(r'expect_found\(([A-Z_]+), "(\w+)"', text)}
+        found |= {("topics", bug) for bug in re.findall(r"expect_found_in_topics\(([A-Z_]+),", text)}
+        found |= {(test, bug) for bug, test in re.findall(r"expect_test_finds\(([A-Z_]+), (\w+),", text)}
+        if path.name == "test_truth_bugs.c":
+            found |= {(check, bug) for bug, check in re.findall(r'^    {([A-Z_]+), "(\w+)",', text, re.MULTILINE)}
+    return found
+
+
+class Promises(unittest.TestCase):
+    rows = ROW.findall(PAGE.read_text())
+
+    def test_each_line_of_the_table_is_a_row(self) -> None:
+        self.assertEqual(len(self.rows), PAGE.read_text().count("\n| ") - 1)
+
+    def test_each_promise_is_on_its_page(self) -> None:
+        self.assertEqual([(page, words) for page, words, _, _ in self.rows
+                          if plain(words) not in plain((PAGE.parent / page).read_text())], [])
+
+    def test_the_rows_and_the_planted_bugs_are_the_same(self) -> None:
+        self.assertEqual({(checker, bug) for _, _, checker, bug in self.rows}, proofs())
+
+    def test_each_check_has_a_row(self) -> None:
+        checks = set(re.findall(r"^    X\((\w+)\)", (ROOT / "src/sim/scenario/check.h").read_text(), re.MULTILINE))
+        self.assertTrue(checks)
+        self.assertEqual(checks - {checker for _, _, checker, _ in self.rows}, set())
+
+    def test_each_bold_promise_and_each_guarantee_has_a_row(self) -> None:
+        pages = "\n".join(path.read_text() for path in ROOT.glob("docs/concepts/*.md"))
+        bold = re.findall(r"\n\n\*\*([^*]+)\*\*\n\n", pages)
+        table = pages.partition("| guarantee | meaning |\n|---|---|\n")[2].partition("\n\n")[0]
+        guarantees = [line.split(" | ")[0].lstrip("| ") for line in table.splitlines()]
+        self.assertTrue(bold and guarantees)
+        listed = {plain(words) for _, words, _, _ in self.rows}
+        self.assertEqual([words for words in bold + guarantees if plain(words).rstrip(".") not in listed], [])
+
+
+if __name__ == "__main__":
+    Promises.maxDiff = None
+    unittest.main()

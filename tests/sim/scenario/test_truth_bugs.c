@@ -1,0 +1,185 @@
+/*
+ * Each check of what users read finds the bug that it is there for, in a story that expects nothing by itself.
+ *
+ * docs/internals/promises.md says which promise each bug breaks.
+ */
+#include "detect/watch/parts.h"
+#include "engine/engine.h"
+#include "member/reach.h"
+#include "module/kv/core.h"
+#include "module/service/core.h"
+#include "sim/scenario/swarm.h"
+#include "support/planted.h"
+
+#include <bruit/status.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum bug {
+    NO_BUG,
+    CRASHES_LEAVE,       /* a member that fails is shown as left */
+    BELIEVES_HEARSAY,    /* a stale view brings back a member that has failed long ago */
+    COUNTS_THE_STOPPED,  /* members that left or announced a restart count as out of reach */
+    ALWAYS_IN_MAJORITY,  /* whoever reaches anybody, itself included, takes that for a majority */
+    HIDES_FAILURES,      /* modules are not told that a member has failed */
+    TRUSTS_ONE_WATCHER,  /* a member that one watcher cannot reach fails, whatever the witnesses say */
+    SERVES_THE_DEAD,     /* the services of a failed member go on passing */
+    NEVER_RENEWS,        /* those of a member that has returned stay critical */
+    NEVER_EXPIRES,       /* no value ends by itself */
+    DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
+    STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
+    SAYS_STORES_EQUAL,   /* comparisons find no difference, so what gossip has missed stays missing */
+    SYNCED_AT_ONCE,      /* a store counts as synced from its start */
+};
+
+static bool has_had_absence; /* in this run */
+
+/* ------------------------------------------------------------------ the bugs */
+
+PLANT(void, br_hosts_changed, struct bruit_engine *engine, uint32_t slot, uint32_t changes)
+{
+    bool is_wrong = planted_bug == CRASHES_LEAVE && changes == BRUIT_CHANGE_FAILED;
+    if (planted_bug != HIDES_FAILURES || changes != BRUIT_CHANGE_FAILED)
+        __real_br_hosts_changed(engine, slot, is_wrong ? BRUIT_CHANGE_LEFT : changes);
+}
+
+PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive)
+{
+    return planted_bug != BELIEVES_HEARSAY && __real_br_hearsay_is_stale(engine, alive);
+}
+
+PLANT(enum br_standing, br_standing_of, enum bruit_state state, uint8_t cause, bool is_settled)
+{
+    enum br_standing standing = __real_br_standing_of(state, cause, is_settled);
+    return planted_bug == COUNTS_THE_STOPPED && standing == BR_UNCOUNTED ? BR_OUT_OF_REACH : standing;
+}
+
+PLANT(bool, br_is_majority, uint32_t reached, uint32_t total)
+{
+    return planted_bug == ALWAYS_IN_MAJORITY || __real_br_is_majority(reached, total);
+}
+
+PLANT(void, br_exam_report, struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+{
+    if (planted_bug != TRUSTS_ONE_WATCHER) {
+        __real_br_exam_report(w, from, subject, note);
+        return;
+    }
+    uint8_t cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, 0);
+    (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = subject, .cause = cause});
+}
+
+PLANT(enum bruit_presence, br_service_presence, const struct br_services *services,
+      const struct bruit_status_member *member)
+{
+    has_had_absence |= services->absence_count > 0;
+    bool is_self = br_bytes_equal(member->name, br_host_self(services->host).name);
+    if (planted_bug == NEVER_RENEWS && has_had_absence && !is_self)
+        return BRUIT_ABSENT;
+    return planted_bug == SERVES_THE_DEAD ? BRUIT_PRESENT : __real_br_service_presence(services, member);
+}
+
+PLANT(bruit_time, br_kv_expiry_deadline, const struct br_kv *kv)
+{
+    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_expiry_deadline(kv);
+}
+
+PLANT(void, br_kv_expiry_tick, struct br_kv *kv)
+{
+    if (planted_bug != NEVER_EXPIRES)
+        __real_br_kv_expiry_tick(kv);
+}
+
+PLANT(bool, bruit_status_is_in_doubt, const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    return planted_bug != DOUBTS_NOTHING && __real_bruit_status_is_in_doubt(engine, name);
+}
+
+PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
+{
+    if (planted_bug != STOPS_AT_ONCE)
+        __real_br_kv_hand_over(self, out);
+}
+
+PLANT(void, br_topic_hand_over, void *self, struct bruit_handover *out)
+{
+    if (planted_bug != STOPS_AT_ONCE)
+        __real_br_topic_hand_over(self, out);
+}
+
+PLANT(uint64_t, br_kv_store_root, const struct br_kv_store *s)
+{
+    return planted_bug == SAYS_STORES_EQUAL ? 17 : __real_br_kv_store_root(s);
+}
+
+PLANT(bool, bruit_kv_is_synced, const struct bruit_engine *engine)
+{
+    return planted_bug == SYNCED_AT_ONCE || __real_bruit_kv_is_synced(engine);
+}
+
+/* ------------------------------------------------------------------ finding them */
+
+struct proof {
+    enum bug bug;
+    const char *check;
+    const char *story; /* of three nodes like agents */
+};
+
+static const struct proof proofs[] = {
+    {CRASHES_LEAVE, "causes", "at 12s kill n0"},
+    {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
+    {HIDES_FAILURES, "restarts", "at 12s restart n0"},
+    {COUNTS_THE_STOPPED, "majority", "at 12s stop n0\nat 20s stop n1"},
+    {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
+    {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
+    {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
+    {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
+    {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
+    {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
+    {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
+                                    "at 12200ms put n0 colour red\nat 12200ms stop n0"},
+    {STOPS_AT_ONCE, "topics", "at 11s bandwidth n0 375kB\nat 12s publish n0 rules 1MiB\nat 12s stop n0"},
+    {SAYS_STORES_EQUAL, "replication", "at 12s partition n0 for 20s\nat 13s put n1 colour red"},
+    {SYNCED_AT_ONCE, "synced", "at 5s put n1 colour red\nat 11999ms restart n0 without state"},
+};
+
+/* A bug often trips several checks, and the first would end the run. So only the one of the proof is heard. */
+static bool is_found(const struct proof *proof, enum bug bug)
+{
+    char text[BR_SWARM_TEXT_MAX];
+    struct br_judgement verdict;
+    uint64_t others = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        others |= (uint64_t)(strcmp(br_checks[i]->name, proof->check) != 0) << i;
+    (void)snprintf(text, sizeof text, "nodes 3\nlike agent\nat 0s seed all with all\nfor 200s\n%s\n", proof->story);
+    planted_bug = (int)bug;
+    has_had_absence = false;
+    br_swarm_judge_without(br_bytes(text, strlen(text)), others, &verdict);
+    if (verdict.outcome == BR_OUTCOME_GOOD)
+        return false;
+    printf("%s\n", verdict.text);
+    assert_string_equal(verdict.check, proof->check);
+    return true;
+}
+
+static void test_the_check_fails_the_story_only_with_the_bug(void **state)
+{
+    const struct proof *proof = *state;
+    assert_false(is_found(proof, NO_BUG));
+    assert_true(is_found(proof, proof->bug));
+}
+
+int main(void)
+{
+    struct CMUnitTest tests[sizeof proofs / sizeof *proofs];
+    for (size_t i = 0; i < sizeof proofs / sizeof *proofs; i++)
+        tests[i] = (struct CMUnitTest){.name = proofs[i].check,
+                                       .test_func = test_the_check_fails_the_story_only_with_the_bug,
+                                       .initial_state = (void *)&proofs[i]};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
