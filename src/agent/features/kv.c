@@ -3,6 +3,7 @@
 
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "module/kv_version.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -156,18 +157,11 @@ static const char *execute_kv_list(struct br_request *request)
 
 /* ------------------------------------------------------------------ writing */
 
-/* The current version of a key, or 0 if it has no value. */
-static uint64_t key_version(const struct bruit_engine *engine, struct bruit_bytes key)
-{
-    struct bruit_kv_entry entry;
-    return bruit_kv_get(engine, key, 0, &entry) == 0 ? entry.version : 0;
-}
-
 /* The user's message for a refused write: the cause, and what to do. */
 static const char *explain_refused_write(struct br_request *request, bool is_delete, int error)
 {
     const struct write_args *args = request->args;
-    uint64_t version = key_version(request->agent->engine, args->key);
+    uint64_t version = br_kv_shown_version(request->agent->engine, args->key);
     BR_ASSERT(error != 0);
     if (error == BRUIT_ECHANGED && version == 0)
         return "the key has no value: compare with version 0, or read it again";
@@ -252,7 +246,7 @@ static const char *execute_kv_write(struct br_request *request)
         return "there is no such mode: it is empty, \"compare\" or \"seen\"";
     if (lifetime < 0)
         return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
-    bool needs_state = mode == BRUIT_KV_COMPARE || (is_delete && key_version(engine, args->key) == 0);
+    bool needs_state = mode == BRUIT_KV_COMPARE || (is_delete && br_kv_shown_version(engine, args->key) == 0);
     if (needs_state && br_gate_command(request, args->how.ack_timeout != 0 ? args->how.ack_timeout
                                                                            : BR_GATE_PATIENCE) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
@@ -271,12 +265,12 @@ static const char *execute_kv_write(struct br_request *request)
         return explain_refused_write(request, is_delete, error);
     if (awaited == NULL) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
-        write_result(request->out, engine, &done, key_version(engine, args->key));
+        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
         return NULL;
     }
     struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, id);
     if (call != NULL)
-        call->value = key_version(engine, args->key);
+        call->value = br_kv_shown_version(engine, args->key);
     return NULL;
 }
 

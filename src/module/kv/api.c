@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "module/kv/core.h"
+#include "module/kv_version.h"
 
 #define DOT_SIZE 16
 #define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
@@ -104,11 +105,23 @@ static bool fits_program(const struct br_kv *kv, uint32_t sibling)
     return br_kv_store_value(&kv->store, sibling).size <= kv->options.value_max;
 }
 
+static uint32_t find_shown_key(const struct br_kv *kv, struct bruit_bytes key)
+{
+    return kv == NULL || br_kv_is_reserved(key) ? BR_KV_NONE : br_kv_store_find(&kv->store, key);
+}
+
+uint64_t br_kv_shown_version(const struct bruit_engine *engine, struct bruit_bytes key)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    uint32_t slot = find_shown_key(kv, key), count;
+    return slot == BR_KV_NONE ? 0 : shown_version(kv, slot, &count);
+}
+
 int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
                  struct bruit_kv_entry *out)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    uint32_t slot = kv == NULL || br_kv_is_reserved(key) ? BR_KV_NONE : br_kv_store_find(&kv->store, key);
+    uint32_t slot = find_shown_key(kv, key);
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : shown_sibling(kv, slot, sibling);
     if (at == BR_KV_NONE)
         return BRUIT_ENOENT;

@@ -20,13 +20,28 @@ static uint64_t priority(const struct br_kv_order *order, const struct br_kv_key
     return x ^ x >> 31;
 }
 
+/* Whether `a` sorts before `b`. An insertion asks some twenty times, and memcmp() is slow to start on short names. */
+static inline bool is_name_before(struct bruit_bytes a, struct bruit_bytes b)
+{
+    size_t common = a.size < b.size ? a.size : b.size;
+    if (common < 8)
+        return br_bytes_compare(a, b) < 0;
+    for (size_t at = 0;; at = at + 16 <= common ? at + 8 : common - 8) { /* the last word may overlap */
+        uint64_t left = br_load_u64(a.data + at), right = br_load_u64(b.data + at);
+        if (left != right)
+            return left < right;
+        if (at == common - 8)
+            return a.size < b.size;
+    }
+}
+
 /* Parts the tree at `at` into names below and above `name`, which is in neither. */
 static void split(const struct br_kv_slots *keys, uint32_t at, struct bruit_bytes name, uint32_t *below,
                   uint32_t *above)
 {
     while (at != BR_KV_NONE) {
         struct br_kv_key *key = br_kv_key_at(keys, at);
-        if (br_bytes_compare(br_kv_key_name(key), name) < 0) {
+        if (is_name_before(br_kv_key_name(key), name)) {
             *below = at;
             below = &key->right;
             at = key->right;
@@ -43,17 +58,18 @@ static void split(const struct br_kv_slots *keys, uint32_t at, struct bruit_byte
 void br_kv_order_insert(struct br_kv_order *order, const struct br_kv_slots *keys, uint32_t key)
 {
     struct br_kv_key *added = br_kv_key_at(keys, key);
+    struct bruit_bytes name = br_kv_key_name(added);
     uint64_t own = priority(order, added);
     uint32_t *link = &order->root;
     while (*link != BR_KV_NONE) {
         struct br_kv_key *here = br_kv_key_at(keys, *link);
         if (priority(order, here) < own)
             break;
-        link = br_bytes_compare(br_kv_key_name(added), br_kv_key_name(here)) < 0 ? &here->left : &here->right;
+        link = is_name_before(name, br_kv_key_name(here)) ? &here->left : &here->right;
     }
     uint32_t rest = *link;
     *link = key;
-    split(keys, rest, br_kv_key_name(added), &added->left, &added->right);
+    split(keys, rest, name, &added->left, &added->right);
 }
 
 void br_kv_order_remove(struct br_kv_order *order, const struct br_kv_slots *keys, uint32_t key)
@@ -63,8 +79,7 @@ void br_kv_order_remove(struct br_kv_order *order, const struct br_kv_slots *key
     while (*link != key) {
         BR_ASSERT(*link != BR_KV_NONE);
         struct br_kv_key *here = br_kv_key_at(keys, *link);
-        link =
-            br_bytes_compare(br_kv_key_name(removed), br_kv_key_name(here)) < 0 ? &here->left : &here->right;
+        link = is_name_before(br_kv_key_name(removed), br_kv_key_name(here)) ? &here->left : &here->right;
     }
     uint32_t below = removed->left;
     uint32_t above = removed->right;

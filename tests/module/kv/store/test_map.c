@@ -1480,7 +1480,9 @@ static void test_many_keys(void **state)
     uint64_t root = 0;
     char name[32];
     for (uint32_t i = 0; i < 10000; i++) {
-        snprintf(name, sizeof name, "%08x", br_rng_below(&rng, 1 << 30));
+        /* Names of all lengths, which differ at any place or are prefixes of each other. */
+        snprintf(name, sizeof name, "%.*s%x", (int)br_rng_below(&rng, 24), "/\xff/topology/rings/ports/",
+                 i * 7919 % 10000);
         struct br_kv_write write = {.key = br_bytes_string(name), .dot = {9, i + 1}};
         (void)merge(w, 0, &write, 0);
         root ^= br_kv_sibling_hash(br_kv_hash(write.key), write.dot, 0);
