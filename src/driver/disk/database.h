@@ -19,7 +19,8 @@
     X(close)                                                                                       \
     X(exec)                                                                                        \
     X(prepare_v2) X(bind_text) X(bind_blob) X(bind_int) X(step) X(reset) X(finalize) X(column_int) \
-        X(column_int64) X(column_bytes) X(column_blob) X(errstr) X(db_config) X(file_control) X(wal_hook)
+        X(column_int64) X(column_bytes) X(column_blob) X(errstr) X(db_config) X(file_control)      \
+            X(wal_hook) X(bind_int64)
 
 struct br_sqlite {
     struct br_sqlite_words words;
@@ -28,7 +29,7 @@ struct br_sqlite {
     BR_DATABASE_FUNCTIONS(MEMBER)
 #undef MEMBER
     sqlite3 *database;
-    sqlite3_stmt *find, *put, *del, *append;
+    sqlite3_stmt *find, *put, *del, *append, *begin, *commit, *reseal;
     size_t log_size, log_ops; /* what the log holds; the operations only since the start */
     size_t record_size_max;   /* of the largest record that was read or written */
     bool is_in_use;           /* it was opened without an error */
@@ -45,6 +46,21 @@ struct br_sqlite {
 static inline int br_database_execute(struct br_sqlite *store, const char *sql)
 {
     return store->exec(store->database, sql, NULL, NULL, NULL);
+}
+
+/* For statements of every commit, which take longer to compile than to run. The first call sets `*statement`. */
+static inline int br_database_prepare(struct br_sqlite *store, const char *sql, sqlite3_stmt **statement)
+{
+    return *statement != NULL ? SQLITE_OK : store->prepare_v2(store->database, sql, -1, statement, NULL);
+}
+
+/* Runs a statement that gives no rows, unless `code`, the result of preparing and binding it, is an error. */
+static inline int br_database_run(struct br_sqlite *store, sqlite3_stmt *statement, int code)
+{
+    if (code == SQLITE_OK)
+        code = store->step(statement);
+    int last = store->reset(statement);
+    return code == SQLITE_DONE ? last : code;
 }
 
 /* Reads `count` numbers from the first row that `sql` gives. No row is SQLITE_CORRUPT. */

@@ -5,8 +5,6 @@
 #include "driver/disk/database.h"
 #include "text/blob.h"
 
-#include <inttypes.h>
-
 /* The number of the one row spells "seal". A page of another table does not pass for the seal. */
 #define SEAL_ROW "1936023916"
 
@@ -47,13 +45,12 @@ int br_seal_create(struct br_sqlite *store)
 
 int br_seal_write(struct br_sqlite *store, const struct br_seal *seal)
 {
-    char sql[192];
-    (void)snprintf(sql, sizeof sql,
-                   "UPDATE seal SET serial = %" PRId64 ", state_total = %" PRId64 ", log_total = %" PRId64
-                   ", is_open = %d",
-                   (int64_t)seal->serial, (int64_t)seal->state_total, (int64_t)seal->log_total,
-                   seal->is_open);
-    return br_database_execute(store, sql);
+    uint64_t row[] = {seal->serial, seal->state_total, seal->log_total, seal->is_open};
+    int code = br_database_prepare(
+        store, "UPDATE seal SET serial = ?1, state_total = ?2, log_total = ?3, is_open = ?4", &store->reseal);
+    for (int i = 0; i < 4 && code == SQLITE_OK; i++)
+        code = store->bind_int64(store->reseal, i + 1, (int64_t)row[i]);
+    return br_database_run(store, store->reseal, code);
 }
 
 /* SQLite looks for no log beside a file that it is told is immutable. */

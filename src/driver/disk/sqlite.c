@@ -42,6 +42,7 @@ int br_sqlite_open(struct br_sqlite **out, const char *folder, struct br_sqlite_
         return BRUIT_ENOMEM;
     }
     store->words = words;
+    store->wal.file = -1;
     int size = snprintf(store->path, sizeof store->path, "%s/state.db", folder);
     int error = BRUIT_EINVAL;
     if (size < 0 || (size_t)size >= sizeof store->path)
@@ -73,6 +74,7 @@ void br_sqlite_close(struct br_sqlite *store)
         (void)store->close(
             store->database); /* moves the log into the file; what it cannot, the next start does */
     }
+    br_wal_end(store);
     if (store->handle != NULL)
         (void)dlclose(store->handle);
     free(store);

@@ -161,7 +161,8 @@ static int begin_transaction(struct br_sqlite *store, struct br_seal *seal)
 {
     *seal = store->seal;
     seal->serial++;
-    return br_database_execute(store, "BEGIN IMMEDIATE");
+    int code = br_database_prepare(store, "BEGIN IMMEDIATE", &store->begin);
+    return br_database_run(store, store->begin, code);
 }
 
 /* Commits if `code`, the result of the changes, is SQLITE_OK. */
@@ -220,10 +221,7 @@ static int write_op(struct br_sqlite *store, const struct bruit_store_op *op, st
         note_record_size(store, op);
         code = store->bind_int(statement, 4, sum);
     }
-    if (code == SQLITE_OK)
-        code = store->step(statement);
-    int last = store->reset(statement);
-    return code == SQLITE_DONE ? last : code;
+    return br_database_run(store, statement, code);
 }
 
 /* One transaction on the table `state`. With `empties_log`, the table has all that the log has afterwards. */
@@ -232,12 +230,12 @@ static int write_to_table(struct br_sqlite *store, const struct bruit_store_op *
 {
     struct br_seal seal;
     int code = begin_transaction(store, &seal);
-    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
-        code = write_op(store, &ops[i], &seal);
-    if (code == SQLITE_OK && empties_log) {
+    if (code == SQLITE_OK && empties_log) { /* first, so that the records take its pages instead of new ones */
         seal.log_total = 0;
         code = br_database_execute(store, "DELETE FROM log");
     }
+    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
+        code = write_op(store, &ops[i], &seal);
     code = end_transaction(store, &seal, code);
     if (code == SQLITE_OK && empties_log)
         store->log_size = store->log_ops = 0;
@@ -264,10 +262,7 @@ static int insert_log_row(struct br_sqlite *store, struct bruit_bytes row, struc
     int code = bind_bytes(store, store->append, 1, row);
     if (code == SQLITE_OK)
         code = store->bind_int(store->append, 2, sum);
-    if (code == SQLITE_OK)
-        code = store->step(store->append);
-    int last = store->reset(store->append);
-    return code == SQLITE_DONE ? last : code;
+    return br_database_run(store, store->append, code);
 }
 
 static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count, size_t size)
@@ -390,11 +385,6 @@ static int mark_seal(struct br_sqlite *store, bool is_open)
     return code;
 }
 
-static int prepare_statement(struct br_sqlite *store, const char *sql, sqlite3_stmt **out)
-{
-    return store->prepare_v2(store->database, sql, -1, out, NULL);
-}
-
 /* The checkpoint brings the mark to state.db itself. A member starts without it on a disk that refuses writes. */
 int br_tables_begin(struct br_sqlite *store)
 {
@@ -404,13 +394,13 @@ int br_tables_begin(struct br_sqlite *store)
     int code = br_database_query(store, "SELECT total(length(batch)) FROM log", &size, 1);
     store->log_size = (size_t)size;
     if (code == SQLITE_OK)
-        code = prepare_statement(store, "SELECT sum FROM state WHERE space = ?1 AND key = ?2", &store->find);
+        code = br_database_prepare(store, "SELECT sum FROM state WHERE space = ?1 AND key = ?2", &store->find);
     if (code == SQLITE_OK)
-        code = prepare_statement(store, "INSERT OR REPLACE INTO state VALUES (?1, ?2, ?3, ?4)", &store->put);
+        code = br_database_prepare(store, "INSERT OR REPLACE INTO state VALUES (?1, ?2, ?3, ?4)", &store->put);
     if (code == SQLITE_OK)
-        code = prepare_statement(store, "DELETE FROM state WHERE space = ?1 AND key = ?2", &store->del);
+        code = br_database_prepare(store, "DELETE FROM state WHERE space = ?1 AND key = ?2", &store->del);
     if (code == SQLITE_OK)
-        code = prepare_statement(store, "INSERT INTO log (batch, sum) VALUES (?1, ?2)", &store->append);
+        code = br_database_prepare(store, "INSERT INTO log (batch, sum) VALUES (?1, ?2)", &store->append);
     if (code == SQLITE_OK && store->is_unproven) /* first, because the seal vouches for what is left */
         code = br_tables_write(store, &drop_context, 1);
     if (code == SQLITE_OK && mark_seal(store, true) == SQLITE_OK)
@@ -431,4 +421,7 @@ void br_tables_release(struct br_sqlite *store)
     (void)store->finalize(store->put);
     (void)store->finalize(store->del);
     (void)store->finalize(store->append);
+    (void)store->finalize(store->begin);
+    (void)store->finalize(store->commit);
+    (void)store->finalize(store->reseal);
 }

@@ -3,6 +3,7 @@
 
 #include "driver/disk/database.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -112,6 +113,17 @@ static uint64_t measure_room(const struct br_sqlite *store)
     return free_size > lacking ? free_size - lacking : 0;
 }
 
+/* Most builds of SQLite get room by writing to each block, which costs as much as the pages that will fill it. */
+static bool grow_file(struct br_sqlite *store, off_t from, long long size)
+{
+#ifdef __linux__
+    if (store->wal.file >= 0 && posix_fallocate(store->wal.file, from, (off_t)size - from) == 0)
+        return true;
+#endif
+    (void)from;
+    return store->file_control(store->database, "main", SQLITE_FCNTL_SIZE_HINT, &size) == SQLITE_OK;
+}
+
 /* Gives state.db the room for all pages of the open transaction. */
 static int allocate_pages(struct br_sqlite *store)
 {
@@ -130,7 +142,7 @@ static int allocate_pages(struct br_sqlite *store)
         return SQLITE_FULL;
     wal->room -= growth;
     size += wal->room >= GROWTH_AHEAD ? GROWTH_AHEAD : 0;
-    bool is_allocated = store->file_control(store->database, "main", SQLITE_FCNTL_SIZE_HINT, &size) == SQLITE_OK;
+    bool is_allocated = grow_file(store, about.st_size, size);
     /* SQLite gives one error for a quota and for a file system that cannot allocate in advance. */
     wal->can_allocate |= is_allocated;
     return is_allocated || !wal->can_allocate ? SQLITE_OK : SQLITE_FULL;
@@ -157,7 +169,14 @@ int br_wal_begin(struct br_sqlite *store)
         code = note_wal(store);
     (void)store->wal_hook(store->database, on_wal_commit, &store->wal); /* returns the previous context */
     store->wal.room = measure_room(store);
+    store->wal.file = open(store->path, O_RDWR | O_CLOEXEC);
     return code;
+}
+
+void br_wal_end(struct br_sqlite *store)
+{
+    if (store->wal.file >= 0)
+        (void)close(store->wal.file); /* nothing was written */
 }
 
 /*
@@ -167,8 +186,11 @@ int br_wal_begin(struct br_sqlite *store)
 int br_wal_commit(struct br_sqlite *store)
 {
     int code = allocate_pages(store);
+    if (code == SQLITE_OK && !store->wal.has_header)
+        code = br_database_execute(store, BR_DATABASE_SET_FORMAT);
     if (code == SQLITE_OK)
-        code = br_database_execute(store, store->wal.has_header ? "COMMIT" : BR_DATABASE_SET_FORMAT "COMMIT");
+        code = br_database_prepare(store, "COMMIT", &store->commit);
+    code = br_database_run(store, store->commit, code);
     if (code != SQLITE_OK)
         return code;
     store->wal.has_header = true;

@@ -23,6 +23,7 @@ struct br_wal {
     bool has_header;   /* it has the first page of the database, and SQLite will append to it */
     bool is_cut;       /* somebody else has shortened it, so neither file can be trusted */
     bool can_allocate; /* the file system has once given room in advance */
+    int file;          /* a descriptor of state.db with which to give it room, or -1 */
     int64_t page_size;
     uint64_t room; /* by which state.db could still grow when it last did */
 };
@@ -35,6 +36,9 @@ int br_wal_keep_at_close(struct br_sqlite *store, bool keeps);
 
 /* Takes over the checkpoints from SQLite. The database is in WAL mode. */
 int br_wal_begin(struct br_sqlite *store);
+
+/* Call it after the database is closed, because closing any descriptor of a file drops the process's locks on it. */
+void br_wal_end(struct br_sqlite *store);
 
 /* Commits the open transaction. SQLITE_FULL if state.db may not grow by so much. The caller rolls back. */
 int br_wal_commit(struct br_sqlite *store);
