@@ -8,7 +8,9 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <resolv.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define CLASS_INTERNET 1
 #define TYPE_A 1
@@ -27,16 +29,47 @@ static void read_dns_name(struct br_reader *r, struct bruit_bytes message, char 
         (void)br_read_bytes(r, (size_t)size);
 }
 
+static bool is_in_hosts_file(const char *host)
+{
+    char line[1024], *rest;
+    bool is_listed = false;
+    FILE *file = fopen("/etc/hosts", "re");
+    if (file == NULL)
+        return false;
+    while (!is_listed && fgets(line, sizeof line, file) != NULL) {
+        line[strcspn(line, "#")] = 0;
+        for (char *word = strtok_r(line, " \t\r\n", &rest); word != NULL;
+             word = strtok_r(NULL, " \t\r\n", &rest))
+            is_listed |= strcasecmp(word, host) == 0;
+    }
+    (void)fclose(file);
+    return is_listed;
+}
+
+/*
+ * The target of an SRV record is a complete name, and a final dot keeps the resolver from trying it with the search
+ * domains. But with that dot the C library finds neither an address in its place nor a name of /etc/hosts. A target
+ * without any dot can only be meant for the search domains.
+ */
+static bool needs_final_dot(const char *host)
+{
+    struct bruit_addr addr;
+    return strchr(host, '.') != NULL && br_addr_parse_ip(&addr, host) != 0 && !is_in_hosts_file(host);
+}
+
 static void read_srv(struct br_uv_lookup *lookup, struct bruit_bytes message, struct bruit_bytes data)
 {
-    char host[BR_JOIN_NAME_SIZE_MAX];
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
     struct br_reader r;
     br_reader_init(&r, data);
     (void)br_read_u32(&r); /* priority and weight */
     uint16_t port = br_read_u16(&r);
     read_dns_name(&r, message, host);
-    if (!r.failed && host[0] != 0) /* the root means that there is no such service */
-        br_uv_host_resolve(lookup, &(struct br_uv_target){.host = br_bytes_string(host), .port = port});
+    if (r.failed || host[0] == 0) /* the root means that there is no such service */
+        return;
+    if (needs_final_dot(host))
+        memcpy(host + strlen(host), ".", 2);
+    br_uv_host_resolve(lookup, &(struct br_uv_target){.host = br_bytes_string(host), .port = port});
 }
 
 /* Takes the records of the type `wanted`. `port` is for addresses. */
