@@ -182,6 +182,23 @@ def test_limit_of_connections(lab):
     becomes(lambda: node.get("status/leader").status, 200)
 
 
+@discovery()
+def test_probes_are_answered_beyond_the_limit_of_connections(lab):
+    """The probe waits in the kernel amid 600 other connections, which the agent finds all at once."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (2000, 2000))
+    node = Node(lab)
+    node.get("bruit/ready").expect(200)
+    held = [node.connect() for _ in range(666)]
+    node.get("status/leader").expect(429)
+    node.pause()
+    held += [node.connect() for _ in range(300)]
+    probes = [node.send("GET", path) for path in ("/", "bruit/ready")]
+    held += [node.connect() for _ in range(300)]
+    node.resume()
+    for probe in probes:
+        same((probe.answer().status, probe.connection.sock), (200, None))
+
+
 @discovery(long=True)
 def test_large_results_are_limited_and_small_reads_go_on(lab):
     """Each query has a result of its own, with 8 MiB. No client reads before all have their answer."""

@@ -189,8 +189,6 @@ static bool admit_head(struct br_http_connection *connection, const char *versio
     else if (connection->tls != NULL &&
              !br_tls_has_same_clients(connection->tls, connection->http->options.tls))
         br_http_fail(request, 503, "The authorities for client certificates have changed: connect again");
-    else if (connection->is_surplus)
-        br_http_fail(request, 429, SURPLUS_TEXT, connection->http->connections_max);
     else if (size != NULL && *size > BR_HTTP_HEAD_MAX)
         br_http_fail(request, 431,
                      "The URL and the headers may have %d bytes in all: shorten them, or clear cookies",
@@ -206,6 +204,18 @@ static bool admit_head(struct br_http_connection *connection, const char *versio
     return false;
 }
 
+/*
+ * Probes use the public routes, which never wait. A supervisor restarts an agent that refuses its probe, and the same
+ * clients would then fill the next one.
+ */
+static bool admit_surplus(struct br_http_connection *connection, const struct br_http_attempt *attempt)
+{
+    br_http_add_header(&connection->request, "Connection", "close");
+    if (!attempt->is_public)
+        br_http_fail(&connection->request, 429, SURPLUS_TEXT, connection->http->connections_max);
+    return attempt->is_public;
+}
+
 bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version)
 {
     struct br_http_request *request = &connection->request;
@@ -216,6 +226,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
         return false;
     unsigned methods = find_route(connection, parse_method(method));
     struct br_http_attempt attempt = describe_attempt(connection);
+    if (connection->is_surplus && !admit_surplus(connection, &attempt))
+        return false;
     struct br_http_refusal refusal = br_http_guard_check(guard, &attempt);
     if (refusal.status != 0)
         attempt.method = 0; /* or a foreign page could use up the writes of local services */

@@ -34,6 +34,9 @@
 /* The time for a TLS handshake and the first line of a request. Go's clients allow as much for the handshake. */
 #define GREETING_MS 10000
 
+/* A connection beyond the limit stays for this many turns of the library, in which a probe is read and answered. */
+#define SURPLUS_TURNS 4
+
 #define STREAMS_MAX 256
 #define KEEP_ALIVE_MS 15000 /* between comments in a stream, so that proxies keep it (HTML, section 9.2.7) */
 #define LINGER_MS 100       /* the time for the library to read the last bytes of a client */
@@ -188,16 +191,23 @@ static void enlist_connection(struct br_http *http, struct br_http_connection *c
     size_t reserved = br_http_is_loopback(&connection->peer) ? 0 : http->connections_max / 4;
     connection->is_surplus = http->stats.connections >= http->connections_max - reserved;
     br_list_push_back(connection->is_surplus ? &http->surplus : &http->connections, &connection->link);
-    if (!connection->is_surplus) {
-        http->stats.connections++;
-    } else if (++http->surplus_count > BR_HTTP_SURPLUS_MAX) {
-        struct br_http_connection *oldest =
-            BR_LIST_OF(br_list_pop_front(&http->surplus), struct br_http_connection, link);
+    connection->first_turn = http->turn_count;
+    http->stats.connections += !connection->is_surplus;
+    http->surplus_count += connection->is_surplus;
+}
+
+bool br_http_shed_surplus(struct br_http *http)
+{
+    for (; http->surplus_count > BR_HTTP_SURPLUS_MAX; http->surplus_count--) {
+        struct br_http_connection *oldest = BR_LIST_OF(http->surplus.next, struct br_http_connection, link);
+        if (http->turn_count - oldest->first_turn < SURPLUS_TURNS)
+            return true;
+        br_list_remove(&oldest->link);
         if (oldest->state != BR_HTTP_ANSWERING && oldest->tls == NULL)
             br_http_refuse_surplus(http, oldest->fd);
         abort_connection(oldest);
-        http->surplus_count--;
     }
+    return false;
 }
 
 /* Gives an HTTPS connection the newest credentials. Without them its handshake fails. */

@@ -14,7 +14,7 @@
 /* Bytes in the bodies of all requests, and of all answers that are unsent or shared. */
 #define BR_HTTP_HELD_MAX ((size_t)128 << 20)
 
-/* Connections beyond the limit that stay open to be told the limit. */
+/* Connections beyond the limit that stay open for one request: a probe gets its answer, and others the limit. */
 #define BR_HTTP_SURPLUS_MAX 32
 
 /* Go's clients close idle connections after 90 s. If the server closed first, a request could cross the close. */
@@ -37,6 +37,7 @@ struct br_http {
     size_t library_count; /* connections that the library holds, also those that it is about to close */
     size_t greeting_count; /* HTTPS connections before their first request */
     unsigned quiet_turns;  /* of the library, since a socket or a feature last woke it */
+    uint64_t turn_count;   /* of the library, since the start */
     uv_timer_t library_timer;
     uv_idle_t library_turn;   /* active while the library has work left */
     bruit_time turn_spent;    /* in handlers, during this turn of the library */
@@ -67,10 +68,11 @@ struct br_http_connection {
     struct MHD_Connection *handle;
     int fd;
     struct bruit_addr peer;
+    uint64_t first_turn; /* the server's `turn_count` when it came */
     struct br_tls *tls; /* these two are NULL for plain HTTP */
     void *session;
     bool is_greeting;  /* counted in `greeting_count` */
-    bool is_surplus;   /* open only to be told the limit */
+    bool is_surplus;   /* beyond the limit, so open for one request only */
     bool is_parked;    /* suspended in the library */
     bool has_departed; /* the client sends no more */
     bool is_answered;  /* past the library, so the connection ends with the request */
@@ -106,6 +108,9 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
 br_mhd_request_fn br_http_on_request;
 br_mhd_reader_fn br_http_on_stream_writable;
 void br_http_on_completed(void *server, struct MHD_Connection *handle, void **context, int reason);
+
+/* connection.c: closes the oldest connections beyond the limit. Returns true if some must wait for a later turn. */
+bool br_http_shed_surplus(struct br_http *http);
 
 /* connection.c: takes the request away from its feature. A request that waits gets the refusal. */
 void br_http_cancel(struct br_http_connection *connection, struct br_http_refusal refusal);

@@ -40,7 +40,11 @@ struct br_http_route {
     const char *path; /* a final '*' matches any rest, also an empty one */
     br_http_fn *handle;
     uint8_t methods;
-    bool is_public;  /* needs no token, and other sites may link to it: only for files without cluster data */
+    /*
+     * It needs no token, other sites may link to it, and it is served beyond the limit of connections. Only for
+     * answers that come at once and have no data of the cluster.
+     */
+    bool is_public;
     uint8_t variant; /* for a handler that serves several routes */
     bool takes_any_type; /* a program may POST without a Content-Type, as Consul's client does */
     bool is_long_poll;   /* a write whose wait ends when its client goes, as that of a read does */

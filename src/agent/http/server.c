@@ -22,6 +22,9 @@
 /* A handshake with an RSA key of 4,096 bits takes 10 ms. Further connections wait in the kernel for the next turn. */
 #define TLS_ACCEPTS_MAX 8
 
+/* The connections of several turns must fit into the spare room, or a flood of clients would push a probe out. */
+#define PLAIN_ACCEPTS_MAX BR_HTTP_SURPLUS_MAX
+
 static void on_library_turn(uv_idle_t *turn);
 static void on_library_timer(uv_timer_t *timer);
 
@@ -43,6 +46,9 @@ static void run_library(struct br_http *http)
     unsigned long long plain_ms = run_daemon(http, &http->plain), secure_ms = run_daemon(http, &http->secure);
     if (http->closing_handles > 0)
         return;
+    http->turn_count++;
+    if (br_http_shed_surplus(http))
+        plain_ms = 0;
     if (secure_ms == 0 && http->greeting_count > 0 && ++http->quiet_turns > QUIET_TURNS_MAX)
         secure_ms = 1;
     unsigned long long delay_ms = plain_ms < secure_ms ? plain_ms : secure_ms;
@@ -165,8 +171,7 @@ static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, 
         if (error != 0)
             return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", text,
                           uv_strerror(error), is_tls ? "s" : "");
-        if (is_tls)
-            listener->accepts_max = TLS_ACCEPTS_MAX;
+        listener->accepts_max = is_tls ? TLS_ACCEPTS_MAX : PLAIN_ACCEPTS_MAX;
     }
     if ((binds->count > 0 || (!is_tls && http->options.adopts)) && !start_daemon(http, daemon))
         return br_why(why, BRUIT_EIO,
