@@ -107,6 +107,34 @@ def test_http_14_15_16_17_18_only_changed_results_wake(lab):
 
 
 @discovery()
+def test_http_16_the_list_of_services_returns_for_each_instance(lab):
+    """Gateways read all instances again then. A filter still hides what it does not show."""
+    node = shop(lab)
+    filtered = node.watch("catalog/services?filter=ServiceName==web")
+    for change in (lambda: node.register("db", ID="db-2", Port=1), lambda: node.register("db", ID="db-2", Port=2),
+                   lambda: node.put("agent/service/deregister/db-2")):
+        services = node.watch("catalog/services")
+        change()
+        woken(services)
+    stays_open(filtered)
+
+
+@discovery()
+def test_every_write_ends_the_wait_on_an_empty_prefix(lab):
+    """Spring's configuration client waits on its prefixes in turn, and most are empty."""
+    node = Node(lab)
+    node.put("kv/config/all/a", "1")
+    known = node.get("kv/config/shop,test/?recurse").index
+    empty, full, key = map(node.watch, ("kv/config/all,test/?recurse", "kv/config/all/?recurse", "kv/missing"))
+    node.register("web")
+    stays_open(empty)
+    node.put("kv/config/shop/a", "2")
+    assert empty.answer().expect(404).index > empty.index
+    assert node.get("kv/config/shop,test/?recurse&index=%d" % known).expect(404).index > known
+    stays_open(full, key)
+
+
+@discovery()
 def test_http_21_an_index_names_one_result(lab):
     node = Node(lab)
     bodies = {}

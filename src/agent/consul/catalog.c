@@ -373,7 +373,12 @@ static uint64_t index_of_view(const struct br_catalog *catalog, unsigned view, c
 static void update_view_mark(const struct br_http_request *request, struct br_source_mark *mark)
 {
     const struct br_consul *consul = request->state;
-    mark->index = index_of_view(consul->get_catalog(request->agent), request->route->variant, request->rest);
+    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    /* Gateways such as APISIX read all instances again when the index of the plain list of services moves. */
+    mark->is_signal = request->route->variant == BR_VIEW_SERVICES &&
+                      br_http_param(request, "filter") == NULL && br_http_param(request, "node-meta") == NULL;
+    mark->index = mark->is_signal ? catalog->services_index
+                                  : index_of_view(catalog, request->route->variant, request->rest);
     BR_ASSERT(mark->index > 0);
 }
 

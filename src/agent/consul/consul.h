@@ -44,6 +44,8 @@ void br_consul_end_filter(struct br_http_request *request, struct br_filter *fil
 struct br_source_mark {
     uint64_t index; /* must change whenever the result may have changed */
     uint64_t cursor;
+    /* Clients take a new index for news of other data, so it counts although the bytes are the same. */
+    bool is_signal;
     bruit_time expires_at; /* when the result changes without an event, or 0 */
 };
 

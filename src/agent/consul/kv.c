@@ -54,6 +54,22 @@ static bool is_listing(const struct br_http_request *request)
     return br_http_param(request, "recurse") != NULL || br_http_param(request, "keys") != NULL;
 }
 
+/*
+ * As in Consul, every write moves the index of an empty prefix. Spring's configuration client waits on several prefixes
+ * in turn, most of them empty, and would otherwise sit out each of those waits before it saw a change.
+ */
+static bool has_listing_changed(struct bruit_engine *engine, struct bruit_bytes prefix,
+                                struct br_source_mark *mark)
+{
+    struct bruit_kv_change change;
+    struct bruit_kv_entry entry;
+    mark->is_signal = !bruit_kv_list(engine, prefix, br_bytes(NULL, 0), &entry);
+    if (mark->is_signal)
+        return bruit_kv_next_change(engine, mark->cursor, br_bytes(NULL, 0), &change);
+    return bruit_kv_next_change(engine, mark->cursor, prefix, &change) ||
+           bruit_kv_next_change(engine, mark->cursor, BR_KV_FLAGS_KEY(prefix), &change);
+}
+
 static void update_kv_mark(const struct br_http_request *request, struct br_source_mark *mark)
 {
     struct br_consul *consul = request->state;
@@ -71,8 +87,7 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
         if (mark->index >
             consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
             consul->kv_index = mark->index;
-    } else if (bruit_kv_next_change(engine, mark->cursor, key, &change) ||
-               bruit_kv_next_change(engine, mark->cursor, BR_KV_FLAGS_KEY(key), &change)) {
+    } else if (has_listing_changed(engine, key, mark)) {
         mark->index = consul->kv_index;
     }
     mark->cursor = consul->kv_cursor;

@@ -2,7 +2,8 @@
  * Blocking queries, and the cache of their answers.
  *
  * Requests for the same data share one *result*. It is rendered once for each change, however many clients wait for it.
- * It takes a new index from its source only if its bytes differ, so a change that a filter hides wakes nobody.
+ * It takes a new index from its source only if its bytes differ, so a change that a filter hides wakes nobody. The
+ * source may ask for an exception (`is_signal`).
  *
  * A result is *watched* while suspended requests refer to it, and *idle* otherwise. Idle results are the cache.
  * Dropping one is safe: its successor starts with the source's index, which at worst repeats an answer.
@@ -195,7 +196,7 @@ static void render_result(const struct br_results *results, struct result *resul
     uint64_t hash = br_siphash13(results->hash_key, br_blob_bytes(&request->json.out)) + request->status;
     if (request->status != 200 && request->status != 404)
         result->index = 0;
-    else if (hash != result->body_hash || result->index == 0)
+    else if (hash != result->body_hash || result->index == 0 || result->mark.is_signal)
         result->index = result->mark.index;
     if (result->index != 0)
         add_index_headers(request, result->index);
