@@ -36,6 +36,10 @@ static int check_https_options(const struct br_options *options, char *why)
     error = br_tls_load(&tls, options, why);
     if (error == 0)
         error = br_tls_check_dates(tls, why);
+    if (error == 0 && br_tls_try_handshake(tls, why) != 0) {
+        (void)br_why(why, BRUIT_EINVAL, "Warning: %s", why);
+        options->files.warn(options->files.context, why);
+    }
     br_tls_release(tls);
     return error == BRUIT_ENOSYS ? 0 : error; /* and so may the library */
 }

@@ -138,13 +138,13 @@ box$ bruit check list -format=json | cat - log | grep -c 'Output.*hunter\\|INFO.
 
 @discovery(long=True)
 def test_a_socket_a_folder_of_authorities_and_a_taken_port(lab: Any) -> None:
-    tls = ('cert_file = "cas/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '
+    tls = ('cert_file = "cas/a/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '
            'tls_min_version = "tls13"')
     socket = 'addresses { http = "unix://api.sock" } unix_sockets { mode = "0640" }'
-    curl = "curl -s --cacert cas/cert.pem --cert cas/cert.pem --key key.pem https://localhost:8501/v1/kv/a?raw"
+    curl = "curl -s --cacert cas/a/cert.pem --cert cas/a/cert.pem --key key.pem https://localhost:8501/v1/kv/a?raw"
     Site(lab, lab.binaries["ours"]).play(f"""
-box$ mkdir cas && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
--keyout key.pem -out cas/cert.pem 2>/dev/null
+box$ mkdir -p cas/a && touch cas/a/README && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+-subj /CN=localhost -keyout key.pem -out cas/a/cert.pem 2>/dev/null
 box& consul agent -dev -https-port=8501 -hcl='{tls} {socket}'
 box$ CONSUL_HTTP_ADDR=unix://api.sock consul kv put a b && stat -c %a api.sock
 Success! Data written to: a

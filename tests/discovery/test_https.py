@@ -57,7 +57,7 @@ def test_https_serves_what_http_does(lab: Any) -> None:
     ask(secure.connect(), "GET", "/v1/kv/a?" + "a&" * 100).expect(414, "64 parameters")
     client.request("GET", "/v1/bruit/stream")
     same(client.getresponse().read(15), b":\n\nevent: ready")
-    assert is_refused(lambda: ask(http.client.HTTPConnection(secure.host, HTTPS_PORT), "GET", "/"))
+    ask(http.client.HTTPConnection(secure.host, HTTPS_PORT), "GET", "/").expect(400)
     secure.node.process.send_signal(signal.SIGINT)
     same(secure.node.process.wait(SECONDS), 0)
 
@@ -106,6 +106,45 @@ def test_https_admits_other_hosts_by_certificate(lab: Any, network: Any) -> None
     assert is_refused(stream.read)
     assert is_refused(lambda: ask(secure.connect(ours), "GET", "/"))
     ask(secure.connect(theirs), "GET", "/v1/kv/a").expect(200)
+
+
+@discovery()
+def test_https_a_refused_handshake_says_why_on_both_sides(lab: Any) -> None:
+    secure = Secure(lab, verifies=True)
+    lab.cleanup.enter_context(socket.create_connection((secure.host, HTTPS_PORT))).shutdown(socket.SHUT_WR)
+    good = secure.authority.issue("client")
+    cases = ((None, [], "alert certificate required", "sent no certificate"),
+             (None, ["-tls1_2"], "alert bad certificate", "DEBUG.*sent no certificate"),
+             (Authority(lab, "other").issue("client"), [], "alert unknown ca", "unknown authority"),
+             (secure.authority.issue("old", days=-1), [], "alert certificate expired", "has expired"),
+             (secure.authority.issue("web", purpose="serverAuth"), [], "alert unsupported certificate", "clientAuth"),
+             (good, ["-tls1_2", "-cipher", "AES128-SHA"], "alert handshake failure", "no version, cipher"),
+             (good, ["-verify_return_error"], "verify failed", "refuses this agent with the alert: CA is unknown"))
+    for identity, flags, alert, reason in cases:
+        flags += ["-cert", identity[0], "-key", identity[1]] if identity else []
+        client = subprocess.run([program("openssl"), "s_client", "-quiet", "-connect", secure.address, *flags],
+                                stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS, check=False)
+        assert alert in client.stderr, (alert, client.stderr)
+        becomes(lambda: len(secure.node.log_since(0, reason)), 1)    # noqa: B023
+    ask(http.client.HTTPConnection(secure.host, HTTPS_PORT), "GET", "/").expect(400, "use https://")
+    becomes(lambda: len(secure.node.log_since(0, "WARN. agent: The TLS handshake with 127.")), 7)
+
+
+@discovery()
+def test_https_serves_with_any_key_usage_and_keeps_its_certificate_for_a_useless_one(lab: Any) -> None:
+    secure = Secure(lab)
+
+    def renew(name: str, *flags: str) -> Answer:
+        openssl("req", "-x509", "-nodes", "-subj", "/CN=" + name, *flags, "-keyout", secure.key,
+                "-out", secure.certificate)
+        return secure.node.request("PUT", "agent/reload")
+
+    def subject() -> str:
+        return openssl("s_client", "-connect", secure.address).decode().partition("subject=")[2].split("\n")[0]
+    renew("enciphers", "-newkey", "rsa:2048", "-addext", "keyUsage=keyEncipherment").expect(200)
+    assert subject().endswith("enciphers")
+    renew("short", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-224").expect(500, "no handshake succeeds")
+    assert subject().endswith("enciphers")
 
 
 @discovery()

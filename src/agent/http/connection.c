@@ -219,6 +219,7 @@ static void begin_greeting(struct br_http_connection *connection)
         return;
     connection->session = *session;
     connection->tls = br_tls_attach(connection->http->options.tls, *session);
+    br_http_observe_handshake(connection);
     connection->is_greeting = true;
     connection->http->greeting_count++;
     (void)uv_timer_start(&connection->timer, on_arrival_timeout, connection->tls != NULL ? GREETING_MS : 0,

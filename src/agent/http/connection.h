@@ -22,6 +22,9 @@
 
 #define BR_HTTP_SHUTDOWN ((struct br_http_refusal){503, "The agent is shutting down"})
 
+/* The number of reasons for which a TLS handshake fails; handshake.c has them. */
+#define BR_HTTP_HANDSHAKE_FAULTS 11
+
 /* A daemon of the library speaks either plain HTTP or TLS. */
 struct br_http_daemon {
     struct MHD_Daemon *handle; /* NULL without an address of its kind */
@@ -47,6 +50,8 @@ struct br_http {
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count;
     size_t held;
+    /* Until then, a failed handshake of this kind is a repeat. */
+    uint64_t quiet_until_ms[BR_HTTP_HANDSHAKE_FAULTS];
     struct br_uv_listener listeners[]; /* those of options.binds, then those of options.tls_binds */
 };
 
@@ -117,6 +122,10 @@ void br_http_cancel(struct br_http_connection *connection, struct br_http_refusa
 
 /* connection.c: ends a connection whose client may no longer be admitted. A write that has begun gets its answer. */
 void br_http_expel(struct br_http_connection *connection);
+
+/* handshake.c: the first prepares a new HTTPS connection for the second, which is the library's callback. */
+void br_http_observe_handshake(const struct br_http_connection *connection);
+void br_http_on_library_error(void *server, const char *format, va_list arguments);
 
 /* admit.c: checks the size of a target. If it returns false, the answer is sent, and the connection must end. */
 bool br_http_admit_target(const struct br_http_connection *connection, const char *target);

@@ -28,7 +28,7 @@ static bool is_given(const char *addr)
     return addr != NULL && addr[0] != 0;
 }
 
-/* An expired certificate must not keep the agent out of its cluster, so at the start it is only a warning. */
+/* An expired or useless certificate must not keep the agent out of its cluster, so the start only warns of it. */
 static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
 {
     const struct br_options *given = &agent->options;
@@ -37,9 +37,20 @@ static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
         br_options_listen_addrs(given, given->https_addr, HTTPS_PORT, &options->tls_binds, agent->why);
     if (error == 0)
         error = br_tls_load(&options->tls, given, agent->why);
-    if (error == 0 && br_tls_check_dates(options->tls, why) != 0)
+    if (error == 0 &&
+        (br_tls_check_dates(options->tls, why) != 0 || br_tls_try_handshake(options->tls, why) != 0))
         BR_LOG(agent, WARN, "HTTPS clients will refuse this agent: %s", why);
     return error;
+}
+
+static void log_failed_handshake(struct br_agent *agent, const struct bruit_addr *peer, const char *reason,
+                                 bool is_repeat)
+{
+    char text[BRUIT_ADDR_TEXT_MAX];
+    struct bruit_addr plain = br_addr_unmapped(peer);
+    br_addr_format(&plain, text);
+    br_log(&agent->log, is_repeat ? BRUIT_TRACE_DEBUG : BRUIT_TRACE_WARN, "agent",
+           "The TLS handshake with %s failed: %s", text, reason);
 }
 
 static int open_http(struct br_agent *agent)
@@ -55,7 +66,8 @@ static int open_http(struct br_agent *agent)
                                       .needs_tls13 = given->https_needs_tls13,
                                       .is_open = given->http_open,
                                       .agent = agent,
-                                      .after_write = br_agent_kick};
+                                      .after_write = br_agent_kick,
+                                      .on_failed_handshake = log_failed_handshake};
     if (!is_given(given->http_addr) && !is_given(given->https_addr) && !options.adopts)
         return 0;
     for (size_t i = 0; i < agent->feature_count; i++) {

@@ -13,6 +13,7 @@
 #define BR_MHD_CONSTANTS(X)                    \
     X(NO, 0)                                   \
     X(YES, 1)                                  \
+    X(USE_ERROR_LOG, 1)                        \
     X(USE_TLS, 2)                              \
     X(USE_NO_LISTEN_SOCKET, 256)               \
     X(USE_EPOLL, 512)                          \
@@ -24,6 +25,7 @@
     X(OPTION_NOTIFY_COMPLETED, 4)              \
     X(OPTION_URI_LOG_CALLBACK, 7)              \
     X(OPTION_HTTPS_PRIORITIES, 11)             \
+    X(OPTION_EXTERNAL_LOGGER, 13)              \
     X(OPTION_HTTPS_CERT_CALLBACK, 22)          \
     X(OPTION_NOTIFY_CONNECTION, 27)            \
     X(CONNECTION_NOTIFY_STARTED, 0)            \

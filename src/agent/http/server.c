@@ -135,8 +135,10 @@ static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
     bool is_tls = daemon == &http->secure;
     /* clang-format off */
     daemon->handle = br_mhd.start_daemon(
-        BR_MHD_USE_EPOLL | BR_MHD_USE_NO_LISTEN_SOCKET | BR_MHD_ALLOW_SUSPEND_RESUME | (is_tls ? BR_MHD_USE_TLS : 0),
+        BR_MHD_USE_EPOLL | BR_MHD_USE_NO_LISTEN_SOCKET | BR_MHD_ALLOW_SUSPEND_RESUME |
+            (is_tls ? BR_MHD_USE_TLS | BR_MHD_USE_ERROR_LOG : 0),
         0, NULL, NULL, br_http_on_request, http,
+        BR_MHD_OPTION_EXTERNAL_LOGGER, br_http_on_library_error, http,
         BR_MHD_OPTION_NOTIFY_CONNECTION, br_http_on_connection, http,
         BR_MHD_OPTION_URI_LOG_CALLBACK, br_http_on_target, http,
         BR_MHD_OPTION_NOTIFY_COMPLETED, br_http_on_completed, http,

@@ -31,6 +31,9 @@ struct br_http_options {
     size_t writer_count;
     struct br_agent *agent;
     void (*after_write)(struct br_agent *agent); /* may close the server */
+    /* Needed with `tls_binds`. `is_repeat`: another handshake has failed for this reason within a minute. */
+    void (*on_failed_handshake)(struct br_agent *agent, const struct bruit_addr *peer, const char *reason,
+                                bool is_repeat);
     struct br_http_group groups[BR_HTTP_GROUPS_MAX];
     size_t group_count;
 };

@@ -2,49 +2,20 @@
 #include "agent/http/tls.h"
 
 #include "agent/config/json.h"
-#include "agent/http/library.h"
+#include "agent/http/gnutls.h"
 #include "base/check.h"
-#include "driver/disk/library.h"
 
 #include <dirent.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
-#include <time.h>
+#include <unistd.h>
 
-#define ENUMERATOR(name, value) GNUTLS_##name = (value),
-enum { BR_GNUTLS_CONSTANTS(ENUMERATOR) };
+/* Folders within ca_path. Links to folders are not followed, so this only bounds the stack. */
+#define FOLDER_DEPTH_MAX 16
 
-struct datum {
-    const uint8_t *data;
-    unsigned size;
-};
-
-struct typed_datum {
-    int type;
-    const char *data;
-    unsigned size;
-};
-
-static struct gnutls {
-    int (*certificate_allocate_credentials)(void **);
-    void (*certificate_free_credentials)(void *);
-    int (*certificate_set_x509_key_mem)(void *, const struct datum *, const struct datum *, int);
-    int (*certificate_set_x509_trust_mem)(void *, const struct datum *, int);
-    void (*certificate_server_set_request)(void *, int);
-    int (*credentials_set)(void *, int, void *);
-    void (*session_set_verify_cert2)(void *, const struct typed_datum *, unsigned, unsigned);
-    ssize_t (*record_send)(void *, const void *, size_t);
-    int (*x509_crt_list_import2)(void ***, unsigned *, const struct datum *, int, unsigned);
-    time_t (*x509_crt_get_activation_time)(void *);
-    time_t (*x509_crt_get_expiration_time)(void *);
-    void (*x509_crt_deinit)(void *);
-    void (**free)(void *); /* a variable of the library */
-    const char *(*strerror)(int);
-} gnutls;
-
-/* clang-format off */
-#define FUNCTION(name) {"gnutls_" #name, offsetof(struct gnutls, name)}
-/* clang-format on */
+/* A handshake takes two round trips. */
+#define TRIAL_STEPS_MAX 8
 
 struct br_tls {
     size_t references;
@@ -52,37 +23,6 @@ struct br_tls {
     struct br_blob authorities; /* the text of their file; empty if clients need no certificate */
     time_t valid_from, valid_until;
 };
-
-/* Finds the GnuTLS that libmicrohttpd uses. */
-static int load_gnutls(char why[BR_WHY_MAX])
-{
-    const struct br_library_function functions[] = {
-        FUNCTION(certificate_allocate_credentials),
-        FUNCTION(certificate_free_credentials),
-        FUNCTION(certificate_set_x509_key_mem),
-        FUNCTION(certificate_set_x509_trust_mem),
-        FUNCTION(certificate_server_set_request),
-        FUNCTION(credentials_set),
-        FUNCTION(session_set_verify_cert2),
-        FUNCTION(record_send),
-        FUNCTION(x509_crt_list_import2),
-        FUNCTION(x509_crt_get_activation_time),
-        FUNCTION(x509_crt_get_expiration_time),
-        FUNCTION(x509_crt_deinit),
-        FUNCTION(free),
-        FUNCTION(strerror), /* last: it marks a complete table */
-        {0},
-    };
-    if (gnutls.strerror != NULL)
-        return 0;
-    int error = br_mhd_load(why);
-    if (error == 0 && !br_library_resolve(br_mhd.library, functions, &gnutls))
-        return br_why(
-            why, BRUIT_ENOSYS,
-            "-https-addr needs a libmicrohttpd that was built with GnuTLS (%s): install your distribution's",
-            dlerror());
-    return error;
-}
 
 /* Reads a file of PEM blocks. The reader of JSON files is bounded, and wipes the text afterwards. */
 static int read_pem(struct br_json_file *file, const char *flag, const char *path, const char *block,
@@ -104,25 +44,25 @@ static int read_pem(struct br_json_file *file, const char *flag, const char *pat
     return 0;
 }
 
-static struct datum datum_of(const struct br_json_file *file)
+static struct br_gnutls_datum datum_of(const struct br_json_file *file)
 {
-    return (struct datum){file->text.data, (unsigned)file->text.size};
+    return (struct br_gnutls_datum){file->text.data, (unsigned)file->text.size};
 }
 
 /* Reads the dates of the first certificate. Returns 0 or an error of GnuTLS. */
-static int read_dates(struct br_tls *tls, const struct datum *chain)
+static int read_dates(struct br_tls *tls, const struct br_gnutls_datum *chain)
 {
     void **certificates = NULL;
     unsigned count = 0;
-    int result = gnutls.x509_crt_list_import2(&certificates, &count, chain, GNUTLS_X509_FMT_PEM, 0);
+    int result = br_gnutls.x509_crt_list_import2(&certificates, &count, chain, BR_GNUTLS_X509_FMT_PEM, 0);
     if (result < 0)
         return result;
     for (unsigned i = count; i-- > 0;) {
-        tls->valid_from = gnutls.x509_crt_get_activation_time(certificates[i]);
-        tls->valid_until = gnutls.x509_crt_get_expiration_time(certificates[i]);
-        gnutls.x509_crt_deinit(certificates[i]);
+        tls->valid_from = br_gnutls.x509_crt_get_activation_time(certificates[i]);
+        tls->valid_until = br_gnutls.x509_crt_get_expiration_time(certificates[i]);
+        br_gnutls.x509_crt_deinit(certificates[i]);
     }
-    (*gnutls.free)((void *)certificates);
+    (*br_gnutls.free)((void *)certificates);
     return 0;
 }
 
@@ -132,18 +72,18 @@ static int load_certificate(struct br_tls *tls, const struct br_options *options
     int error = read_pem(&chain, "-https-cert-file", options->https_cert_file, "BEGIN CERTIFICATE-----", why);
     if (error == 0)
         error = read_pem(&key, "-https-key-file", options->https_key_file, "PRIVATE KEY-----", why);
-    struct datum chain_text = datum_of(&chain), key_text = datum_of(&key);
+    struct br_gnutls_datum chain_text = datum_of(&chain), key_text = datum_of(&key);
     int result = error != 0 ? 0 : read_dates(tls, &chain_text);
     if (result < 0)
         error = br_why(why, BRUIT_EINVAL, "-https-cert-file %.300s is damaged: %s", options->https_cert_file,
-                       gnutls.strerror(result));
+                       br_gnutls.strerror(result));
     if (error == 0)
-        result = gnutls.certificate_set_x509_key_mem(tls->credentials, &chain_text, &key_text,
-                                                     GNUTLS_X509_FMT_PEM);
+        result = br_gnutls.certificate_set_x509_key_mem(tls->credentials, &chain_text, &key_text,
+                                                        BR_GNUTLS_X509_FMT_PEM);
     if (error == 0 && result < 0)
         error = br_why(why, BRUIT_EINVAL,
                        "-https-key-file %.300s is not the key of the first certificate in %.300s: %s",
-                       options->https_key_file, options->https_cert_file, gnutls.strerror(result));
+                       options->https_key_file, options->https_cert_file, br_gnutls.strerror(result));
     br_json_file_release(&chain);
     br_json_file_release(&key);
     return error;
@@ -153,35 +93,53 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
 {
     struct br_json_file file = {.root = NULL};
     int error = read_pem(&file, "-https-client-ca-file", path, "BEGIN CERTIFICATE-----", why);
-    struct datum text = datum_of(&file);
-    int count =
-        error != 0 ? 0 : gnutls.certificate_set_x509_trust_mem(tls->credentials, &text, GNUTLS_X509_FMT_PEM);
+    struct br_gnutls_datum text = datum_of(&file);
+    int count = error != 0 ? 0
+                           : br_gnutls.certificate_set_x509_trust_mem(tls->credentials, &text,
+                                                                      BR_GNUTLS_X509_FMT_PEM);
     if (error == 0 && count <= 0)
         error = br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is damaged: %s", path,
-                       count < 0 ? gnutls.strerror(count) : "it has no valid certificate");
+                       count < 0 ? br_gnutls.strerror(count) : "it has no valid certificate");
     if (error == 0)
         br_blob_add(&tls->authorities, br_blob_bytes(&file.text));
     br_json_file_release(&file);
     return tls->authorities.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : error;
 }
 
-/* Loads a file of authorities, or each file of a directory. */
-static int load_all_authorities(struct br_tls *tls, const char *path, char why[BR_WHY_MAX])
+/*
+ * Loads each file of a folder, and of the folders within it down to `depth_max`. In those, a file without a
+ * certificate is skipped, because release 0.3 did not look at it.
+ */
+static int load_folder(struct br_tls *tls, const char *path, int depth, int depth_max, char why[BR_WHY_MAX])
 {
     struct dirent **entries;
     int error = 0, count = scandir(path, &entries, NULL, alphasort);
     if (count < 0)
-        return load_authorities(tls, path, why);
+        return depth == 0 ? load_authorities(tls, path, why) : 0;
     for (int i = 0; i < count; i++) {
-        struct br_blob file = BR_BLOB_EMPTY;
+        struct br_blob joined = BR_BLOB_EMPTY;
         struct stat status;
-        br_blob_printf(&file, "%s/%s", path, entries[i]->d_name);
-        if (error == 0 && stat(br_blob_string(&file), &status) == 0 && S_ISREG(status.st_mode))
-            error = load_authorities(tls, br_blob_string(&file), why);
-        br_blob_release(&file);
+        br_blob_printf(&joined, "%s/%s", path, entries[i]->d_name);
+        const char *child = br_blob_string(&joined);
+        bool may_descend = depth < depth_max && !br_word_is_one_of(entries[i]->d_name, ".|..");
+        if (error == 0 && stat(child, &status) == 0 && S_ISREG(status.st_mode)) {
+            error = load_authorities(tls, child, why);
+            error = depth > 0 && error != BRUIT_ENOMEM ? 0 : error;
+        } else if (error == 0 && may_descend && lstat(child, &status) == 0 && S_ISDIR(status.st_mode)) {
+            error = load_folder(tls, child, depth + 1, depth_max, why);
+        }
+        br_blob_release(&joined);
         free(entries[i]);
     }
     free(entries);
+    return error;
+}
+
+/* Consul's ca_path includes its subfolders. That of -https-client-ca-file does not: they may hold retired ones. */
+static int load_all_authorities(struct br_tls *tls, const struct br_options *options, char why[BR_WHY_MAX])
+{
+    const char *path = options->https_client_ca_file;
+    int error = load_folder(tls, path, 0, options->consul != NULL ? FOLDER_DEPTH_MAX : 0, why);
     if (error == 0 && !br_tls_verifies_clients(tls))
         return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is a directory without a file", path);
     return error;
@@ -189,11 +147,11 @@ static int load_all_authorities(struct br_tls *tls, const char *path, char why[B
 
 int br_tls_load(struct br_tls **out, const struct br_options *options, char why[BR_WHY_MAX])
 {
-    int error = load_gnutls(why);
+    int error = br_gnutls_load(why);
     if (error != 0)
         return error;
     struct br_tls *tls = calloc(1, sizeof *tls);
-    if (tls == NULL || gnutls.certificate_allocate_credentials(&tls->credentials) < 0) {
+    if (tls == NULL || br_gnutls.certificate_allocate_credentials(&tls->credentials) < 0) {
         free(tls);
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     }
@@ -201,7 +159,7 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
     error = load_certificate(tls, options, why);
     /* An empty path is an error too: an unset variable in a script must not open the server. */
     if (error == 0 && options->https_client_ca_file != NULL)
-        error = load_all_authorities(tls, options->https_client_ca_file, why);
+        error = load_all_authorities(tls, options, why);
     if (error != 0) {
         br_tls_release(tls);
         return error;
@@ -225,16 +183,71 @@ int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX])
                   is_early ? "check this host's clock" : "renew it, and reload");
 }
 
+/* Returns 0 or an error of GnuTLS. */
+static int open_trial_session(void **session, unsigned role, const struct br_tls *tls, int fd)
+{
+    /* %COMPAT makes our client ignore the certificate's key usage, as Go and OpenSSL do. */
+    const char *priorities = role == BR_GNUTLS_CLIENT ? "NORMAL:%COMPAT" : BR_TLS_PRIORITIES;
+    int result = br_gnutls.init(session, role | BR_GNUTLS_NONBLOCK);
+    if (result >= 0)
+        result = br_gnutls.priority_set_direct(*session, priorities, NULL);
+    if (result >= 0)
+        result = br_gnutls.credentials_set(*session, BR_GNUTLS_CRD_CERTIFICATE, tls->credentials);
+    if (result >= 0)
+        br_gnutls.transport_set_int2(*session, fd, fd);
+    return result;
+}
+
+/* Lets a client and a server take turns. Returns 0, or the first error of GnuTLS. */
+static int run_trial_handshake(void *const sessions[2])
+{
+    int results[2] = {BR_GNUTLS_E_AGAIN, BR_GNUTLS_E_AGAIN};
+    for (int step = 0; step < 2 * TRIAL_STEPS_MAX; step++) {
+        int *result = &results[step % 2];
+        if (*result == BR_GNUTLS_E_AGAIN)
+            *result = br_gnutls.handshake(sessions[step % 2]);
+        if (*result < 0 && *result != BR_GNUTLS_E_AGAIN)
+            return *result;
+    }
+    return results[1];
+}
+
+int br_tls_try_handshake(const struct br_tls *tls, char why[BR_WHY_MAX])
+{
+    void *sessions[2] = {NULL, NULL};
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0)
+        return 0; /* a lack of descriptors says nothing about the certificate */
+    int result = open_trial_session(&sessions[0], BR_GNUTLS_CLIENT, tls, ends[0]);
+    if (result >= 0)
+        result = open_trial_session(&sessions[1], BR_GNUTLS_SERVER, tls, ends[1]);
+    if (result >= 0)
+        result = run_trial_handshake(sessions);
+    for (size_t i = 0; i < 2; i++) {
+        if (sessions[i] != NULL)
+            br_gnutls.deinit(sessions[i]);
+        (void)close(ends[i]);
+    }
+    if (result >= 0)
+        return 0;
+    return br_why(
+        why, BRUIT_EINVAL,
+        "no handshake succeeds with the certificate of -https-cert-file (%s): issue one with an RSA key "
+        "of 2,048 bits or more, or with a key on the curve P-256",
+        br_gnutls.strerror(result));
+}
+
 struct br_tls *br_tls_attach(struct br_tls *tls, void *session)
 {
     /* As in Go, a certificate that names its purposes must name that of a client (RFC 5280, section 4.2.1.12). */
-    static const struct typed_datum purpose = {GNUTLS_DT_KEY_PURPOSE_OID, "1.3.6.1.5.5.7.3.2", 0};
+    static const struct br_gnutls_typed_datum purpose = {BR_GNUTLS_DT_KEY_PURPOSE_OID, "1.3.6.1.5.5.7.3.2",
+                                                         0};
     BR_ASSERT(tls->references > 0);
-    if (gnutls.credentials_set(session, GNUTLS_CRD_CERTIFICATE, tls->credentials) < 0)
+    if (br_gnutls.credentials_set(session, BR_GNUTLS_CRD_CERTIFICATE, tls->credentials) < 0)
         return NULL;
     if (br_tls_verifies_clients(tls)) {
-        gnutls.certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
-        gnutls.session_set_verify_cert2(session, &purpose, 1, 0);
+        br_gnutls.certificate_server_set_request(session, BR_GNUTLS_CERT_REQUIRE);
+        br_gnutls.session_set_verify_cert2(session, &purpose, 1, 0);
     }
     tls->references++;
     return tls;
@@ -244,7 +257,7 @@ void br_tls_release(struct br_tls *tls)
 {
     if (tls == NULL || --tls->references > 0)
         return;
-    gnutls.certificate_free_credentials(tls->credentials);
+    br_gnutls.certificate_free_credentials(tls->credentials);
     br_blob_release(&tls->authorities);
     free(tls);
 }
@@ -261,5 +274,5 @@ bool br_tls_has_same_clients(const struct br_tls *a, const struct br_tls *b)
 
 void br_tls_send(void *session, struct bruit_bytes text)
 {
-    (void)gnutls.record_send(session, text.data, text.size); /* the client may have gone */
+    (void)br_gnutls.record_send(session, text.data, text.size); /* the client may have gone */
 }

@@ -9,11 +9,12 @@
 
 #include "agent/config/options.h"
 
-/* Part of GnuTLS's ABI; tests/agent/http/test_library.c compares it with the header. */
-#define BR_GNUTLS_CONSTANTS(X) \
-    X(CRD_CERTIFICATE, 1) X(X509_FMT_PEM, 1) X(CERT_REQUIRE, 2) X(DT_KEY_PURPOSE_OID, 2)
-
-#define BR_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA:%SERVER_PRECEDENCE"
+/*
+ * Older authorities issue RSA certificates whose key usage lacks digitalSignature. Go ignores that field, so Consul
+ * serves with them. The last word lets GnuTLS do the same, for our own certificate only.
+ */
+#define BR_TLS_PRIORITIES \
+    "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA:%SERVER_PRECEDENCE:%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS"
 
 struct br_tls;
 
@@ -25,6 +26,9 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
 
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
+
+/* Returns 0, or BRUIT_EINVAL with a sentence if a client within this process cannot complete a handshake. */
+int br_tls_try_handshake(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
 /* Gives the credentials to a session before its handshake. Returns a new reference, or NULL without memory. */
 struct br_tls *br_tls_attach(struct br_tls *tls, void *session);

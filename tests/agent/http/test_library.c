@@ -1,7 +1,7 @@
 /* The agent declares libmicrohttpd's ABI itself. This compares it with the installed header and library. */
 #include "agent/http/library.h"
 
-#include "agent/http/tls.h"
+#include "agent/http/gnutls.h"
 
 #include <gnutls/gnutls.h>
 #include <microhttpd.h>
@@ -23,6 +23,7 @@ static void test_the_library_has_all_functions(void **state)
     char why[BR_WHY_MAX];
     (void)state;
     assert_int_equal(br_mhd_load(why), 0);
+    assert_int_equal(br_gnutls_load(why), 0);
 }
 
 int main(void)
