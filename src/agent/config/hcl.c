@@ -1,9 +1,12 @@
-/* A recursive descent parser for HCL; see hcl.h. Quoted texts have JSON's escapes, so jansson reads them. */
+/* A recursive descent parser for HCL; see hcl.h. */
 #include "agent/config/hcl.h"
 
+#include "agent/config/hcl_text.h"
 #include "base/check.h"
+#include "text/libc.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <stdlib.h>
 
 /* Definitions nest six levels deep. */
@@ -13,6 +16,7 @@ struct parser {
     struct br_json_file *file;
     const char *at, *end; /* there is a zero byte at `end`, and none before */
     int line;
+    bool has_open_braces; /* see br_hcl_text_read() */
     int error;
     char *why;
 };
@@ -82,19 +86,47 @@ static size_t word_size(const char *text)
     return size;
 }
 
+static json_t *parse_text(struct parser *p)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    size_t size = br_hcl_text_read(p->at, &p->has_open_braces, &text);
+    json_t *value = size == 0 || text.failed ? NULL : json_string(br_blob_string(&text));
+    if (text.data != NULL)
+        explicit_bzero(text.data, text.size); /* it may be a key */
+    br_blob_release(&text);
+    if (value == NULL)
+        return fail_syntax(p,
+                           "close the quote on this line, write a backslash as \\\\, and escape only UTF-8");
+    skip_bytes(p, size);
+    return value;
+}
+
+/* As in C, a whole number that begins with 0x is hexadecimal, and one that begins with 0 is octal. */
+static json_t *parse_number(struct parser *p)
+{
+    char *whole_end, *end;
+    double whole = (double)strtoll(p->at, &whole_end, 0), number = strtod(p->at, &end);
+    bool is_whole = p->at + strspn(p->at, "-0123456789abcdefABCDEFxX") == end && whole_end == end;
+    bool is_decimal = p->at + strspn(p->at, "-+0123456789.eE") >= end;
+    bool is_bad_octal =
+        p->at[*p->at == '-'] == '0' && !is_whole && p->at + strspn(p->at, "-0123456789") == end;
+    if (end == p->at || word_size(end) > 0 || !(is_whole || is_decimal) || is_bad_octal || !isfinite(number))
+        return fail_syntax(p, "put texts and durations in double quotes");
+    skip_bytes(p, (size_t)(end - p->at));
+    return json_real(is_whole && fabs(number) < 0x1p62 ? whole : number);
+}
+
 /* A quoted text, a number, true, false or null. */
 static json_t *parse_scalar(struct parser *p)
 {
-    json_error_t result;
-    bool is_quoted = *p->at == '"';
-    size_t size = is_quoted ? (size_t)(p->end - p->at) : word_size(p->at);
-    json_t *value = json_loadb(
-        p->at, size, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | (is_quoted ? JSON_DISABLE_EOF_CHECK : 0),
-        &result);
+    if (*p->at == '"')
+        return parse_text(p);
+    if (!isalpha((unsigned char)*p->at))
+        return parse_number(p);
+    json_t *value = json_loadb(p->at, word_size(p->at), JSON_DECODE_ANY, NULL);
     if (value == NULL)
-        return fail_syntax(p, is_quoted ? "close the quote on this line, and write a backslash as \\\\"
-                                        : "put texts and durations in double quotes");
-    skip_bytes(p, is_quoted ? (size_t)result.position : size);
+        return fail_syntax(p, "put texts and durations in double quotes");
+    skip_bytes(p, word_size(p->at));
     return value;
 }
 
@@ -178,6 +210,15 @@ static void set_member(struct parser *p, json_t *object, const char *key, json_t
         (void)fail_syntax(p, "out of memory");
 }
 
+/* A label may lack quotes. Without the { that must follow, such a word is rather a value that lacks its =. */
+static bool is_at_label(const struct parser *p)
+{
+    const char *after = p->at + word_size(p->at);
+    for (int count = 0; count < DEPTH_MAX && after > p->at; count++)
+        after += strspn(after, " \t") + word_size(after + strspn(after, " \t"));
+    return *p->at == '"' || (after > p->at && (*after == '"' || after[strspn(after, "\r\n \t")] == '{'));
+}
+
 static void parse_member(struct parser *p, json_t *object, int depth)
 {
     int line = p->line;
@@ -191,7 +232,7 @@ static void parse_member(struct parser *p, json_t *object, int depth)
     skip_bytes(p, size);
     if (take_token(p, '=') || *p->at == '{') {
         set_member(p, object, key, parse_value(p, depth), line);
-    } else if (*p->at == '"' && p->line == line && depth < DEPTH_MAX) {
+    } else if (p->line == line && depth < DEPTH_MAX && is_at_label(p)) {
         if (json_object_get(object, key) == NULL)
             set_member(p, object, key, json_object(), line);
         if (!json_is_object(json_object_get(object, key)))

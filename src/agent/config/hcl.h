@@ -3,7 +3,7 @@
  *
  *     key = value          a text, <<HEREDOC, number, true, false, [list] or {object}; commas between keys are optional
  *     key { ... }          an object; repeating the key makes a list of them
- *     key "label" { ... }  the same as key { label { ... } }
+ *     key "label" { ... }  the same as key { label { ... } }; the quotes are optional
  *
  * Comments are those of C and of the shell. There are no expressions or variables.
  */

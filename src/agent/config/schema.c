@@ -164,6 +164,13 @@ static bool is_empty_value(const json_t *value)
            json_string_length(value) + json_array_size(value) + json_object_size(value) == 0;
 }
 
+/* In a file, a list of one object stands for that object. Tools that convert HCL to JSON write each block so. */
+static json_t *unwrap_object(json_t *value)
+{
+    return json_array_size(value) == 1 && json_is_object(json_array_get(value, 0)) ? json_array_get(value, 0)
+                                                                                   : value;
+}
+
 /* Whether an unsupported key asks for nothing. `sidecar_service {}` asks for a proxy although it is empty. */
 static bool is_unused_feature(json_t *value)
 {
@@ -202,8 +209,8 @@ static json_t *read_duration_value(struct br_schema_reader *reader, const char *
     char text[BR_WHY_MAX];
     bruit_time duration = 0;
     double number = json_number_value(value);
-    if (reader->path == NULL && number > 0 && number < (double)DURATION_MAX)
-        duration = (bruit_time)number;
+    if (reader->path == NULL && number > 0)
+        duration = number < (double)DURATION_MAX ? (bruit_time)number : DURATION_MAX;
     else if (expect_value(reader, is_plain_text(value), key, advice) &&
              br_duration_parse(&duration, json_string_value(value), text) != 0)
         br_schema_fail(reader, "%s%s: for '%.60s', write %s", decode_prefix(reader), text, key, advice);
@@ -231,7 +238,9 @@ static json_t *read_map_value(struct br_schema_reader *reader, enum value_type t
             name[0] != 0 && strlen(name) <= META_KEY_MAX && json_string_length(value) <= META_VALUE_MAX;
         if (expect_value(reader, fits, key, "keys of 1 to 128 bytes and values of at most 512") &&
             !json_is_null(value))
-            br_schema_set(reader, out, name, read_value(reader, type, name, value));
+            br_schema_set(
+                reader, out, name,
+                read_value(reader, type, name, reader->path != NULL ? unwrap_object(value) : value));
     }
     return out;
 }
@@ -337,6 +346,8 @@ static void read_member(struct br_schema_reader *reader, enum br_schema schema, 
                            typed, key[0] == 0 ? "" : ": did you mean \"", key, key[0] == 0 ? "" : "\"?");
         return;
     }
+    if (reader->path != NULL && type != CHECKS)
+        value = unwrap_object(value);
     if (type == NUMBER || type == PROCESS ? json_is_null(value) : is_empty_value(value))
         return;
     if (br_schema_has(out, key) && reader->path != NULL)

@@ -211,6 +211,37 @@ static void test_each_refusal_names_its_cause(void **state)
     assert_has(READ("-node"), "needs an argument");
 }
 
+static void test_hcl_has_the_values_that_consul_reads(void **state)
+{
+    static const char *const cases[][2] = {
+        {"tags = [\"a\tb\", \"\\033\\x41\\a\\U0001f600\"]",
+         "\"tags\":[\"a\\tb\",\"\\u001BA\\u0007\xf0\x9f\x98\x80\"]"},
+        {"tags = [\"${A:-\"b\\n\"}\\n\"]", "\"tags\":[\"${A:-\\\"b\\\\n\\\"}\\n\"]"},
+        {"tags = [\"${\", \"\\/\\ud83d\\ude00\"]\n",
+         "\"tags\":[\"${\",\"/\xf0\x9f\x98\x80\"]"}, /* only bruit takes these */
+        {"port = 0x50", "\"port\":80"},
+        {"port = 010", "\"port\":8"},
+        {"port = 1e+2", "\"port\":100"},
+        {"meta = [{ a = \"b\" }]", "\"meta\":{\"a\":\"b\"}"},
+        {"tagged_addresses = [{ lan = [{ port = 1 }] }]", "\"tagged_addresses\":{\"lan\":{\"port\":1}}"},
+        {"tagged_addresses lan\n{ port = 1 }", "\"tagged_addresses\":{\"lan\":{\"port\":1}}"},
+        {"port = 08", "put texts and durations in double quotes"},
+        {"port = 10s", "put texts and durations in double quotes"},
+        {"port 80", "write = between a key and its value"},
+        {"tags = [\"\\000\"]", "close the quote"},
+        {"tags = [\"C:\\q\"]", "write a backslash as"},
+    };
+    char text[200];
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        (void)snprintf(text, sizeof text, "service {\nname = \"a\" %s\n}", cases[i][0]);
+        const char *error = READ("-hcl", text);
+        if (error[0] == 0)
+            br_definitions_print(&notes, options.files.definitions);
+        assert_has(error[0] != 0 ? error : br_blob_string(&notes), cases[i][1]);
+    }
+}
+
 static void test_a_watch_becomes_a_route_and_a_command(void **state)
 {
     (void)state;
@@ -366,6 +397,7 @@ int main(int argc, char **argv)
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_each_refusal_names_its_cause),
+        TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),
         TEST(test_serfs_agent_points_to_consuls),
         TEST(test_templates_choose_among_interfaces),

@@ -1,0 +1,100 @@
+/* Quoted texts of HCL; see hcl_text.h. */
+#include "agent/config/hcl_text.h"
+
+#include "base/check.h"
+
+#include <stdlib.h>
+
+/* Returns the number that the first `count` digits spell, or -1 if there are fewer. */
+static long long read_digits(const char *at, size_t count, int base)
+{
+    char digits[9] = "";
+    BR_ASSERT(count < sizeof digits);
+    (void)snprintf(digits, count + 1, "%.*s", (int)count, at);
+    return strspn(digits, base == 8 ? "01234567" : "0123456789abcdefABCDEF") < count
+               ? -1
+               : strtoll(digits, NULL, base);
+}
+
+static void add_utf8(struct br_blob *out, uint32_t rune)
+{
+    static const uint8_t marks[] = {0, 0xc0, 0xe0, 0xf0};
+    uint8_t bytes[4];
+    size_t last = (size_t)(rune >= 0x80) + (rune >= 0x800) + (rune >= 0x10000);
+    for (size_t i = last; i > 0; i--, rune >>= 6)
+        bytes[i] = (uint8_t)(0x80 | (rune & 0x3f));
+    bytes[0] = (uint8_t)(marks[last] | rune);
+    br_blob_add(out, br_bytes(bytes, last + 1));
+}
+
+/* `at` is at \u or \U. Returns the size of the escape, or 0. */
+static size_t read_rune_escape(const char *at, struct br_blob *out)
+{
+    size_t size = at[1] == 'u' ? 6 : 10;
+    long long rune = read_digits(at + 2, size - 2, 16);
+    if (rune >= 0xd800 && rune < 0xdc00 && strncmp(at + size, "\\u", 2) == 0) {
+        long long low = read_digits(at + size + 2, 4, 16);
+        rune = low >= 0xdc00 && low < 0xe000 ? 0x10000 + ((rune - 0xd800) << 10) + (low - 0xdc00) : -1;
+        size += 6;
+    }
+    if (rune <= 0 || rune > 0x10ffff)
+        return 0;
+    add_utf8(out, (uint32_t)rune);
+    return size;
+}
+
+/* `at` is at a backslash. Returns the size of the escape, or 0. */
+static size_t read_escape(const char *at, struct br_blob *out)
+{
+    static const char letters[] = "abfnrtv\\\"/", meanings[] = "\a\b\f\n\r\t\v\\\"/";
+    const char *letter = at[1] == 0 ? NULL : strchr(letters, at[1]);
+    if (letter != NULL) {
+        br_blob_add(out, br_bytes(&meanings[letter - letters], 1));
+        return 2;
+    }
+    if (at[1] == 'u' || at[1] == 'U')
+        return read_rune_escape(at, out);
+    long long byte = at[1] == 'x' ? read_digits(at + 2, 2, 16) : read_digits(at + 1, 3, 8);
+    if (byte <= 0 || byte > UINT8_MAX)
+        return 0;
+    br_blob_add(out, br_bytes(&(uint8_t){(uint8_t)byte}, 1));
+    return 4;
+}
+
+/* `at` is at ${. Returns the size up to and with its }, or 0. */
+static size_t measure_braces(const char *at)
+{
+    size_t depth = 1, size = 2;
+    for (; depth > 0 && at[size] != 0; size++)
+        depth = depth + (at[size] == '{') - (at[size] == '}');
+    return depth == 0 ? size : 0;
+}
+
+static size_t read_content(const char *text, bool sees_braces, struct br_blob *out)
+{
+    const char *at = text + 1;
+    while (*at != '"') {
+        size_t size = *at == 0 || *at == '\n' ? 0 : 1;
+        if (sees_braces && strncmp(at, "${", 2) == 0)
+            size = measure_braces(at);
+        if (*at == '\\')
+            size = read_escape(at, out);
+        else
+            br_blob_add(out, br_bytes(at, size));
+        if (size == 0)
+            return 0;
+        at += size;
+    }
+    return (size_t)(at + 1 - text);
+}
+
+size_t br_hcl_text_read(const char *text, bool *has_open_braces, struct br_blob *out)
+{
+    BR_ASSERT(text[0] == '"');
+    size_t start = out->size, size = *has_open_braces ? 0 : read_content(text, true, out);
+    if (size > 0)
+        return size;
+    *has_open_braces = true;
+    out->size = start;
+    return read_content(text, false, out);
+}

@@ -1,0 +1,21 @@
+/*
+ * Reads a quoted text of HCL 1, as Consul does.
+ *
+ * Its escapes are those of Go: \n, \t and their kin, \033, \x1b, \u001b and \U0000001b. Between ${ and its }, all
+ * stays as it is written, also quotes, backslashes and line breaks. JSON's \/ and pairs of surrogates are read too.
+ */
+#ifndef BR_AGENT_CONFIG_HCL_TEXT_H
+#define BR_AGENT_CONFIG_HCL_TEXT_H
+
+#include "text/blob.h"
+
+/*
+ * `text` begins with a quote, and ends with a zero byte. Appends the content to `out`, and returns the size with both
+ * quotes. Returns 0 if the quote is not closed, or an escape is invalid or gives a zero byte.
+ *
+ * Consul refuses a ${ that is never closed, and release 0.3 took it for plain text. Then this sets `has_open_braces`,
+ * and takes each further ${ of the file for plain text as well. Pass false for the first text of a file.
+ */
+size_t br_hcl_text_read(const char *text, bool *has_open_braces, struct br_blob *out);
+
+#endif
