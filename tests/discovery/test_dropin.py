@@ -154,3 +154,26 @@ b only with TLS 1.3
 box$ consul agent -dev -node=second -serf-lan-port=1 | grep -o 'ports.dns'
 ports.dns
 """)
+
+
+@discovery({"bruit": {}, "consul": {"is_real": True}}, long=["consul"])
+def test_templates_choose_what_consul_chooses(lab: Any, is_real: bool = False) -> None:
+    """Both programs quote an invalid address, so x...x:1 around a template shows its result."""
+    site = Site(lab, real_consul() if is_real else lab.binaries["ours"])
+    site.play("""
+box$ ip link add tun0 type veth peer name end && ip link set end up && ip link set tun0 up
+box$ ip addr add 192.168.8.6/16 dev tun0 && ip addr add 100.64.0.9/32 dev tun0 && ip addr add 10.82.0.100/32 dev eth0
+box$ ip route add default via 10.82.0.2 metric 5 && ip route add 0.0.0.0/1 via 192.168.0.1
+box$ ip route add default dev tun0 metric 1 && echo 'data_dir = "data" bind_addr = "127.0.0.1"' > base.hcl
+""")
+    for steps, wanted in (("sort `default` | limit 1", "10.82.0.1"),
+                          ("include `network` `192.168.0.0/16|10.0.0.0/8`", "192.168.8.6,10.82.0.1,10.82.0.100"),
+                          ("include `network` `192.168.8.0/24`", ""),
+                          ("include `rfc` `6598|1918` | limit 2", "100.64.0.9,10.82.0.1"),
+                          ("exclude `rfc` `6598|1918` | limit 2", "127.0.0.1,10.82.0.1"),
+                          ("include `address` `/24|100$`", "10.82.0.1,10.82.0.100"),
+                          ("include `flags` `forwardable|up` | limit 1", "127.0.0.1"),
+                          ("exclude `flags` `loopback|link-local unicast` | limit 1", "10.82.0.1")):
+        template = f"x{{{{ GetAllInterfaces | include `type` `IPv4` | {steps} | join `address` `,` }}}}x:1"
+        site.expect("box", f"echo 'advertise_addr = \"{template}\"' > a.hcl; "
+                    "consul validate base.hcl a.hcl 2>&1 | grep -o '\\bx[0-9.,]*x\\b' | head -n 1", f"x{wanted}x\n")

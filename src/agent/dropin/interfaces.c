@@ -17,15 +17,20 @@
     RFC_1918 " 100.64.0.0/10 192.88.99.0/24 198.18.0.0/15 64:ff9b::/96 100::/64 2001::/23 2002::/16 fc00::/7"
 
 /* Linux lists its routes in this file. Elsewhere no interface counts as the default one. */
-static void find_default_interface(char out[IF_NAMESIZE])
+static void find_default_interface(bool is_plain, char out[IF_NAMESIZE])
 {
+    enum { NAME, DESTINATION, GATEWAY, FLAGS, REFERENCES, USES, METRIC, MASK, COLUMN_COUNT };
     char line[256];
     FILE *routes = fopen("/proc/net/route", "re");
     out[0] = 0;
     while (routes != NULL && out[0] == 0 && fgets(line, sizeof line, routes) != NULL) {
-        size_t size = strcspn(line, "\t");
-        if (size < IF_NAMESIZE && strncmp(line + size, "\t00000000\t", 10) == 0)
-            (void)snprintf(out, IF_NAMESIZE, "%.*s", (int)size, line);
+        char *columns[COLUMN_COUNT], *rest = line;
+        for (size_t i = 0; i < COLUMN_COUNT; i++)
+            columns[i] = strsep(&rest, "\t");
+        if (columns[MASK] == NULL || strcmp(columns[DESTINATION], "00000000") != 0)
+            continue;
+        if (is_plain || (strcmp(columns[MASK], "00000000") == 0 && strcmp(columns[GATEWAY], "00000000") != 0))
+            (void)snprintf(out, IF_NAMESIZE, "%s", columns[NAME]);
     }
     if (routes != NULL)
         (void)fclose(routes);
@@ -45,7 +50,7 @@ static bool read_interface(const struct ifaddrs *entry, struct br_interface *out
     return true;
 }
 
-int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX])
+int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY_MAX])
 {
     char default_name[IF_NAMESIZE];
     struct ifaddrs *list;
@@ -56,7 +61,7 @@ int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX])
     for (const struct ifaddrs *entry = list; entry != NULL; entry = entry->ifa_next)
         count++;
     out->items = calloc(count + 1, sizeof *out->items);
-    find_default_interface(default_name);
+    find_default_interface(is_plain, default_name);
     for (const struct ifaddrs *entry = list; entry != NULL && out->items != NULL; entry = entry->ifa_next) {
         struct br_interface found;
         if (!read_interface(entry, &found))

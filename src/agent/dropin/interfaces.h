@@ -20,8 +20,13 @@ struct br_interfaces {
     size_t count;
 };
 
-/* Reads the host's addresses, in the order of their interfaces. Returns 0, or an error with a sentence in `why`. */
-int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX]);
+/*
+ * Reads the host's addresses, in the order of their interfaces. Returns 0, or an error with a sentence in `why`.
+ *
+ * As in Consul, the default route is the first that leads everywhere through a gateway. With `is_plain` it is the
+ * first to 0.0.0.0, such as a VPN's 0.0.0.0/1; see br_template_expand_plainly().
+ */
+int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY_MAX]);
 
 /* Returns 1 if the address is in the network, such as "10.0.0.0/8", and else 0; BRUIT_EINVAL for no network. */
 int br_interface_is_in(const struct br_interface *interface, const char *network);

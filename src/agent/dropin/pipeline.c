@@ -31,7 +31,18 @@ static int matches_pattern(const char *text, const char *expression)
     return is_match;
 }
 
-static int matches_choice(const struct br_interface *interface, const char *selector, const char *choice)
+/* Consul takes an address to be in a network only if all of the address's own network is. */
+static int matches_network(const struct br_pipeline *pipeline, const struct br_interface *interface,
+                           const char *network)
+{
+    const char *slash = strchr(network, '/');
+    int result = br_interface_is_in(interface, network);
+    unsigned long bits = slash == NULL ? 8ul * interface->addr.size : strtoul(slash + 1, NULL, 10);
+    return result == 1 && !pipeline->is_plain ? interface->prefix >= bits : result;
+}
+
+static int matches_choice(const struct br_pipeline *pipeline, const struct br_interface *interface,
+                          const char *selector, const char *choice)
 {
     char *end;
     if (br_word_is_one_of(selector, "flag|flags"))
@@ -39,7 +50,7 @@ static int matches_choice(const struct br_interface *interface, const char *sele
     if (br_word_is_one_of(selector, "rfc|rfcs"))
         return br_interface_is_of_rfc(interface, choice);
     if (strcmp(selector, "network") == 0)
-        return br_interface_is_in(interface, choice);
+        return matches_network(pipeline, interface, choice);
     if (strcmp(selector, "size") == 0) {
         unsigned long bits = strtoul(choice, &end, 10);
         return end == choice || *end != 0 ? BRUIT_EINVAL : bits == interface->prefix;
@@ -49,44 +60,110 @@ static int matches_choice(const struct br_interface *interface, const char *sele
     return strcmp(choice, "ip") == 0 || strcmp(choice, interface->addr.size == 4 ? "ipv4" : "ipv6") == 0;
 }
 
-/* Returns 1, 0 or BRUIT_EINVAL. Of several flags all must hold, and of other choices one. */
-static int matches_selector(const struct br_interface *interface, const char *selector, const char *value)
+/* Consul matches an address together with the size of its network, unless that has only this address. */
+static int matches_address(const struct br_pipeline *pipeline, const struct br_interface *interface,
+                           const char *expression)
 {
-    char text[STEP_WORD_MAX];
+    char text[BRUIT_ADDR_TEXT_MAX + 4];
+    (void)br_addr_format_ip(&interface->addr, text);
+    if (!pipeline->is_plain && interface->prefix < 8u * interface->addr.size)
+        (void)snprintf(text + strlen(text), 5, "/%u", interface->prefix % 1000);
+    return matches_pattern(text, expression);
+}
+
+/*
+ * Of several flags, Consul wants all those that an interface can have, or else one of those that an address can have.
+ * So "forwardable|up" lets loopback pass. It takes "down" for no demand at all.
+ */
+static bool has_flags_as_in_consul(const struct br_interface *interface, char *flags)
+{
+    bool names_interface = false, has_all = true, has_any = false;
+    while (flags != NULL) {
+        const char *flag = strsep(&flags, "|");
+        bool has_flag = br_interface_has_flag(interface, flag) == 1;
+        if (br_word_is_one_of(flag, "up|down|broadcast|multicast|point-to-point|loopback")) {
+            names_interface = true;
+            has_all &= has_flag || strcmp(flag, "down") == 0;
+        }
+        has_any |=
+            has_flag && br_word_is_one_of(flag, "loopback|forwardable|link-local unicast|global unicast");
+    }
+    return (names_interface && has_all) || has_any;
+}
+
+/* Returns 1, 0 or BRUIT_EINVAL. Of several choices one must hold; in the plain reading of flags, all. */
+static int matches_selector(const struct br_pipeline *pipeline, const struct br_interface *interface,
+                            const char *selector, const char *value)
+{
+    char lower[STEP_WORD_MAX], text[STEP_WORD_MAX];
     if (strcmp(selector, "name") == 0)
         return matches_pattern(interface->name, value);
-    if (strcmp(selector, "address") == 0) {
-        (void)br_addr_format_ip(&interface->addr, text);
-        return matches_pattern(text, value);
-    }
+    if (strcmp(selector, "address") == 0)
+        return matches_address(pipeline, interface, value);
     bool has_any = false, has_all = true;
     for (size_t i = 0; i == 0 || value[i - 1] != 0; i++)
-        text[i] = (char)tolower((unsigned char)value[i]);
+        lower[i] = text[i] = (char)tolower((unsigned char)value[i]);
     for (char *rest = text; rest != NULL;) {
-        int result = matches_choice(interface, selector, strsep(&rest, "|"));
+        int result = matches_choice(pipeline, interface, selector, strsep(&rest, "|"));
         if (result < 0)
             return result;
         has_any |= result == 1;
         has_all &= result == 1;
     }
-    return br_word_is_one_of(selector, "flag|flags") ? has_all : has_any;
+    if (!br_word_is_one_of(selector, "flag|flags"))
+        return has_any;
+    return pipeline->is_plain ? has_all : has_flags_as_in_consul(interface, lower);
 }
 
+/*
+ * Appends to `kept` each of the items that passes, once for each choice that lets it pass. `separator` is "|", or "" if
+ * the value is one choice. Returns false if `kept` is full.
+ */
+static bool keep_matches(const struct br_pipeline *pipeline, const struct template_step *step,
+                         const char *separator, struct br_interfaces items, struct br_interfaces *kept)
+{
+    char choices[STEP_WORD_MAX];
+    int wanted = strcmp(step->words[0], "include") == 0;
+    memcpy(choices, step->words[2], sizeof choices);
+    for (char *rest = choices; rest != NULL;) {
+        const char *choice = strsep(&rest, separator);
+        for (size_t i = 0; i < items.count; i++) {
+            if (matches_selector(pipeline, &items.items[i], step->words[1], choice) != wanted)
+                continue;
+            if (kept->count == br_pipeline_capacity(pipeline->host))
+                return false;
+            kept->items[kept->count++] = items.items[i];
+        }
+    }
+    return true;
+}
+
+/*
+ * For "A|B" of networks or RFCs, Consul filters the list once for A and once for B, and joins the results. So `include`
+ * puts the addresses of A first, and `exclude` removes only those that are in both. Types go likewise, but address by
+ * address.
+ */
 static int filter_list(struct br_pipeline *pipeline, const struct template_step *step)
 {
     static const struct br_interface sample = {.addr.size = 4};
-    struct br_interfaces *list = &pipeline->list;
-    int wanted = strcmp(step->words[0], "include") == 0;
-    size_t kept = 0;
-    if (matches_selector(&sample, step->words[1], step->words[2]) < 0)
+    const char *selector = step->words[1];
+    const char *separator =
+        !pipeline->is_plain && br_word_is_one_of(selector, "network|rfc|rfcs|type") ? "|" : "";
+    size_t at_once = strcmp(selector, "type") == 0 ? 1 : pipeline->list.count;
+    bool fits = true;
+    if (matches_selector(pipeline, &sample, selector, step->words[2]) < 0)
         return br_why(pipeline->why, BRUIT_EINVAL,
                       "cannot %s \"%s\" \"%s\": choose by name, address, network, type, flags, rfc or size",
-                      step->words[0], step->words[1], step->words[2]);
-    for (size_t i = 0; i < list->count; i++)
-        if (matches_selector(&list->items[i], step->words[1], step->words[2]) == wanted)
-            list->items[kept++] = list->items[i];
-    list->count = kept;
-    return 0;
+                      step->words[0], selector, step->words[2]);
+    struct br_interfaces kept = {calloc(br_pipeline_capacity(pipeline->host), sizeof *kept.items), 0};
+    if (kept.items == NULL)
+        return br_why(pipeline->why, BRUIT_ENOMEM, "out of memory");
+    for (size_t i = 0; fits && i < pipeline->list.count; i += at_once)
+        fits = keep_matches(pipeline, step, separator,
+                            (struct br_interfaces){&pipeline->list.items[i], at_once}, &kept);
+    free(pipeline->list.items);
+    pipeline->list = kept;
+    return fits ? 0 : br_why(pipeline->why, BRUIT_EINVAL, "too many choices repeat the same addresses");
 }
 
 /* ------------------------------------------------------------------ order */
@@ -101,6 +178,8 @@ static int compare_by(const struct br_interface *a, const struct br_interface *b
         return a->addr.size - b->addr.size;
     if (strcmp(key, "size") == 0) /* the larger network first */
         return a->addr.size != b->addr.size ? 0 : (int)a->prefix - (int)b->prefix;
+    if (strcmp(key, "private") == 0 && a->addr.size != b->addr.size) /* Consul then looks at `a` only */
+        return -br_interface_is_of_rfc(a, "6890");
     if (strcmp(key, "private") == 0)
         return br_interface_is_of_rfc(b, "6890") - br_interface_is_of_rfc(a, "6890");
     if (strcmp(key, "address") == 0)
@@ -125,7 +204,10 @@ static int compare_interfaces(const struct br_interface *a, const struct br_inte
     return first;
 }
 
-/* By insertion, which keeps the order of equal addresses. */
+/*
+ * By insertion. In a list of up to twelve, the Go of Consul 1.7.3 first compares items that are six apart, which
+ * decides the order of equal addresses. In a longer list that order is not followed.
+ */
 static int sort_list(struct br_pipeline *pipeline, const struct template_step *step)
 {
     static const struct br_interface sample = {.addr.size = 4};
@@ -134,10 +216,17 @@ static int sort_list(struct br_pipeline *pipeline, const struct template_step *s
         return br_why(pipeline->why, BRUIT_EINVAL,
                       "cannot sort by \"%s\": write default, type, size, private, address or name",
                       step->words[1]);
+    for (size_t i = 6; pipeline->list.count <= 12 && i < pipeline->list.count; i++) {
+        struct br_interface moved = items[i];
+        if (compare_interfaces(&moved, &items[i - 6], step->words[1]) < 0) {
+            items[i] = items[i - 6];
+            items[i - 6] = moved;
+        }
+    }
     for (size_t i = 1; i < pipeline->list.count; i++) {
         struct br_interface moved = items[i];
         size_t place = i;
-        for (; place > 0 && compare_interfaces(&items[place - 1], &moved, step->words[1]) > 0; place--)
+        for (; place > 0 && compare_interfaces(&moved, &items[place - 1], step->words[1]) < 0; place--)
             items[place] = items[place - 1];
         items[place] = moved;
     }
@@ -202,7 +291,8 @@ static int list_interfaces(struct br_pipeline *pipeline, const struct template_s
     return 0;
 }
 
-#define USABLE "GetAllInterfaces | include `flags` `forwardable|up` | sort `default,type,size` | "
+#define USABLE \
+    "GetAllInterfaces | include `flags` `forwardable` | include `flags` `up` | sort `default,type,size` | "
 #define FIRST " | attr `address` }}"
 #define EVERY " | join `address` ` ` }}"
 

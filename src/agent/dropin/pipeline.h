@@ -15,11 +15,18 @@ struct br_pipeline_variable {
 struct br_pipeline {
     const struct br_interfaces *host;
     const struct br_pipeline_variable *variables; /* the innermost, or NULL */
-    struct br_interfaces list;                    /* has room for all of the host's */
+    struct br_interfaces list;                    /* has room for br_pipeline_capacity() items */
+    bool is_plain;                                /* see br_template_expand_plainly() */
     enum { BR_PIPELINE_EMPTY, BR_PIPELINE_LIST, BR_PIPELINE_TEXT } state;
     struct br_blob *out; /* gets the text */
     char *why;
 };
+
+/* A list may hold an address several times. */
+static inline size_t br_pipeline_capacity(const struct br_interfaces *host)
+{
+    return 16 * (host->count + 1);
+}
 
 /* Runs the steps up to }} or -}}, and stops before it. Returns 0, or BRUIT_EINVAL with a sentence. */
 int br_pipeline_run(struct br_pipeline *pipeline, const char **at);

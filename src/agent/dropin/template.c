@@ -14,6 +14,7 @@ struct expansion {
     const struct br_interfaces *host;
     const char *at;
     unsigned depth, pipeline_count;
+    bool is_plain;
     char *why;
 };
 
@@ -98,8 +99,9 @@ static int expand_action(struct expansion *e, const struct br_pipeline_variable 
         return br_why(e->why, BRUIT_EINVAL, "a template runs at most %d pipelines", PIPELINES_MAX);
     bool is_range = take_keyword(e, "range"), is_block = is_range || take_keyword(e, "with");
     struct bruit_bytes name = is_block ? take_declaration(e) : br_bytes(NULL, 0);
-    struct br_pipeline pipeline = {.host = e->host, .variables = variables, .out = out, .why = e->why};
-    pipeline.list.items = calloc(e->host->count + 1, sizeof *e->host->items);
+    struct br_pipeline pipeline = {
+        .host = e->host, .variables = variables, .is_plain = e->is_plain, .out = out, .why = e->why};
+    pipeline.list.items = calloc(br_pipeline_capacity(e->host), sizeof *e->host->items);
     if (pipeline.list.items == NULL)
         return br_why(e->why, BRUIT_ENOMEM, "out of memory");
     int error = br_pipeline_run(&pipeline, &e->at);
@@ -132,10 +134,21 @@ static int expand_body(struct expansion *e, const struct br_pipeline_variable *v
     return e->depth == 0 ? 0 : br_why(e->why, BRUIT_EINVAL, "close each with and range with {{ end }}");
 }
 
+static int expand_template(struct expansion *e, struct br_blob *out)
+{
+    if (strlen(e->at) > TEMPLATE_SIZE_MAX)
+        return br_why(e->why, BRUIT_EINVAL, "a template has at most %d bytes", TEMPLATE_SIZE_MAX);
+    return expand_body(e, NULL, out);
+}
+
 int br_template_expand(const char *text, const struct br_interfaces *host, struct br_blob *out,
                        char why[BR_WHY_MAX])
 {
-    if (strlen(text) > TEMPLATE_SIZE_MAX)
-        return br_why(why, BRUIT_EINVAL, "a template has at most %d bytes", TEMPLATE_SIZE_MAX);
-    return expand_body(&(struct expansion){.host = host, .at = text, .why = why}, NULL, out);
+    return expand_template(&(struct expansion){.host = host, .at = text, .why = why}, out);
+}
+
+int br_template_expand_plainly(const char *text, const struct br_interfaces *host, struct br_blob *out,
+                               char why[BR_WHY_MAX])
+{
+    return expand_template(&(struct expansion){.host = host, .at = text, .is_plain = true, .why = why}, out);
 }

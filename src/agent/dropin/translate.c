@@ -7,6 +7,7 @@
 #include "text/libc.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
@@ -16,8 +17,7 @@
 struct translation {
     struct br_options *options;
     json_t *settings;
-    struct br_interfaces host; /* read for the first template */
-    int error;                 /* the first */
+    int error; /* the first */
     char *why;
 };
 
@@ -122,21 +122,44 @@ static void copy_settings(struct translation *t)
 
 /* ------------------------------------------------------------------ addresses */
 
-/* Returns the text with its templates replaced, or "" after an error. */
-static const char *expand_address(struct translation *t, const char *name, const char *text)
+/* Gives the result in `out`, which lives as long as the settings. Returns its number of addresses, or an error. */
+static int run_template(struct translation *t, const char *name, const char *text, bool is_plain,
+                        const char **out, char *why)
 {
-    char why[BR_WHY_MAX];
-    struct br_blob out = BR_BLOB_EMPTY;
+    struct br_interfaces host;
+    struct br_blob result = BR_BLOB_EMPTY;
+    int count = 0, error = br_interfaces_read(&host, is_plain, why);
+    if (error == 0)
+        error = (is_plain ? br_template_expand_plainly : br_template_expand)(text, &host, &result, why);
+    *out = derive_text(t, name, "%s", error == 0 ? br_blob_string(&result) : "");
+    for (const char *at = *out; *(at += strspn(at, ADDRESS_BLANKS)) != 0; at += strcspn(at, ADDRESS_BLANKS))
+        count++;
+    br_blob_release(&result);
+    free(host.items);
+    return error != 0 ? error : count;
+}
+
+/* Returns the text with its templates replaced, or "" after an error. More than `count_max` addresses are of no use. */
+static const char *expand_address(struct translation *t, const char *name, const char *text, int count_max)
+{
+    char why[BR_WHY_MAX], warning[BR_WHY_MAX];
+    const char *result, *plain_result;
     if (strstr(text, "{{") == NULL)
         return text;
-    int error = t->host.items != NULL ? 0 : br_interfaces_read(&t->host, why);
-    if (error == 0)
-        error = br_template_expand(text, &t->host, &out, why);
-    const char *result = derive_text(t, name, "%s", error == 0 ? br_blob_string(&out) : "");
-    br_blob_release(&out);
-    if (error != 0)
+    int count = run_template(t, name, text, false, &result, why);
+    if (count > 0 && count <= count_max)
+        return result;
+    int plain_count = run_template(t, name, text, true, &plain_result, warning);
+    if (plain_count > 0 && plain_count <= count_max) {
+        (void)br_setting_fail(t->settings, name, warning,
+                              " gives %.200s only in bruit: Consul would not start with it", plain_result);
+        (void)br_why(warning, BRUIT_EINVAL, "Warning: the template of %s", warning);
+        t->options->files.warn(t->options->files.context, warning);
+        return plain_result;
+    }
+    if (count < 0)
         FAIL_AT(t, name, ": invalid template %.200s: %s", text, why);
-    else if (result[strspn(result, ADDRESS_BLANKS)] == 0)
+    else if (count == 0)
         FAIL_AT(t, name, ": no address of this host matches %.200s: \"ip address\" lists them", text);
     return result;
 }
@@ -157,12 +180,12 @@ static void take_socket_path(struct translation *t, const char *name, const char
     t->options->http_socket = path;
 }
 
-/* Joins each address of a setting with the port, and counts them. Returns NULL for none. */
-static const char *make_endpoints(struct translation *t, const char *name, unsigned port, size_t *count)
+/* Joins each address of a setting with the port. Returns NULL for none. */
+static const char *make_endpoints(struct translation *t, const char *name, unsigned port, int count_max)
 {
     struct br_blob out = BR_BLOB_EMPTY;
-    const char *at = expand_address(t, name, br_setting_text(t->settings, name));
-    for (*count = 0; *(at += strspn(at, ADDRESS_BLANKS)) != 0; ++*count) {
+    const char *at = expand_address(t, name, br_setting_text(t->settings, name), count_max);
+    while (*(at += strspn(at, ADDRESS_BLANKS)) != 0) {
         int size = (int)strcspn(at, ADDRESS_BLANKS);
         const char *colon = memchr(at, ':', (size_t)size);
         bool is_bare_ipv6 = colon != NULL && *at != '[';
@@ -183,9 +206,8 @@ static const char *make_endpoints(struct translation *t, const char *name, unsig
 static const char *make_gossip_endpoint(struct translation *t, const char *names, unsigned port)
 {
     char name[BR_CONSUL_NAME_MAX];
-    size_t count;
-    const char *endpoint = make_endpoints(t, br_setting_among(t->settings, names, name), port, &count);
-    if (count > 1)
+    const char *endpoint = make_endpoints(t, br_setting_among(t->settings, names, name), port, 1);
+    if (endpoint != NULL && strchr(endpoint, ' ') != NULL)
         FAIL_AT(t, name, " gives multiple addresses (%.200s): gossip takes one", endpoint);
     return endpoint;
 }
@@ -193,9 +215,8 @@ static const char *make_gossip_endpoint(struct translation *t, const char *names
 static const char *make_client_endpoints(struct translation *t, const char *names, const char *port_name)
 {
     char name[BR_CONSUL_NAME_MAX];
-    size_t count;
     unsigned port = read_port(t, port_name);
-    return port == 0 ? NULL : make_endpoints(t, br_setting_among(t->settings, names, name), port, &count);
+    return port == 0 ? NULL : make_endpoints(t, br_setting_among(t->settings, names, name), port, INT_MAX);
 }
 
 /* A template may give several addresses. Other seeds stay whole, because a command has blanks. */
@@ -204,7 +225,7 @@ static void expand_list(struct translation *t, const char *name, struct br_value
     const json_t *list = br_setting(t->settings, name);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *item = json_string_value(json_array_get(list, i));
-        const char *at = strncmp(item, "exec://", 7) == 0 ? item : expand_address(t, name, item);
+        const char *at = strncmp(item, "exec://", 7) == 0 ? item : expand_address(t, name, item, INT_MAX);
         if (at == item) {
             check_memory(t, br_values_add(out, item));
             continue;
@@ -420,6 +441,5 @@ int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX])
     translate_https(&t);
     translate_rpc(&t);
     translate_role(&t);
-    free(t.host.items);
     return t.error;
 }

@@ -211,6 +211,15 @@ static void test_each_refusal_names_its_cause(void **state)
     assert_has(READ("-node"), "needs an argument");
 }
 
+static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
+{
+    (void)state;
+    assert_string_equal(
+        READ("-bind={{ GetAllInterfaces | include `address` `^127.0.0.1$` | attr `address` }}"), "");
+    assert_string_equal(options.bind, "127.0.0.1:8301");
+    assert_has(br_blob_string(&notes), "-bind gives 127.0.0.1 only in bruit");
+}
+
 static void test_hcl_has_the_values_that_consul_reads(void **state)
 {
     static const char *const cases[][2] = {
@@ -290,7 +299,7 @@ static void test_templates_choose_among_interfaces(void **state)
         {"{{ GetPrivateInterfaces | include \"network\" \"172.16.0.0/12\" | attr \"address\" }}",
          "172.17.0.1"},
         {"{{ GetAllInterfaces | include `name` `^eth` | include `flags` `forwardable|up` | join `name` `,` }}",
-         "eth0,eth1"},
+         "eth0,eth0,eth1,eth2"},
         {"{{ GetDefaultInterfaces | exclude `type` `IPv6` | attr `address` }}", "192.168.1.5"},
         {"{{ GetAllInterfaces | include `rfc` `1918` | sort `-size` | offset 1 | limit 1 | join `address` `` }}",
          "172.17.0.1"},
@@ -306,7 +315,8 @@ static void test_templates_choose_among_interfaces(void **state)
         {"{{ end }}", "end stands alone, and closes a with or range"},
         {"{{ with GetPrivateIP }}{{ end }}", "with and range take a list of interfaces"},
         {"{{ with $a := GetAllInterfaces }}{{ attr `name` $b }}{{ end }}", "no with or range sets $b"},
-        {"{{with GetAllInterfaces}}{{with .}}{{with .}}{{with .}}{{with .}}", "with and range nest at most 4 deep"},
+        {"{{with GetAllInterfaces}}{{with .}}{{with .}}{{with .}}{{with .}}",
+         "with and range nest at most 4 deep"},
         {"{{ GetAllInterfaces }}", "end the pipeline with | attr \"address\""},
         {"{{ attr `name` }}", "attr must follow a list of interfaces"},
         {"{{ GetInterfaceIP }}", "GetInterfaceIP takes 1 argument(s)"},
@@ -397,6 +407,7 @@ int main(int argc, char **argv)
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_each_refusal_names_its_cause),
+        TEST(test_a_template_of_release_3_that_consul_refuses_gets_a_warning),
         TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),
         TEST(test_serfs_agent_points_to_consuls),
