@@ -31,45 +31,46 @@ static bool meets_condition(const struct br_options *options, const char *name)
 }
 
 /* The sentence shows no argument but the provider, because the others may be credentials. */
-static int refuse_cloud_seeds(const json_t *settings, const char *name, char *why)
+static void refuse_cloud_seeds(const struct br_settings_reader *reader, const char *name)
 {
-    const json_t *seeds = br_setting(settings, name);
+    char sentence[BR_WHY_MAX];
+    const json_t *seeds = br_setting(reader->settings, name);
     for (size_t i = 0; i < json_array_size(seeds); i++) {
         const char *seed = json_string_value(json_array_get(seeds, i)), *provider = strstr(seed, "provider=");
-        if (provider != NULL && strncmp(seed, "exec://", 7) != 0)
-            return br_setting_fail(
-                settings, name, why,
-                " is refused: bruit asks no cloud for addresses. Name a command that prints "
-                "them, such as go-discover's: \"exec://discover -q addrs %.*s ...\", with "
-                "the same arguments.",
-                (int)strcspn(provider, " "), provider);
+        if (provider == NULL || strncmp(seed, "exec://", 7) == 0)
+            continue;
+        (void)br_setting_fail(reader->settings, name, sentence,
+                              " is refused: bruit asks no cloud for addresses. Name a command that prints "
+                              "them, such as go-discover's: \"exec://discover -q addrs %.*s ...\", with "
+                              "the same arguments.",
+                              (int)strcspn(provider, " "), provider);
+        br_settings_refuse(reader, sentence);
     }
-    return 0;
 }
 
-static int refuse_foreign_watches(const struct br_options *options, char *why)
+static void refuse_foreign_watches(const struct br_settings_reader *reader, const struct br_options *options)
 {
+    char sentence[BR_WHY_MAX];
     const json_t *watches = br_setting(options->consul, "watches");
     for (size_t i = 0; i < json_array_size(watches); i++) {
         const json_t *watch = json_array_get(watches, i);
         const char *datacenter = json_string_value(json_object_get(watch, "datacenter"));
-        if (datacenter[0] != 0 && strcasecmp(datacenter, options->datacenter) != 0)
-            return br_why(
-                why, BRUIT_EINVAL,
-                "The watch in %s is refused: it names another datacenter, and bruit has no federation.",
-                json_string_value(json_object_get(watch, "place")));
+        if (datacenter[0] == 0 || strcasecmp(datacenter, options->datacenter) == 0)
+            continue;
+        (void)br_why(sentence, BRUIT_EINVAL,
+                     "The watch in %s is refused: it names another datacenter, and bruit has no federation.",
+                     json_string_value(json_object_get(watch, "place")));
+        br_settings_refuse(reader, sentence);
     }
-    return 0;
 }
 
-/* Reports all refused rows at once, as far as they fit, so that one round of edits is enough. */
-static int refuse_settings(const struct br_options *options, char *why)
+/* Of the settings that share a row, and so a reason, the first stands for all. */
+static void refuse_settings(const struct br_settings_reader *reader, const struct br_options *options)
 {
     char sentence[BR_WHY_MAX];
     const struct br_consul_key *row;
     const char *name;
     json_t *setting;
-    size_t size = 0;
     for (size_t i = 0; (row = br_consul_key_at(i)) != NULL; i++) {
         if (row->answer != BR_CONSUL_REFUSED && row->answer != BR_CONSUL_REFUSED_IF)
             continue;
@@ -79,13 +80,10 @@ static int refuse_settings(const struct br_options *options, char *why)
                 (row->answer == BR_CONSUL_REFUSED_IF && !meets_condition(options, name)))
                 continue;
             (void)br_setting_fail(options->consul, name, sentence, " is refused: %s", row->text);
-            if (size + strlen(sentence) + 6 < BR_WHY_MAX)
-                size += (size_t)snprintf(why + size, BR_WHY_MAX - size, "%s%s", size > 0 ? "\n    " : "",
-                                         sentence);
+            br_settings_refuse(reader, sentence);
             break;
         }
     }
-    return size > 0 ? BRUIT_EINVAL : 0;
 }
 
 static void note_needless_settings(const struct br_options *options)
@@ -106,18 +104,14 @@ static void note_needless_settings(const struct br_options *options)
     br_blob_release(&line);
 }
 
-int br_dropin_judge(const struct br_options *options, char why[BR_WHY_MAX])
+void br_dropin_judge(const struct br_settings_reader *reader, struct br_options *options)
 {
-    int error = refuse_settings(options, why);
-    if (error == 0)
-        error = refuse_cloud_seeds(options->consul, "retry_join", why);
-    if (error == 0)
-        error = refuse_cloud_seeds(options->consul, "start_join", why);
-    if (error == 0)
-        error = refuse_foreign_watches(options, why);
-    if (error == 0)
+    refuse_settings(reader, options);
+    refuse_cloud_seeds(reader, "retry_join");
+    refuse_cloud_seeds(reader, "start_join");
+    refuse_foreign_watches(reader, options);
+    if (reader->refusals->count == 0)
         note_needless_settings(options);
-    return error;
 }
 
 void br_dropin_reword(char why[BR_WHY_MAX])

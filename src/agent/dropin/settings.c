@@ -8,6 +8,9 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+/* A mistake in a generator may repeat in thousands of files. */
+#define REFUSALS_SHOWN_MAX 30
+
 /* ------------------------------------------------------------------ reading a set */
 
 const struct br_consul_key *br_setting_row(const char *name)
@@ -82,6 +85,21 @@ void br_setting_warn_no_effect(const struct br_options *options, const char *nam
     (void)br_setting_fail(options->consul, name, sentence, " has no effect: %s", reason);
     (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
     options->files.warn(options->files.context, sentence);
+}
+
+void br_settings_refuse(const struct br_settings_reader *reader, const char *sentence)
+{
+    struct br_refusals *refusals = reader->refusals;
+    char line[BR_WHY_MAX];
+    size_t size = strlen(refusals->text);
+    if (refusals->count++ == 0 || size + strlen(sentence) + 6 < BR_WHY_MAX) {
+        (void)snprintf(refusals->text + size, BR_WHY_MAX - size, "%s%s", size > 0 ? "\n    " : "", sentence);
+    } else if (refusals->count <= REFUSALS_SHOWN_MAX) {
+        (void)br_why(line, BRUIT_EINVAL,
+                     refusals->count < REFUSALS_SHOWN_MAX ? "Error: %s" : "Error: %s (and more may follow)",
+                     sentence);
+        reader->files->warn(reader->files->context, line);
+    }
 }
 
 /* ------------------------------------------------------------------ values */
@@ -341,6 +359,11 @@ static int add_group(struct br_settings_reader *reader, const char *group, json_
             *at = isgraph((unsigned char)*at) && (at > name || *at != '-') ? (char)tolower(*at) : '?';
         if (error == 0)
             error = add_member(reader, name, value, br_json_file_line(reader->file, object, key, 0));
+        if (error == BRUIT_EINVAL && reader->refusals != NULL) {
+            (void)br_why(reader->why, error, BR_DROPIN_PARSE_ERROR, reader->path, reader->why);
+            br_settings_refuse(reader, reader->why);
+            error = 0;
+        }
     }
     return error;
 }

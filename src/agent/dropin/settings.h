@@ -11,6 +11,12 @@
 #include "agent/config/json.h"
 #include "agent/config/options.h"
 
+/* The mistakes and refused settings of a configuration. All are told at once, so that one round of edits is enough. */
+struct br_refusals {
+    char text[BR_WHY_MAX]; /* a line for each, as far as they fit */
+    size_t count;
+};
+
 /*
  * A set of settings is a JSON object {NAME: {"value": ..., "path": ..., "line": ...}}. NAME is a key in lower case, or
  * "-flag" for a flag without a key of its own. Values have the type of their row. A default has no "path", and a flag
@@ -22,6 +28,8 @@ struct br_settings_reader {
     const struct br_json_file *file; /* NULL for a flag */
     const char *path;                /* of the file, or the flag; NULL for a default */
     char *why;
+    json_t *read_paths;           /* a set of the files and folders that were read */
+    struct br_refusals *refusals; /* collects the mistakes in files; with NULL the first ends the reading */
 };
 
 /* ------------------------------------------------------------------ settings.c */
@@ -30,6 +38,9 @@ struct br_settings_reader {
 int br_settings_add_defaults(struct br_settings_reader *reader);
 int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, const char *text);
 int br_settings_add_file(struct br_settings_reader *reader); /* reader->file, which is parsed */
+
+/* Adds a sentence to `reader->refusals`. One that does not fit there goes the way of the warnings. */
+void br_settings_refuse(const struct br_settings_reader *reader, const char *sentence);
 
 /* Warns of a line of the reader's file. Does nothing for line 0. */
 void br_settings_warn(const struct br_settings_reader *reader, int line, const char *problem);
@@ -73,16 +84,19 @@ void br_dropin_help(struct br_blob *out);
 /* ------------------------------------------------------------------ refusal.c, translate.c */
 
 /* Refuses what bruit cannot do as safely as the settings ask, and names the settings without an effect. */
-int br_dropin_judge(const struct br_options *options, char why[BR_WHY_MAX]);
+void br_dropin_judge(const struct br_settings_reader *reader, struct br_options *options);
 
-/* Fills the options from `options->consul`. It reads the host's interfaces, and changes no file. */
-int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX]);
+/* Fills the options from `options->consul`, or refuses them. It reads the host's interfaces, and changes no file. */
+void br_dropin_translate(const struct br_settings_reader *reader, struct br_options *options);
 
 /* br_options_cite() for such options. */
 int br_dropin_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
 
 /* Replaces the flags of `bruit agent` in a sentence with the keys that set them here. */
 void br_dropin_reword(char why[BR_WHY_MAX]);
+
+/* The format of a mistake in a file, for its path and the sentence. */
+#define BR_DROPIN_PARSE_ERROR "Error parsing %.300s: %s"
 
 /* The service by which clients find Consul's servers. */
 #define BR_DROPIN_SERVICE "consul"

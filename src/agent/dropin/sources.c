@@ -130,15 +130,6 @@ const json_t *br_dropin_paths(const json_t *settings)
     return br_setting(settings, "-config-dir"); /* the flag itself is kept as -config-file */
 }
 
-static bool was_read(const json_t *settings, const char *path)
-{
-    const json_t *paths = br_dropin_paths(settings);
-    for (size_t i = 0; i < json_array_size(paths); i++)
-        if (strcmp(json_string_value(json_array_get(paths, i)), path) == 0)
-            return true;
-    return false;
-}
-
 /* ------------------------------------------------------------------ files */
 
 /* Parses and releases the file. */
@@ -155,7 +146,7 @@ static int add_consul_file(const struct br_settings_reader *parent, const char *
     br_settings_warn(&reader, file->repeated_line, "repeats a key: only the last value counts");
     br_settings_warn(&reader, file->trailing_line, "has text after the closing bracket, which is ignored");
     br_json_file_release(file);
-    return error == 0 ? 0 : br_why(reader.why, error, "Error parsing %.300s: %s", path, reader.why);
+    return error == 0 ? 0 : br_why(reader.why, error, BR_DROPIN_PARSE_ERROR, path, reader.why);
 }
 
 int br_dropin_read_text(struct br_settings_reader *reader, const char *name, struct bruit_bytes text)
@@ -213,8 +204,9 @@ static int read_consul_folder(struct br_settings_reader *reader, const char *pat
 
 int br_dropin_read_path(struct br_settings_reader *reader, const char *path)
 {
-    if (was_read(reader->settings, path))
+    if (json_object_get(reader->read_paths, path) != NULL)
         return 0;
+    (void)json_object_set_new_nocheck(reader->read_paths, path, json_true()); /* at worst it is read again */
     int error = br_settings_add_flag(reader, "config-dir", path);
     return error != 0 ? error
                       : (is_consul_folder(path) ? read_consul_folder : read_consul_file)(reader, path);
@@ -300,13 +292,21 @@ static int merge_consul_sources(struct br_options *options, char why[BR_WHY_MAX]
 {
     BR_ASSERT(options->consul == NULL);
     options->consul = json_object();
-    struct br_settings_reader reader = {.settings = options->consul, .files = &options->files, .why = why};
+    struct br_refusals refusals = {.count = 0};
+    struct br_settings_reader reader = {.settings = options->consul,
+                                        .files = &options->files,
+                                        .why = why,
+                                        .read_paths = json_object(),
+                                        .refusals = &refusals};
     int error = add_early_sources(&reader, options);
     if (error == 0)
         error = read_consul_paths(&reader);
     if (error == 0)
         error = add_late_sources(&reader, options);
     if (error == 0)
-        error = br_dropin_translate(options, why);
-    return error;
+        br_dropin_translate(&reader, options);
+    else /* what a missing or unreadable file would have set is not known, so the others cannot be judged */
+        br_settings_refuse(&reader, why);
+    json_decref(reader.read_paths);
+    return refusals.count == 0 ? 0 : br_why(why, error != 0 ? error : BRUIT_EINVAL, "%s", refusals.text);
 }

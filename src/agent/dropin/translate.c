@@ -425,8 +425,9 @@ static void translate_role(struct translation *t)
         add_consul_service(t);
 }
 
-int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX])
+void br_dropin_translate(const struct br_settings_reader *reader, struct br_options *options)
 {
+    char why[BR_WHY_MAX];
     struct translation t = {.options = options, .settings = options->consul, .why = why};
     const struct br_option *option;
     for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
@@ -435,11 +436,12 @@ int br_dropin_translate(struct br_options *options, char why[BR_WHY_MAX])
     translate_storage(&t);
     translate_log(&t);
     skip_statsd_socket(&t);
-    if (t.error == 0)
-        t.error = br_dropin_judge(options, why);
+    if (options->has_datacenter)
+        br_dropin_judge(reader, options);
     translate_addresses(&t);
     translate_https(&t);
     translate_rpc(&t);
     translate_role(&t);
-    return t.error;
+    if (t.error != 0)
+        br_settings_refuse(reader, why);
 }

@@ -17,7 +17,8 @@ static void print_file_warning(void *context, const char *sentence)
 static json_t *read_service_files(struct br_invocation *call)
 {
     struct br_config_files files = {.warn = print_file_warning};
-    struct br_settings_reader reader = {.settings = json_object(), .files = &files, .why = call->why};
+    struct br_settings_reader reader = {
+        .settings = json_object(), .files = &files, .why = call->why, .read_paths = json_object()};
     int error = 0;
     for (int i = 0; error == 0 && i < call->word_count; i++)
         error = br_dropin_read_path(&reader, call->words[i]);
@@ -27,6 +28,7 @@ static json_t *read_service_files(struct br_invocation *call)
     if (error != 0)
         (void)br_invocation_fail("Error: %s", call->why);
     json_decref(reader.settings);
+    json_decref(reader.read_paths);
     br_config_release(&files);
     return set;
 }

@@ -211,6 +211,27 @@ static void test_each_refusal_names_its_cause(void **state)
     assert_has(READ("-node"), "needs an argument");
 }
 
+static void test_no_mistake_hides_another(void **state)
+{
+    static const char *const parts[] = {"'script' is not supported",
+                                        "invalid config key nonsense",
+                                        "no ACL",
+                                        "no service mesh",
+                                        "no federation",
+                                        "no audit log",
+                                        "asks no cloud",
+                                        "no segments",
+                                        "at most 65535"};
+    (void)state;
+    const char *result =
+        READ("-hcl=check { name = \"a\" script = \"true\" interval = \"1s\" } nonsense = 1",
+             "-hcl=acl { enabled = true } connect { enabled = true } audit { enabled = true }", "-join-wan=a",
+             "-retry-join=provider=aws", "-segment=a", "-dns-port=70000");
+    br_blob_text(&notes, result); /* what does not fit into the error is a note */
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        assert_has(br_blob_string(&notes), parts[i]);
+}
+
 static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
 {
     (void)state;
@@ -407,6 +428,7 @@ int main(int argc, char **argv)
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_each_refusal_names_its_cause),
+        TEST(test_no_mistake_hides_another),
         TEST(test_a_template_of_release_3_that_consul_refuses_gets_a_warning),
         TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),
