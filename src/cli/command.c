@@ -281,8 +281,11 @@ bool br_cli_connect(struct br_cli *cli)
     (void)br_cli_session_error(cli);
     /* Scripts get only Serf's sentence. A person at a terminal may not know it. */
     if (error != BRUIT_EREMOTE && isatty(STDERR_FILENO))
-        (void)fprintf(stderr, "Is an agent running there? \"bruit agent\" starts one, and -rpc-addr or "
-                              "SERF_RPC_ADDR says where another is.\n");
+        (void)fprintf(
+            stderr,
+            "Is an agent running there? \"bruit agent\" starts one, and -rpc-addr or "
+            "SERF_RPC_ADDR says where another is. \"consul agent\" with tokens needs the key rpc_auth or "
+            "rpc_addr.\n");
     return false;
 }
 

@@ -1,6 +1,7 @@
 /* The checks of an agent's start; see validation.h. */
 #include "cli/validation.h"
 
+#include "agent/config/cautions.h"
 #include "agent/config/listen.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
@@ -11,6 +12,16 @@
 
 #include <sys/stat.h>
 #include <unistd.h>
+
+static int check_rpc_options(struct br_options *options, char *why)
+{
+    int error = br_options_check_rpc(options, why);
+    if (error == 0 && br_options_is_rpc_open(options)) {
+        (void)br_why(why, BRUIT_EINVAL, "Warning: " BR_OPEN_RPC_WARNING, options->rpc_addr);
+        options->files.warn(options->files.context, why);
+    }
+    return error;
+}
 
 static int check_dns_options(const struct br_options *options, char *why)
 {
@@ -97,7 +108,7 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
     if (error == 0)
         error = br_options_check_start(options, why);
     if (error == 0)
-        error = br_options_check_rpc(options, why);
+        error = check_rpc_options(options, why);
     if (error == 0 && options->http_addr != NULL)
         error = br_options_listen_addrs(options, options->http_addr, 8500, &addrs, why);
     if (error == 0 && options->https_addr != NULL && options->https_addr[0] != 0)

@@ -156,6 +156,37 @@ ports.dns
 """)
 
 
+@discovery()
+def test_unsafe_and_ineffective_settings_are_told_at_the_start_and_by_the_doctor(lab: Any) -> None:
+    findings = "bruit doctor -format=json %s | grep -o 'open-rpc\\|no-effect\\|verify_[a-z]*\\|-watch[a-z-]*'"
+    Site(lab, lab.binaries["ours"]).play(f"""
+a& bruit agent -rpc-addr=:7373 -detector=heartbeat -watch=on -watch-window=5s > log
+a$ grep -o 'reaches the RPC at :7373\\|-watch[a-z-]* has no effect' log
+-watch has no effect
+-watch-window has no effect
+reaches the RPC at :7373
+a$ {findings % ""}
+open-rpc
+no-effect
+-watch
+-watch-window
+b& bruit agent -rpc-addr=:7373 -rpc-auth=invented -detector=heartbeat > log
+b$ bruit doctor -rpc-auth=invented > report && cat log report | grep -ci warn
+0
+c$ echo 'verify_incoming = true verify_outgoing = true' > a.hcl
+c& consul agent -dev -config-file=a.hcl -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log
+c$ {findings % ""}
+no-effect
+verify_incoming
+verify_outgoing
+c$ echo > a.hcl && consul reload > /dev/null && ! {findings % ""}
+d$ echo 'write invented' > tokens
+d& consul agent -dev -hcl='http_token_file = "tokens"' > log
+d$ grep -o 'Set rpc_auth' log
+Set rpc_auth
+""")
+
+
 @discovery({"bruit": {}, "consul": {"is_real": True}}, long=["consul"])
 def test_templates_choose_what_consul_chooses(lab: Any, is_real: bool = False) -> None:
     """Both programs quote an invalid address, so x...x:1 around a template shows its result."""

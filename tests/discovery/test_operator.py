@@ -95,7 +95,8 @@ def test_an_open_api_admits_programs_but_no_foreign_page_script_or_key(lab: Any,
                 flags=["-http-open", "-http-allow-host=ui.test", "-enable-script-checks", "-http-addr=:8500"])
     assert node.log_since(0, "WARN.*Every host that reaches " + address)
     doctor = node.read("bruit/doctor")
-    same([(finding["id"], finding["warning"]) for finding in doctor["findings"]], [("open-http", True)])
+    same([(finding["id"], finding["warning"]) for finding in doctor["findings"]],
+         [("open-rpc", True), ("open-http", True)])
     same(doctor["healthy"], True)
     for status, headers in ((200, {"Host": "consul:8500"}),
                             (200, {"Host": "consul", "Accept-Language": "*", "Sec-Fetch-Mode": "cors"}),   # Node.js

@@ -6,6 +6,7 @@
  */
 #include "agent/config/options.h"
 
+#include "agent/config/cautions.h"
 #include "agent/config/heartbeat.h"
 #include "agent/config/network.h"
 #include "agent/config/repeats.h"
@@ -80,7 +81,6 @@ static int check_http_writers(const struct br_options *options, char *why)
 /* Warns about options that have no effect, and raises intervals that would flood the network. */
 static void warn_about_options(struct br_options *options, br_options_note_fn note, void *context)
 {
-    bool is_swim = strcmp(options->detector, "swim") == 0;
     if (options->stray != NULL) {
         char sentence[BR_WHY_MAX];
         (void)snprintf(sentence, sizeof sentence,
@@ -105,11 +105,7 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
     }
     if (options->rejoin && options->snapshot == NULL && !br_options_has_data(options))
         note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
-    if (is_swim && options->generation_file != NULL)
-        note(context, "Warning: SWIM counts no generations: "
-                      "-generation-file does nothing without -detector=heartbeat");
-    if (is_swim && options->heartbeat.count > 0)
-        note(context, "Warning: SWIM has no heartbeats: -heartbeat does nothing without -detector=heartbeat");
+    br_options_note_ineffective(options);
 }
 
 /* Parses the value of a flag such as "64MiB". Without a value, `out` stays as it is. */

@@ -26,3 +26,11 @@ int br_network_has(struct bruit_bytes text, const struct bruit_addr *addr)
             return 0;
     return 1;
 }
+
+bool br_network_is_loopback(const struct bruit_addr *addr)
+{
+    static const uint8_t loopback6[16] = {[15] = 1};
+    struct bruit_addr plain = br_addr_unmapped(addr);
+    struct bruit_bytes ip = br_addr_ip(&plain);
+    return ip.size == 4 ? ip.data[0] == 127 : br_bytes_equal(ip, br_bytes(loopback6, sizeof loopback6));
+}

@@ -1,6 +1,7 @@
 /* The table of flags and keys, and the merge of defaults, files and flags; see options.h. */
 #include "agent/config/options.h"
 
+#include "agent/config/cautions.h"
 #include "agent/config/consul_keys.h"
 #include "agent/config/definition.h"
 #include "agent/config/hcl.h"
@@ -326,8 +327,8 @@ static bool has_consul_flag(int argc, char **argv)
 }
 
 /*
- * Zero stands for "not given", as in Serf. For these options it is a mistake, which must reach the check. So a source
- * is read with a mark in their place, and afterwards the mark and zero change places.
+ * Zero stands for "not given", as in Serf. For these options a user means something else by it, and must hear that it
+ * has no effect. So a source is read with a mark in their place, and afterwards the mark and zero change places.
  */
 static void swap_zeros(struct br_options *options)
 {
@@ -367,6 +368,7 @@ void br_options_release(struct br_options *options)
     br_scripts_release(&options->scripts);
     br_config_release(&options->files);
     json_decref(options->consul);
+    json_decref(options->ineffective);
     if (options->keyring != NULL)
         explicit_bzero(options->keyring, sizeof *options->keyring);
     free(options->keyring);
@@ -390,10 +392,24 @@ static bool move_items(struct br_values *target, struct br_values *source)
     return true;
 }
 
+/* Warns of the zeros that swap_zeros() has marked, and makes them "not given". */
+static void drop_marked_zeros(struct br_options *target, struct br_options *source)
+{
+    if (source->topic_feeds == INT64_MIN) {
+        br_options_note_no_effect(target, "-topic-feeds", "-topic-feeds=0", "0 means not given. The least is 1.");
+        source->topic_feeds = 0;
+    }
+    if (source->topic_keep == BRUIT_NEVER) {
+        br_options_note_no_effect(target, "-topic-keep", "-topic-keep=0s", "0 means not given. The least is 1s.");
+        source->topic_keep = 0;
+    }
+}
+
 /* Empty and zero values override nothing, and lists are appended (docs/internals/wire/serf-agent.md section 3.1). */
 static int merge_source(struct br_options *target, struct br_options *source, char *why)
 {
     BR_ASSERT(target != source);
+    drop_marked_zeros(target, source);
     if (source->protocol < 0)
         source->protocol = 0;
     for (size_t i = 0; i < TABLE_SIZE; i++) {

@@ -102,6 +102,7 @@ struct br_options {
     /* Set by br_options_read. */
     char lower_datacenter[64];
     struct br_scripts scripts;
+    struct json_t *ineffective; /* the reason for each setting without effect, by its name; or NULL */
     uint64_t kv_memory_bytes, kv_rate_bytes, topic_memory_bytes; /* 0: not given */
 
     /* Set by the checks. */

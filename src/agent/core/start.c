@@ -2,6 +2,7 @@
  * 3.5). */
 #include "agent/core/agent.h"
 
+#include "agent/config/cautions.h"
 #include "agent/disk/saved.h"
 #include "base/list.h"
 #include "codec/addr.h"
@@ -180,5 +181,7 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
         return;
     }
     print_banner(agent);
+    if (br_options_is_rpc_open(&agent->options))
+        BR_LOG(agent, WARN, BR_OPEN_RPC_WARNING, agent->options.rpc_addr);
     BR_CALL_FEATURES(agent, start, agent);
 }

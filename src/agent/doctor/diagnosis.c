@@ -90,12 +90,38 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct bruit_bytes size = br_reply_text(br_reply_field(stats, "network"), "packet_size");
     struct bruit_bytes size_max = br_reply_text(br_reply_field(stats, "network"), "packet_size_max");
-    struct bruit_bytes open_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
-    if (open_addr.size > 0)
-        br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(open_addr));
     if (size.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_MTU, "%.*s bytes arrive, %.*s do not", BR_PRINT_BYTES(size),
                          BR_PRINT_BYTES(size_max));
+}
+
+/* Lists a whole map of `stats` as one subject, so that none of it is cut. Equal neighbouring texts stand once. */
+static void add_map_of_texts(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_reply stats,
+                             const char *key)
+{
+    struct br_blob list = BR_BLOB_EMPTY;
+    if (br_reply_type(stats, key) == BR_MP_INVALID)
+        return;
+    struct br_replies pairs = br_reply_pairs(stats, key);
+    for (size_t i = 0; i < pairs.count; i++) {
+        struct bruit_bytes text = br_reply_text(pairs.items[i], NULL);
+        br_blob_printf(&list, "%s%.*s", i == 0 ? "" : ", ", BR_PRINT_BYTES(pairs.items[i].key));
+        if (i + 1 == pairs.count || !br_bytes_equal(text, br_reply_text(pairs.items[i + 1], NULL)))
+            br_blob_printf(&list, " (%.*s)", BR_PRINT_BYTES(text));
+    }
+    br_diagnosis_add(diagnosis, fault, "%s", br_blob_string(&list));
+    br_blob_release(&list);
+}
+
+void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    struct bruit_bytes http_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
+    struct bruit_bytes rpc_addr = br_reply_text(br_reply_field(stats, "open"), "rpc_addr");
+    if (http_addr.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(http_addr));
+    if (rpc_addr.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_OPEN_RPC, "%.*s", BR_PRINT_BYTES(rpc_addr));
+    add_map_of_texts(diagnosis, BR_FAULT_NO_EFFECT, stats, "no_effect");
 }
 
 void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)

@@ -47,7 +47,9 @@ enum br_fault {
     BR_FAULT_HTTP_MEMORY,
     BR_FAULT_SUSPENDED,
     BR_FAULT_SPARE_KEYS,
+    BR_FAULT_OPEN_RPC,
     BR_FAULT_OPEN_HTTP,
+    BR_FAULT_NO_EFFECT,
     BR_FAULT_COUNT
 };
 
@@ -106,9 +108,10 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 /* The number of different faults found so far, without warnings. */
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis);
 
-/* These evaluate the answers to `stats` (the first three), to `why` for all members, and to `kv-stat`. */
+/* These evaluate the answers to `stats` (the first four), to `why` for all members, and to `kv-stat`. */
 void br_diagnose_join(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats);
+void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);

@@ -134,6 +134,14 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"spare-keys", "more than one key is installed",
          "A key change was not finished. Whoever has one of these keys can still send to the cluster.",
          "`bruit keys -list` shows them. Run `bruit keys -use=KEY` for the newest, and -remove=KEY for all others."},
+    [BR_FAULT_NO_EFFECT] =
+        {"no-effect", "these settings have no effect",
+         "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",
+         "Add what they need, or remove them."},
+    [BR_FAULT_OPEN_RPC] =
+        {"open-rpc", "the RPC needs no token at this address",
+         "Every host that reaches it may read the gossip keys, change all data, and stop this agent.",
+         "Set rpc_auth, or listen on 127.0.0.1: an empty host in rpc_addr means all addresses."},
     [BR_FAULT_OPEN_HTTP] =
         {"open-http", "the HTTP API needs no token at this address",
          "Every host that reaches it may read and change services and keys, send events, and stop this agent.",

@@ -64,6 +64,15 @@ static int write_pid_file(struct br_agent *agent)
     return 0;
 }
 
+static void explain_missing_rpc(struct br_agent *agent)
+{
+    if (agent->options.rpc_use == BR_RPC_OFF)
+        BR_LOG(
+            agent, WARN,
+            "bruit's own commands, such as \"bruit doctor\", cannot reach this agent, because they would bypass "
+            "the limits on HTTP. Set rpc_auth to admit them with that token, or rpc_addr to admit every local user");
+}
+
 static void remove_pid_file(struct br_agent *agent)
 {
     const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
@@ -125,6 +134,7 @@ const struct br_feature br_feature_dropin = {
     .prepare = prepare_gossip,
     .open = write_pid_file,
     .error_prefix = "",
+    .start = explain_missing_rpc,
     .engine_event = meet_consul,
     .fini = remove_pid_file,
 };

@@ -86,7 +86,14 @@ static void refuse_settings(const struct br_settings_reader *reader, const struc
     }
 }
 
-static void note_needless_settings(const struct br_options *options)
+/* Whether the setting demands certificates between agents. Without a gossip key it is refused. */
+static bool asks_for_peer_tls(const json_t *settings, const char *name)
+{
+    return br_setting_row(name) == br_setting_row("verify_outgoing") && br_setting_is_on(settings, name) &&
+           !is_overridden(settings, name);
+}
+
+static void note_needless_settings(struct br_options *options)
 {
     struct br_blob line = BR_BLOB_EMPTY;
     const char *name;
@@ -98,6 +105,11 @@ static void note_needless_settings(const struct br_options *options)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
         if (row->answer == BR_CONSUL_MISSED && asks_for_something(json_object_get(setting, "value")))
             br_setting_warn_no_effect(options, name, row->text);
+        if (asks_for_peer_tls(options->consul, name))
+            br_setting_warn_no_effect(
+                options, name,
+                "Agents show each other no certificates, which serve HTTPS only. Whoever has "
+                "the gossip key may join, and read and write all keys and services.");
     }
     if (line.size > 0)
         options->files.warn(options->files.context, br_blob_string(&line));

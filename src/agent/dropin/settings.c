@@ -1,6 +1,7 @@
 /* Checks the values of Consul's keys and flags, and merges them; see settings.h. */
 #include "agent/dropin/settings.h"
 
+#include "agent/config/cautions.h"
 #include "agent/config/definition.h"
 #include "agent/dropin/watch_config.h"
 #include "base/check.h"
@@ -79,12 +80,11 @@ int br_setting_fail(const json_t *settings, const char *name, char why[BR_WHY_MA
     return BRUIT_EINVAL;
 }
 
-void br_setting_warn_no_effect(const struct br_options *options, const char *name, const char *reason)
+void br_setting_warn_no_effect(struct br_options *options, const char *name, const char *reason)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_setting_fail(options->consul, name, sentence, " has no effect: %s", reason);
-    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
-    options->files.warn(options->files.context, sentence);
+    char place[BR_WHY_MAX];
+    (void)br_setting_fail(options->consul, name, place, "%s", "");
+    br_options_note_no_effect(options, name, place, reason);
 }
 
 void br_settings_refuse(const struct br_settings_reader *reader, const char *sentence)

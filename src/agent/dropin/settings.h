@@ -63,7 +63,7 @@ int br_setting_fail(const json_t *settings, const char *name, char why[BR_WHY_MA
     __attribute__((format(printf, 4, 5)));
 
 /* Warns "... has no effect", followed by `reason`. */
-void br_setting_warn_no_effect(const struct br_options *options, const char *name, const char *reason);
+void br_setting_warn_no_effect(struct br_options *options, const char *name, const char *reason);
 
 /* ------------------------------------------------------------------ sources.c */
 

@@ -283,14 +283,26 @@ static void skip_https(struct translation *t)
         br_setting_warn_no_effect(t->options, "ports.https", "HTTPS needs a cert_file and a key_file.");
 }
 
+static void note_unused_verification(struct translation *t)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    for (const char *names = br_setting_row("verify_incoming_https")->keys;
+         br_consul_next_name(&names, name);)
+        if (br_setting_is_on(t->settings, name))
+            br_setting_warn_no_effect(t->options, name,
+                                      "HTTPS is off, and plain HTTP asks for no certificate.");
+}
+
 static void translate_https(struct translation *t)
 {
     struct br_options *options = t->options;
     const char *authorities =
         tls_text(t, "ca_file")[0] != 0 ? tls_text(t, "ca_file") : tls_text(t, "ca_path");
     const char *version = tls_text(t, "tls_min_version");
-    if (read_port(t, "ports.https") == 0)
+    if (read_port(t, "ports.https") == 0) {
+        note_unused_verification(t);
         return;
+    }
     if (tls_text(t, "cert_file")[0] == 0) {
         skip_https(t);
         return;

@@ -2,6 +2,7 @@
  * The command `stats`, behind `bruit info`: maps of texts. Five maps are Serf's. bruit's own appear only when they
  * have something to report, so a healthy agent answers as Serf does.
  */
+#include "agent/config/cautions.h"
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
 #include "agent/features/list.h"
@@ -9,6 +10,7 @@
 #include "agent/topic/feature.h"
 
 #include <dirent.h>
+#include <jansson.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -140,6 +142,35 @@ static void write_http_stats(struct br_blob *out, const struct br_agent *agent)
     br_pack_string(out, "open_addr", addr);
 }
 
+/* Writes the map "open", while other hosts need no token for the RPC. */
+static void write_open_rpc(struct br_blob *out, const struct br_options *options)
+{
+    if (!br_options_is_rpc_open(options))
+        return;
+    br_pack_map(out, "open", 1);
+    br_pack_string(out, "rpc_addr", options->rpc_addr);
+}
+
+/* Writes the map "no_effect", with the reason for each setting that has none. */
+static void write_ineffective_settings(struct br_blob *out, const struct br_options *options)
+{
+    const char *name;
+    json_t *reason;
+    if (json_object_size(options->ineffective) > 0)
+        br_pack_map(out, "no_effect", json_object_size(options->ineffective));
+    json_object_foreach(options->ineffective, name, reason)
+    {
+        br_pack_string(out, name, json_string_value(reason));
+    }
+}
+
+/* A reload has warned of the settings as the files have them now. */
+static void reload_ineffective_settings(struct br_agent *agent, struct br_options *fresh)
+{
+    json_decref(agent->options.ineffective);
+    agent->options.ineffective = json_incref(fresh->ineffective);
+}
+
 /* `stats`: answers with all maps. */
 static const char *execute_stats(struct br_request *request)
 {
@@ -155,6 +186,8 @@ static const char *execute_stats(struct br_request *request)
     write_http_stats(out, agent);
     br_join_write_stats(agent, out);
     write_network_stats(out, agent, &stats);
+    write_ineffective_settings(out, &agent->options);
+    write_open_rpc(out, &agent->options);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);
     write_serf_stats(out, agent, &stats);
@@ -166,4 +199,4 @@ static const char *execute_stats(struct br_request *request)
 
 static const struct br_rpc_command commands[] = {{"stats", execute_stats, BR_RPC_NO_BODY}, {0}};
 
-const struct br_feature br_feature_stats = {.commands = commands};
+const struct br_feature br_feature_stats = {.commands = commands, .reload = reload_ineffective_settings};

@@ -217,14 +217,6 @@ static bool could_be_form(const struct br_http_attempt *attempt)
 
 /* ------------------------------------------------------------------ decisions */
 
-bool br_http_is_loopback(const struct bruit_addr *addr)
-{
-    static const uint8_t loopback6[16] = {[15] = 1};
-    struct bruit_addr plain = br_addr_unmapped(addr);
-    struct bruit_bytes ip = br_addr_ip(&plain);
-    return ip.size == 4 ? ip.data[0] == 127 : br_bytes_equal(ip, br_bytes(loopback6, sizeof loopback6));
-}
-
 static bool may_write_from(const struct br_http_guard *guard, const struct bruit_addr *peer)
 {
     struct bruit_addr addr = br_addr_unmapped(peer);
@@ -245,7 +237,7 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
         reason = "Access is restricted: this agent takes no writes from your address";
     else if (guard->tokens.size > 0)
         reason = attempt->is_public ? NULL : check_token(&guard->tokens, attempt);
-    else if (!br_http_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)
+    else if (!br_network_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)
         reason = "Permission denied: without -http-token-file, this agent serves only clients on loopback";
     else
         reason = check_host(guard, attempt);
@@ -259,7 +251,7 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
 bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
     return guard->tokens.size > 0 ? (rights_of_attempt(&guard->tokens, attempt) & MAY_WRITE) != 0
-                                  : br_http_is_loopback(&attempt->peer) && !attempt->is_from_check;
+                                  : br_network_is_loopback(&attempt->peer) && !attempt->is_from_check;
 }
 
 /* Finds the budget of an address. A new address replaces the one that has used least. */
@@ -286,7 +278,7 @@ static struct br_token_bucket *find_budget(struct br_http_guard *guard, const st
 bool br_http_guard_charge(struct br_http_guard *guard, const struct br_http_attempt *attempt, bruit_time now)
 {
     bool is_write = (attempt->method & WRITES) != 0;
-    if (!is_write && br_http_is_loopback(&attempt->peer))
+    if (!is_write && br_network_is_loopback(&attempt->peer))
         return true;
     struct br_token_bucket *budget = find_budget(guard, &attempt->peer, now);
     if (budget->level <= 0)

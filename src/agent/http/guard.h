@@ -57,6 +57,4 @@ bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_htt
 /* Counts the request against the rate of its address. Returns false if that is used up. */
 bool br_http_guard_charge(struct br_http_guard *guard, const struct br_http_attempt *attempt, bruit_time now);
 
-bool br_http_is_loopback(const struct bruit_addr *addr);
-
 #endif

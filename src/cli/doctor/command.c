@@ -57,6 +57,7 @@ static bool check_agent(struct br_doctor *doctor)
     }
     br_diagnose_join(doctor->diagnosis, stats);
     br_diagnose_network(doctor->diagnosis, stats);
+    br_diagnose_setup(doctor->diagnosis, stats);
     br_diagnose_topics(doctor->diagnosis, stats);
     const struct br_doctor_peer *self = doctor->diagnosis->self;
     return br_doctor_report_check(doctor, "agent", BR_CHECK_OK, "%.*s at %s, %s", BR_PRINT_BYTES(self->name),

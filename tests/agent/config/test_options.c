@@ -206,8 +206,28 @@ static void test_a_generation_without_heartbeats_is_told(void **state)
 {
     (void)state;
     assert_int_equal(check(WORDS("-node=n", "-generation-file=g")), 0);
-    assert_non_null(strstr(notes, "does nothing without -detector=heartbeat"));
+    assert_non_null(strstr(notes, "-generation-file has no effect"));
     assert_int_equal(check(WORDS("-node=n", "-generation-file=g", "-detector=heartbeat")), 0);
+    assert_string_equal(notes, "");
+}
+
+/* An option that the others leave without effect gets a warning, and so does a zero that 0.3 took for "not given". */
+static void test_options_without_effect_are_told(void **state)
+{
+    (void)state;
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-watch=on")), 0);
+    assert_non_null(strstr(notes, "-watch has no effect"));
+    assert_int_equal(check(WORDS("-node=n", "-watch=off", "-watch-window=1s")), 0);
+    assert_non_null(strstr(notes, "-watch-window has no effect"));
+    assert_int_equal(
+        check(WORDS("-node=n", "-http-addr=:1", "-https-client-ca-file=a", "-http-token-file=b")), 0);
+    assert_non_null(strstr(notes, "-https-client-ca-file has no effect"));
+    assert_null(strstr(notes, "-http-token-file"));
+    assert_int_equal(check(WORDS("-node=n", "-topic-keep=0s", "-topic-feeds=0")), 0);
+    assert_non_null(strstr(notes, "-topic-keep=0s has no effect"));
+    assert_non_null(strstr(notes, "-topic-feeds=0 has no effect"));
+    assert_true(options.topic_feeds == 4096 && options.topic_keep == 120 * BRUIT_SECOND);
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-watch=off")), 0);
     assert_string_equal(notes, "");
 }
 
@@ -238,7 +258,7 @@ static void test_heartbeats_go_as_they_are_told(void **state)
         strstr(refusal(WORDS("-node=n", "-heartbeat=phi=8")), "with one of interval, nodes, mode,"));
     assert_non_null(strstr(refusal(WORDS("-node=n", "-heartbeat=interval=1")), "missing unit"));
     assert_int_equal(check(WORDS("-node=n", "-heartbeat=nodes=3")), 0);
-    assert_non_null(strstr(notes, "-heartbeat does nothing without -detector=heartbeat"));
+    assert_non_null(strstr(notes, "-heartbeat has no effect"));
 }
 
 /* An agent that tells others to send to 0.0.0.0 can be reached by nobody. */
@@ -415,6 +435,7 @@ int main(void)
         cmocka_unit_test(test_bad_values_get_serfs_sentences),
         cmocka_unit_test(test_an_empty_data_directory_is_refused),
         cmocka_unit_test(test_a_generation_without_heartbeats_is_told),
+        cmocka_unit_test(test_options_without_effect_are_told),
         cmocka_unit_test(test_heartbeats_go_as_they_are_told),
         cmocka_unit_test(test_advertising_nowhere_is_refused),
         cmocka_unit_test(test_keys_of_16_24_and_32_bytes_are_taken),

@@ -232,6 +232,19 @@ static void test_no_mistake_hides_another(void **state)
         assert_has(br_blob_string(&notes), parts[i]);
 }
 
+static void test_certificates_between_agents_are_never_ignored_in_silence(void **state)
+{
+    (void)state;
+    assert_string_equal(READ("-encrypt=" KEY, "-hcl=verify_incoming_https=true verify_outgoing=false",
+                             "-hcl=tls { internal_rpc { verify_server_hostname = true } }"),
+                        "");
+    assert_has(br_blob_string(&notes),
+               "'tls.internal_rpc.verify_server_hostname' in line 1 of '-hcl' has no effect");
+    assert_has(br_blob_string(&notes),
+               "'verify_incoming_https' in line 1 of '-hcl' has no effect: HTTPS is off");
+    assert_int_equal(json_object_size(options.ineffective), 2);
+}
+
 static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
 {
     (void)state;
@@ -429,6 +442,7 @@ int main(int argc, char **argv)
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
+        TEST(test_certificates_between_agents_are_never_ignored_in_silence),
         TEST(test_a_template_of_release_3_that_consul_refuses_gets_a_warning),
         TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),

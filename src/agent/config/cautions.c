@@ -1,0 +1,67 @@
+/* Settings that are unsafe or have no effect; see cautions.h. */
+#include "agent/config/cautions.h"
+
+#include "agent/config/network.h"
+#include "agent/config/why.h"
+
+#include <jansson.h>
+
+void br_options_note_no_effect(struct br_options *options, const char *name, const char *place,
+                               const char *reason)
+{
+    char sentence[BR_WHY_MAX];
+    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s has no effect: %s", place, reason);
+    options->files.warn(options->files.context, sentence);
+    if (options->ineffective == NULL)
+        options->ineffective = json_object();
+    (void)json_object_set_new(options->ineffective, name,
+                              json_string(reason)); /* the warning is out already */
+}
+
+/* A text from a flag or a file lies elsewhere than the default, even if it reads the same. */
+static bool is_watch_given(const struct br_options *options)
+{
+    const struct br_option *option;
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
+        if (option->flag.offset == offsetof(struct br_options, watch))
+            break;
+    return option != NULL && options->watch != option->flag.fallback;
+}
+
+void br_options_note_ineffective(struct br_options *options)
+{
+    static const char no_watching[] =
+        "Only SWIM watches. With -detector=heartbeat, a crash is known after seconds.";
+    static const char no_heartbeats[] =
+        "SWIM has no heartbeats or generations. It needs -detector=heartbeat.";
+    static const char no_https[] = "There is no -https-addr, and plain HTTP uses no certificates.";
+    static const char no_http[] = "There is no -http-addr or -https-addr. For the RPC, set -rpc-auth.";
+    bool is_swim = strcmp(options->detector, "swim") == 0,
+         beats = strcmp(options->detector, "heartbeat") == 0;
+    bool is_watch_off = strcmp(options->watch, "off") == 0;
+    bool has_https = options->https_addr != NULL;
+    bool has_http = has_https || options->http_addr != NULL || options->http_socket != NULL;
+    const struct {
+        bool applies;
+        const char *flag, *reason;
+    } rules[] = {
+        {beats && !is_watch_off && is_watch_given(options), "-watch", no_watching},
+        {beats && options->watch_window != 0, "-watch-window", no_watching},
+        {is_swim && is_watch_off && options->watch_window != 0, "-watch-window", "Watching is off."},
+        {is_swim && options->generation_file != NULL, "-generation-file", no_heartbeats},
+        {is_swim && options->heartbeat.count > 0, "-heartbeat", no_heartbeats},
+        {!has_https && options->https_cert_file != NULL, "-https-cert-file", no_https},
+        {!has_https && options->https_client_ca_file != NULL, "-https-client-ca-file", no_https},
+        {!has_http && options->http_token_file != NULL, "-http-token-file", no_http},
+        {!has_http && options->http_writers.count > 0, "-http-writer", no_http},
+    };
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
+        if (rules[i].applies)
+            br_options_note_no_effect(options, rules[i].flag, rules[i].flag, rules[i].reason);
+}
+
+bool br_options_is_rpc_open(const struct br_options *options)
+{
+    return options->rpc_use != BR_RPC_OFF && options->rpc_auth == NULL &&
+           !br_network_is_loopback(&options->rpc_bind);
+}
