@@ -12,6 +12,20 @@
 /* How long a write waits for -data-dir before its client gets an error. */
 #define BR_CONSUL_DISK_TIMEOUT (10 * BRUIT_SECOND)
 
+/* What bruit lacks of Consul. refusal.c answers with the status 501 for these. */
+enum br_consul_lack {
+    BR_LACKS_LOCKS,
+    BR_LACKS_CAS,
+    BR_LACKS_TRANSACTIONS,
+    BR_LACKS_EXTERNAL_NODES,
+    BR_LACKS_PREPARED_QUERIES,
+    BR_LACKS_MESH,
+    BR_LACKS_ACLS,
+    BR_LACKS_SERVERS,
+    BR_LACKS_FEDERATION,
+    BR_LACK_COUNT
+};
+
 /* The `state` of all requests in this room. */
 struct br_consul {
     const struct br_catalog *(*get_catalog)(struct br_agent *agent);
@@ -24,6 +38,7 @@ struct br_consul {
     struct br_consul_events *events;           /* events.c: the latest ones; NULL before the first */
     struct br_list event_queries, event_fires; /* events.c */
     uint64_t kv_cursor, kv_index; /* kv.c: the newest change that a query has seen, and its index */
+    struct br_consul_refusals *refusals; /* refusal.c: one for each lack; NULL before the first; free() it */
 };
 
 /* ------------------------------------------------------------------ params.c */
@@ -127,18 +142,10 @@ br_http_fn br_consul_join, br_consul_force_leave, br_consul_monitor, br_consul_o
     br_consul_get_metrics;
 
 /* refusal.c: status 501. br_consul_refuse_route() takes the reason from its route. */
-enum br_consul_lack {
-    BR_LACKS_LOCKS,
-    BR_LACKS_CAS,
-    BR_LACKS_TRANSACTIONS,
-    BR_LACKS_EXTERNAL_NODES,
-    BR_LACKS_PREPARED_QUERIES,
-    BR_LACKS_MESH,
-    BR_LACKS_ACLS,
-    BR_LACKS_SERVERS,
-    BR_LACKS_FEDERATION,
-};
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack);
 br_http_fn br_consul_refuse_route;
+
+/* Writes the map "unsupported" of the command `stats`, once a request was refused in this way. */
+void br_consul_write_refusals(const struct br_consul *consul, bruit_time now, struct br_blob *out);
 
 #endif

@@ -6,6 +6,8 @@
 #include "agent/service/feature.h"
 #include "base/time.h"
 
+#include <stdlib.h>
+
 struct consul_feature {
     struct br_consul consul; /* first, because the handlers take the feature's state for it */
     struct br_catalog_watch watch;
@@ -102,7 +104,14 @@ static void stop_consul(struct br_agent *agent)
 
 static void fini_consul(struct br_agent *agent)
 {
-    br_consul_free_events(br_feature_state(agent, &br_feature_consul));
+    struct br_consul *consul = br_feature_state(agent, &br_feature_consul);
+    br_consul_free_events(consul);
+    free(consul->refusals);
+}
+
+void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out)
+{
+    br_consul_write_refusals(br_feature_state(agent, &br_feature_consul), br_agent_now(agent), out);
 }
 
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)

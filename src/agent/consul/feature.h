@@ -6,4 +6,7 @@
 
 extern const struct br_feature br_feature_consul;
 
+/* Writes the map "unsupported" of the command `stats`, once a client has asked for what only Consul has. */
+void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out);
+
 #endif

@@ -1,32 +1,122 @@
-/* What bruit does not offer of Consul's API, and what to use instead. Clients show these sentences to their users. */
+/*
+ * What bruit does not offer of Consul's API, and what to use instead. Clients show these sentences to their users.
+ *
+ * Many clients only retry in silence. So the log names the first client of each kind, and `bruit doctor` lists them.
+ */
 #include "agent/consul/consul.h"
 
-static const char *const reasons[] = {
+#include "base/time.h"
+#include "codec/addr.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define CLIENTS_MAX 3
+#define CLIENT_TEXT_MAX 128
+
+static const struct {
+    const char *name, *reason;
+} lacks[BR_LACK_COUNT] = {
     [BR_LACKS_LOCKS] =
-        "sessions or locks: without consensus, both sides of a partition would get the lock. Use etcd "
-        "or your database, or `bruit owner` if two owners for a short time do no harm",
-    [BR_LACKS_CAS] =
-        "check-and-set: without consensus, two writers could both succeed. Use etcd or your database, "
-        "or write without cas",
+        {"locks",
+         "sessions or locks: without consensus, both sides of a partition would get the lock. Use etcd "
+         "or your database, or `bruit owner` if two owners for a short time do no harm"},
+    [BR_LACKS_CAS] = {"check-and-set",
+                      "check-and-set: without consensus, two writers could both succeed. Use etcd or your "
+                      "database, or write without cas"},
     [BR_LACKS_TRANSACTIONS] =
-        "transactions: they need consensus. Use one key for values that belong together, or etcd",
-    [BR_LACKS_EXTERNAL_NODES] = "nodes without an agent: each member owns its services. Use "
-                                "/v1/agent/service/register with an Address",
+        {"transactions",
+         "transactions: they need consensus. Use one key for values that belong together, or etcd"},
+    [BR_LACKS_EXTERNAL_NODES] = {"external-nodes",
+                                 "nodes without an agent: each member owns its services. Use "
+                                 "/v1/agent/service/register with an Address"},
     [BR_LACKS_PREPARED_QUERIES] =
-        "prepared queries. Use /v1/health/service/NAME with ?passing, ?near and ?filter",
-    [BR_LACKS_MESH] = "service mesh. Use /v1/health/service/NAME, and connect to the instances directly",
-    [BR_LACKS_ACLS] = "ACLs. Use -http-token-file for read and write tokens",
-    [BR_LACKS_SERVERS] = "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir",
-    [BR_LACKS_FEDERATION] = "WAN pool. Use one cluster with -profile=wan, or one for each datacenter",
+        {"prepared-queries",
+         "prepared queries. Use /v1/health/service/NAME with ?passing, ?near and ?filter"},
+    [BR_LACKS_MESH] = {"mesh",
+                       "service mesh. Use /v1/health/service/NAME, and connect to the instances directly"},
+    [BR_LACKS_ACLS] = {"acls", "ACLs. Use -http-token-file for read and write tokens"},
+    [BR_LACKS_SERVERS] = {"servers",
+                          "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir"},
+    [BR_LACKS_FEDERATION] = {"federation",
+                             "WAN pool. Use one cluster with -profile=wan, or one for each datacenter"},
 };
+
+struct br_consul_refusals {
+    uint64_t count;
+    bruit_time last_at;
+    char clients[CLIENTS_MAX][CLIENT_TEXT_MAX]; /* the latest different ones, the newest first; or "" */
+};
+
+static void describe_client(const struct br_http_request *request, char out[CLIENT_TEXT_MAX])
+{
+    char address[BRUIT_ADDR_TEXT_MAX];
+    struct bruit_addr peer = br_http_peer(request);
+    const char *program = br_http_header(request, "User-Agent");
+    br_addr_format_ip(&peer, address);
+    (void)snprintf(out, CLIENT_TEXT_MAX, "%.60s at %.45s",
+                   program == NULL || program[0] == 0 ? "a client" : BR_ESCAPED(br_bytes_string(program)),
+                   address);
+}
+
+static void remember_client(struct br_consul_refusals *refusals, const char client[CLIENT_TEXT_MAX])
+{
+    size_t place = 0;
+    while (place < CLIENTS_MAX - 1 && strcmp(refusals->clients[place], client) != 0)
+        place++;
+    memmove(refusals->clients[1], refusals->clients[0], place * CLIENT_TEXT_MAX);
+    memcpy(refusals->clients[0], client, CLIENT_TEXT_MAX);
+}
+
+/* The log shows the route and not the path, whose rest may be a token. */
+static void record_refusal(struct br_http_request *request, enum br_consul_lack lack)
+{
+    struct br_consul *consul = request->state;
+    char client[CLIENT_TEXT_MAX] = "";
+    if (consul->refusals == NULL &&
+        (consul->refusals = calloc(BR_LACK_COUNT, sizeof *consul->refusals)) == NULL)
+        return;
+    struct br_consul_refusals *refusals = &consul->refusals[lack];
+    describe_client(request, client);
+    remember_client(refusals, client);
+    refusals->last_at = br_agent_now(request->agent);
+    if (refusals->count++ == 0)
+        BR_LOG(
+            request->agent, WARN,
+            "Answered 501 to %s for %s: bruit has no %s. \"bruit doctor\" counts further requests of this kind",
+            client, request->route->path, lacks[lack].reason);
+}
 
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack)
 {
-    BR_ASSERT(lack <= BR_LACKS_FEDERATION);
-    br_http_fail(request, 501, "bruit has no %s", reasons[lack]);
+    BR_ASSERT(lack < BR_LACK_COUNT);
+    br_http_fail(request, 501, "bruit has no %s", lacks[lack].reason);
+    record_refusal(request, lack);
 }
 
 void br_consul_refuse_route(struct br_http_request *request)
 {
     br_consul_refuse(request, (enum br_consul_lack)request->route->variant);
+}
+
+void br_consul_write_refusals(const struct br_consul *consul, bruit_time now, struct br_blob *out)
+{
+    if (consul->refusals == NULL)
+        return;
+    size_t map = br_rpc_begin(out, "unsupported");
+    for (size_t lack = 0; lack < BR_LACK_COUNT; lack++) {
+        const struct br_consul_refusals *refusals = &consul->refusals[lack];
+        struct br_blob text = BR_BLOB_EMPTY;
+        char age[32];
+        if (refusals->count == 0)
+            continue;
+        br_duration_format(br_time_since(refusals->last_at, now) / BRUIT_SECOND * BRUIT_SECOND, age);
+        br_blob_printf(&text, "%" PRIu64 " request%s, the last %s ago, from %s", refusals->count,
+                       refusals->count == 1 ? "" : "s", age, refusals->clients[0]);
+        for (size_t i = 1; i < CLIENTS_MAX && refusals->clients[i][0] != 0; i++)
+            br_blob_printf(&text, " and %s", refusals->clients[i]);
+        br_pack_text(out, lacks[lack].name, br_blob_bytes(&text));
+        br_blob_release(&text);
+    }
+    br_rpc_end_map(out, map);
 }

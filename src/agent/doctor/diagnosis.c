@@ -121,6 +121,7 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(http_addr));
     if (rpc_addr.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_RPC, "%.*s", BR_PRINT_BYTES(rpc_addr));
+    add_map_of_texts(diagnosis, BR_FAULT_UNSUPPORTED, stats, "unsupported");
     add_map_of_texts(diagnosis, BR_FAULT_NO_EFFECT, stats, "no_effect");
 }
 

@@ -134,6 +134,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"spare-keys", "more than one key is installed",
          "A key change was not finished. Whoever has one of these keys can still send to the cluster.",
          "`bruit keys -list` shows them. Run `bruit keys -use=KEY` for the newest, and -remove=KEY for all others."},
+    [BR_FAULT_UNSUPPORTED] =
+        {"unsupported", "clients have asked this agent for these features of Consul, which bruit lacks",
+         "They got the status 501. A program that needs a lock or a transaction fails, and may retry in silence.",
+         "Give these programs another store: see docs/operating/from-consul.md. A restart clears this list."},
     [BR_FAULT_NO_EFFECT] =
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",

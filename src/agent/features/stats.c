@@ -3,6 +3,7 @@
  * have something to report, so a healthy agent answers as Serf does.
  */
 #include "agent/config/cautions.h"
+#include "agent/consul/feature.h"
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
 #include "agent/features/list.h"
@@ -193,6 +194,7 @@ static const char *execute_stats(struct br_request *request)
     write_serf_stats(out, agent, &stats);
     br_rpc_write_tags(out, "tags", br_agent_self(agent).meta);
     br_topics_write_stats(agent, out);
+    br_consul_write_stats(agent, out);
     br_rpc_end_map(out, 0);
     return NULL;
 }

@@ -1,6 +1,8 @@
 /* What happens between the headers of a request and its handler: routing, rights and limits. */
 #include "agent/http/connection.h"
 
+#include "codec/addr.h"
+
 #include <strings.h>
 
 #define SURPLUS_TEXT                                                                          \
@@ -267,6 +269,11 @@ bool br_http_admit_body(struct br_http_connection *connection, uint64_t size)
         return admit_to_memory(connection, connection->body.size + size);
     br_http_fail(&connection->request, 413, "Request body too large: the limit is %zu bytes", limit);
     return false;
+}
+
+struct bruit_addr br_http_peer(const struct br_http_request *request)
+{
+    return br_addr_unmapped(&BR_HTTP_CONNECTION_OF(request)->peer);
 }
 
 bool br_http_is_trusted(const struct br_http_request *request)

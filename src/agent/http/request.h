@@ -85,6 +85,9 @@ void br_http_describe(const struct br_http_request *request, const char *ignored
 /* A header of the request, or NULL. */
 const char *br_http_header(const struct br_http_request *request, const char *name);
 
+/* The address of the client. That of a Unix socket is 127.0.0.1. */
+struct bruit_addr br_http_peer(const struct br_http_request *request);
+
 /* Whether the client may register scripts and see keys: it has a write token, or is on loopback where none exist. */
 bool br_http_is_trusted(const struct br_http_request *request);
 
