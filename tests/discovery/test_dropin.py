@@ -1,4 +1,4 @@
-"""Configurations that run unchanged on Consul 1.7.3 and on bruit, and the move from one to the other.
+"""Configurations that run unchanged on Consul 1.7.3 and on bruit.
 
 Each folder of configurations/ has a story.txt (stories.py), and each host of that story has a copy of the folder.
 """
@@ -26,33 +26,6 @@ def test_bruit_runs_the_configuration(lab: Any, name: str) -> None:
 @discovery({name: {"name": name} for name in NAMES}, long=True)
 def test_consul_gives_the_same_answers(lab: Any, name: str) -> None:
     play_configuration(lab, real_consul(), name)
-
-
-@discovery(long=True)
-def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
-    server = "agent -server -bootstrap -data-dir=data -pid-file=pid -hcl='performance { raft_multiplier = 1 }'"
-    checksum = "find data -path data/bruit -prune -o -type f -exec cksum {} + | sort"
-    Site(lab, real_consul()).play(f"""
-old& consul {server} -encrypt=c2l4dGVlbiBieXRlcyBvaw==
-old$ consul kv put -flags=7 a/b c && consul kv export > keys.json
-Success! Data written to: a/b
-new$ bruit consul agent -retry-join=old -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log; echo $?; grep -c from-consul.md log
-1
-1
-old$ kill "$(cat pid)"
-old$ test ! -e pid && {checksum} > before
-old& bruit consul {server} > log
-old$ consul kv import @keys.json && bruit consul kv export | cmp - keys.json
-Imported: a/b
-old$ grep -o 'keys and registrations were not taken over' log && grep -o 'Encrypted: .*' log
-keys and registrations were not taken over
-Encrypted: true
-old$ kill "$(cat pid)"
-old$ test ! -e pid && {checksum} | cmp - before
-old& consul {server}
-old$ bruit consul kv get a/b
-c
-""")
 
 
 @discovery(long=True)

@@ -24,6 +24,59 @@ def recorded_site(lab: Any) -> Site:
 
 
 @discovery()
+def test_registrations_and_maintenance_are_taken_over_once(lab: Any) -> None:
+    """The first start fails, as it does while Consul holds a port. Scripts are off, and there is no mesh."""
+    agent = f"consul {SERVER} -hcl='service {{ name = \"filed\" }}'"
+    states = (f"{API}/agent/checks?pretty | sed -n 's/.*\"\\(CheckID\\|Status\\)\": \"\\(.*\\)\",/\\2/p' | "
+              "paste -d' ' - - | sort")
+    recorded_site(lab).play(f"""
+box$ cd data && echo '{{"Check":' > checks/{"0" * 32} && echo unfinished > services/{"1" * 32}.tmp
+box$ mkfifo data/checks/{"2" * 32}
+box$ {FINGERPRINT} > before
+box$ {agent} -http-port=8301 | grep -c 'Took over'
+0
+box& {agent} > log
+box$ grep -o 'service "[a-z-]*" is not taken over\\|0 is not taken over: it is damaged\\|\
+services 3, checks 6, maintenance 2' log | sort
+0 is not taken over: it is damaged
+service "job" is not taken over
+service "web-proxy" is not taken over
+services 3, checks 6, maintenance 2
+box$ {states}
+_node_maintenance critical
+_service_maintenance:api critical
+disk warning
+extra critical
+service:api:1 passing
+service:api:2 passing
+service:web-1 passing
+service:web-2 critical
+box$ consul maint | grep -o 'broken disk\\|new release'
+broken disk
+new release
+box$ {API}/agent/service/web-1 | grep -o 'größe\\|"Port":80,\\|"team":"shop"\\|"Passing":3\\|10.9.9.9' | sort
+"Passing":3
+"Port":80,
+"team":"shop"
+10.9.9.9
+größe
+box$ consul maint -disable > /dev/null && consul services deregister -id=web-2 > /dev/null
+box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
+box$ test ! -e pid
+box& {agent} > second.log
+box$ {API}/health/service/web?pretty | grep -o '"ID": "web-.*"\\|_node_maintenance'
+"ID": "web-1"
+box$ {FINGERPRINT} | cmp - before && ! grep -rq secret-token log data/bruit
+box$ ! grep 'Took over\\|Consul has changed' second.log
+box$ kill "$(cat pid)"
+box$ test ! -e pid && touch -d tomorrow data/checks
+box& {agent} > third.log
+box$ grep -o 'Consul has changed registrations or maintenance' third.log
+Consul has changed registrations or maintenance
+""")
+
+
+@discovery()
 def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> None:
     node = Node(lab)
     same(node.read("bruit/doctor")["findings"], [])
@@ -43,3 +96,35 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
     assert len(lines) == 3 and "Patroni/3.0 at 127." in lines[0] and "secret-token" not in lines[2], lines
 
 
+@discovery(long=True)
+def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
+    Site(lab, real_consul()).play(f"""
+old& consul {SERVER} -encrypt=c2l4dGVlbiBieXRlcyBvaw==
+old$ consul kv put -flags=7 a/b c && consul kv export > keys.json
+Success! Data written to: a/b
+old$ {PUT}/agent/service/register -d '{{"Name": "web", "Port": 80, "Check": {{"TTL": "1h"}}}}'
+old$ {PUT}/agent/check/pass/service:web && consul maint -enable -reason=moving
+Node maintenance is now enabled
+new$ bruit consul agent -retry-join=old -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log; echo $?; grep -c from-consul.md log
+1
+1
+old$ kill "$(cat pid)"
+old$ test ! -e pid && {FINGERPRINT} > before
+old& bruit consul {SERVER} > log
+old$ consul kv import @keys.json && bruit consul kv export | cmp - keys.json
+Imported: a/b
+old$ grep -o 'keys were not taken over' log && grep -o 'Encrypted: .*' log
+keys were not taken over
+Encrypted: true
+old$ consul maint | grep -o moving && {API}/health/service/web?passing && echo
+moving
+[]
+old$ consul maint -disable > /dev/null && {API}/health/service/web?passing | grep -o '"Port":80'
+"Port":80
+old$ consul kv put a/new d > /dev/null && bruit consul kv export > newer.json && kill "$(cat pid)"
+old$ test ! -e pid && {FINGERPRINT} | cmp - before
+old& consul {SERVER}
+old$ consul kv import @newer.json > /dev/null && bruit consul kv get -recurse a
+a/b:c
+a/new:d
+""")

@@ -2,6 +2,7 @@
 #include "agent/dropin/feature.h"
 
 #include "agent/dropin/settings.h"
+#include "agent/dropin/takeover.h"
 #include "base/time.h"
 
 #include <unistd.h>
@@ -12,6 +13,7 @@
 struct dropin {
     bruit_time started_at;
     const char *pid_file; /* once it is written */
+    struct br_takeover takeover;
 };
 
 static void set_duration(const json_t *settings, const char *name, bruit_time *out)
@@ -53,7 +55,6 @@ static int write_pid_file(struct br_agent *agent)
     struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     const char *path =
         agent->options.consul == NULL ? "" : br_setting_text(agent->options.consul, "pid_file");
-    dropin->started_at = br_agent_now(agent);
     if (path[0] == 0)
         return 0;
     FILE *file = fopen(path, "we");
@@ -62,6 +63,14 @@ static int write_pid_file(struct br_agent *agent)
         return br_why_errno(agent->why, "Error storing the PID: write", path);
     dropin->pid_file = path;
     return 0;
+}
+
+static int open_dropin(struct br_agent *agent)
+{
+    struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    dropin->started_at = br_agent_now(agent);
+    br_takeover_run(&dropin->takeover, agent);
+    return write_pid_file(agent);
 }
 
 static void explain_missing_rpc(struct br_agent *agent)
@@ -132,7 +141,7 @@ static void meet_consul(struct br_agent *agent, const struct bruit_event *event)
 const struct br_feature br_feature_dropin = {
     .state_size = sizeof(struct dropin),
     .prepare = prepare_gossip,
-    .open = write_pid_file,
+    .open = open_dropin,
     .error_prefix = "",
     .start = explain_missing_rpc,
     .engine_event = meet_consul,

@@ -7,13 +7,18 @@
 
 #include "agent/core/agent.h"
 
+#include <limits.h>
+
 extern const struct br_feature br_feature_dropin, br_feature_http_socket, br_feature_watches;
 
 /*
- * folder.c: creates the log's folder, ours in data_dir and the first keyring, and says what was not taken over from
- * Consul. Call it before the start. Returns 0, or an error with a sentence in agent->why.
+ * folder.c: creates the log's folder, ours in data_dir and the first keyring. Call it before the start. Returns 0, or
+ * an error with a sentence in agent->why.
  */
 int br_dropin_prepare_folder(struct br_agent *agent);
+
+/* folder.c: writes the path of a name in Consul's data_dir, and returns `out`. */
+char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PATH_MAX]);
 
 /* watch.c: checks that the handlers of the watches can run on this host. Returns 0, or an error with `why`. */
 int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);

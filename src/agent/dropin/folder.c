@@ -3,13 +3,14 @@
 
 #include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
+#include "agent/dropin/takeover.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-static char *path_in_data_dir(const struct br_agent *agent, const char *name, char out[PATH_MAX])
+char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PATH_MAX])
 {
     (void)snprintf(out, PATH_MAX, "%s/%s", br_setting_text(agent->options.consul, "data_dir"), name);
     return out;
@@ -29,21 +30,6 @@ static int create_folders(struct br_agent *agent, const char *name, char *path)
     return 0;
 }
 
-static void note_consul_files(struct br_agent *agent)
-{
-    char path[PATH_MAX], name[BR_CONSUL_NAME_MAX];
-    for (const char *names = "raft serf services checks node-id"; br_consul_next_name(&names, name);) {
-        if (access(path_in_data_dir(agent, name, path), F_OK) != 0)
-            continue;
-        br_log_note(
-            &agent->log,
-            "Warning: %s has data of Consul, which stays untouched. Its keys and registrations were not "
-            "taken over: move keys with \"consul kv export\" and \"consul kv import\"; see " BR_CONSUL_PAGE,
-            br_setting_text(agent->options.consul, "data_dir"));
-        return;
-    }
-}
-
 /* The first keyring is a copy of Consul's, whose keys may have changed since `encrypt` was written. */
 static int create_keyring(struct br_agent *agent)
 {
@@ -51,7 +37,7 @@ static int create_keyring(struct br_agent *agent)
     struct br_json_file file = {.root = NULL};
     const char *ours = agent->options.keyring_file, *key = br_setting_text(agent->options.consul, "encrypt");
     bool exists = access(ours, F_OK) == 0;
-    const char *source = exists ? ours : path_in_data_dir(agent, BR_DROPIN_THEIR_KEYRING, path);
+    const char *source = exists ? ours : br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path);
     int error = 0;
     if (access(source, F_OK) == 0)
         error = br_json_file_read(&file, source, agent->why);
@@ -81,8 +67,8 @@ int br_dropin_prepare_folder(struct br_agent *agent)
                         "Warning: without data_dir, this agent keeps keys and registrations in memory");
         return 0;
     }
-    int error = create_folders(agent, "data_dir", path_in_data_dir(agent, BR_DROPIN_FOLDER "/", path));
+    int error = create_folders(agent, "data_dir", br_dropin_path(agent, BR_DROPIN_FOLDER "/", path));
     if (error == 0)
-        note_consul_files(agent);
+        error = br_takeover_plan(agent);
     return error != 0 || agent->options.keyring_file == NULL ? error : create_keyring(agent);
 }

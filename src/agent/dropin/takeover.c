@@ -1,0 +1,186 @@
+/* The first start in Consul's data_dir; see takeover.h. */
+#include "agent/dropin/takeover.h"
+
+#include "agent/config/definition.h"
+#include "agent/disk/file.h"
+#include "agent/dropin/feature.h"
+#include "agent/dropin/registrations.h"
+#include "agent/dropin/settings.h"
+#include "agent/service/feature.h"
+#include "agent/service/state.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define REQUEST_FILE BR_DROPIN_FOLDER "/take-over"
+
+#define SHOWN(text) BR_ESCAPED(br_bytes_string(text))
+
+/* The time of the last change of a file or folder in data_dir, or 0 if there is none. */
+static time_t changed_at(const struct br_agent *agent, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    return stat(br_dropin_path(agent, name, path), &status) != 0 ? 0
+           : status.st_mtime > 0                                 ? status.st_mtime
+                                                                 : 1;
+}
+
+int br_takeover_plan(struct br_agent *agent)
+{
+    char path[PATH_MAX];
+    time_t services_at = changed_at(agent, "services"), checks_at = changed_at(agent, "checks");
+    time_t theirs_at = services_at > checks_at ? services_at : checks_at;
+    bool is_first_start = changed_at(agent, BR_DROPIN_FOLDER "/state.db") == 0;
+    if (is_first_start && theirs_at == 0 && changed_at(agent, "node-id") == 0)
+        return 0;
+    if (changed_at(agent, REQUEST_FILE) != 0)
+        return 0;
+    (void)br_dropin_path(agent, REQUEST_FILE, path);
+    if (is_first_start)
+        return br_file_commit(path, br_bytes_text(""), 0600) ? 0 : br_why_errno(agent->why, "write", path);
+    if (theirs_at > changed_at(agent, BR_DROPIN_FOLDER))
+        br_log_note(
+            &agent->log,
+            "Warning: Consul has changed registrations or maintenance in data_dir since bruit last ran "
+            "there. To take them over, create the empty file %s and restart the agent",
+            path);
+    return 0;
+}
+
+/* ------------------------------------------------------------------ registering */
+
+struct tally {
+    struct br_agent *agent;
+    struct br_local *local;
+    size_t services, checks, maintenance;
+};
+
+static void warn_of_takeover(void *agent, const char *sentence)
+{
+    br_log_note(&((struct br_agent *)agent)->log, "Warning: %s", sentence);
+}
+
+/* Registers a whole definition file, and takes it over. `kind` and `id` name it in the warning of a failure. */
+static bool register_taken(const struct tally *tally, json_t *file, const char *kind, const char *id)
+{
+    char why[BR_WHY_MAX] = "out of memory";
+    struct br_blob body = BR_BLOB_EMPTY;
+    br_definitions_print(&body, file);
+    bool is_done =
+        !body.failed && br_local_register(tally->local, NULL, br_blob_bytes(&body), false, why) == 0;
+    if (!is_done)
+        br_log_note(&tally->agent->log, "Warning: Consul's %s \"%s\" is not taken over: %s", kind, SHOWN(id),
+                    why);
+    br_blob_release(&body);
+    json_decref(file);
+    return is_done;
+}
+
+/* A service comes with all its checks or not at all, or it could pass unchecked. As in Consul, files come first. */
+static void take_services(struct tally *tally, const struct br_registrations *found)
+{
+    const char *id;
+    json_t *service;
+    json_object_foreach(found->services, id, service)
+    {
+        json_t *checks = json_object_get(found->checks, id);
+        if (br_local_find_service(tally->local, id) != NULL)
+            continue;
+        if (register_taken(tally, json_pack("{sOsO?}", "service", service, "checks", checks), "service",
+                           id)) {
+            tally->services++;
+            tally->checks += json_array_size(checks);
+        }
+    }
+}
+
+/* These are the checks of the node, and of services from files. */
+static void take_other_checks(struct tally *tally, const struct br_registrations *found)
+{
+    const char *service;
+    json_t *checks;
+    json_object_foreach(found->checks, service, checks)
+    {
+        for (size_t i = 0;
+             br_local_find_service(tally->local, service) != NULL && i < json_array_size(checks); i++) {
+            json_t *check = json_array_get(checks, i);
+            const char *id = br_schema_text(check, "CheckID");
+            if (br_local_check(tally->local, id) == NULL)
+                tally->checks += register_taken(tally, json_pack("{sO}", "check", check), "check", id);
+        }
+    }
+}
+
+static void take_maintenance(struct tally *tally, const struct br_registrations *found)
+{
+    char why[BR_WHY_MAX];
+    const char *id;
+    json_t *reason;
+    json_object_foreach(found->maintenance, id, reason)
+    {
+        if (br_local_set_maintenance(tally->local, id, true, json_string_value(reason), why) == 0)
+            tally->maintenance++;
+        else
+            br_log_note(&tally->agent->log, "Warning: Consul's maintenance of \"%s\" is not taken over: %s",
+                        SHOWN(id), why);
+    }
+}
+
+/* A report that has not expired counts as a new one, so its service stays in rotation until the client's next. */
+static void take_reports(const struct tally *tally, const struct br_registrations *found)
+{
+    char why[BR_WHY_MAX];
+    const char *id;
+    json_t *report;
+    json_object_foreach(found->reports, id, report)
+    {
+        if (json_number_value(json_object_get(report, "expires")) >
+            (double)time(NULL)) /* its check may be gone */
+            (void)br_local_report(tally->local, id, br_check_definition_health(report),
+                                  br_schema_text(report, "output"), why);
+    }
+}
+
+static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
+{
+    char path[PATH_MAX];
+    const struct br_takeover *takeover = BR_LIST_OF(waiter, struct br_takeover, waiter);
+    if (error == NULL) /* else the next start takes over again */
+        (void)unlink(br_dropin_path(takeover->agent, REQUEST_FILE, path));
+}
+
+void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
+{
+    char path[PATH_MAX];
+    struct br_registrations found;
+    struct tally tally = {.agent = agent, .local = br_agent_local(agent)};
+    if (agent->options.consul == NULL || agent->options.data_dir == NULL ||
+        changed_at(agent, REQUEST_FILE) == 0)
+        return;
+    const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
+    br_registrations_init(&found);
+    bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
+    take_services(&tally, &found);
+    take_other_checks(&tally, &found);
+    take_maintenance(&tally, &found);
+    take_reports(&tally, &found);
+    br_registrations_fini(&found);
+    br_log_step(
+        &agent->log,
+        "Took over from Consul's files in %s, which stay untouched: services %zu, checks %zu, maintenance "
+        "%zu. Its keys were not taken over: move them with \"consul kv export\" and \"consul kv import\"; "
+        "see " BR_CONSUL_PAGE,
+        data_dir, tally.services, tally.checks, tally.maintenance);
+    *takeover = (struct br_takeover){.agent = agent, .waiter.saved = on_takeover_saved};
+    if (!is_complete)
+        br_log_note(
+            &agent->log,
+            "Warning: services and maintenance may be missing, so the next start takes over again. Let this "
+            "user read all of Consul's files, or do without them by removing %s",
+            br_dropin_path(agent, REQUEST_FILE, path));
+    else if (!br_local_await_save(tally.local, &takeover->waiter))
+        on_takeover_saved(&takeover->waiter, NULL);
+}

@@ -1,0 +1,25 @@
+/*
+ * Takes over maintenance and registrations from Consul's data_dir, at the first start of bruit there.
+ *
+ * A later start must not do so, because it would bring back what clients have ended since. But the first start may
+ * fail, as it does while Consul still holds the ports. So the first start creates the file `take-over` in our folder,
+ * every start that finds this file takes over, and the file goes once the result is saved.
+ */
+#ifndef BR_AGENT_DROPIN_TAKEOVER_H
+#define BR_AGENT_DROPIN_TAKEOVER_H
+
+#include "agent/core/agent.h"
+#include "agent/service/local.h"
+
+struct br_takeover {
+    struct br_agent *agent;
+    struct br_local_waiter waiter;
+};
+
+/* Call it when our folder exists, before the store opens. Returns 0, or an error with a sentence in agent->why. */
+int br_takeover_plan(struct br_agent *agent);
+
+/* Call it when the local registry is open, before the agent joins. What cannot be taken over gets a warning. */
+void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent);
+
+#endif
