@@ -96,6 +96,111 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
     assert len(lines) == 3 and "Patroni/3.0 at 127." in lines[0] and "secret-token" not in lines[2], lines
 
 
+@discovery()
+def test_preflight_gives_no_verdict_without_consul(lab: Any) -> None:
+    node = Node(lab)
+    for address, words in ((node.url, "is bruit already"),
+                           (f"{lab.block.address(1)}:8500", "is an agent running there")):
+        code, out, err = lab.command("ours", "consul", "preflight", "-http-addr=" + address)
+        assert (code, out) == (1, "") and words in err, (code, out, err)
+
+
+@discovery(long=True)
+def test_preflight_lets_services_and_keys_move_and_names_all_else(lab: Any) -> None:
+    note = "RabbitMQ Consul-based peer discovery plugin TTL check"
+    Site(lab, real_consul()).play(f"""
+old$ mkdir conf && echo 'service {{ name = "web" port = 80 }} verify_outgoing = false' > conf/web.hcl
+old& consul {SERVER} -config-dir=conf -enable-script-checks -log-level=debug > log
+old$ consul kv put -flags=7 config/shop red && consul services register -name=db > /dev/null
+Success! Data written to: config/shop
+old$ wc -l < log > lines
+old$ {VERDICT % "conf"}
+0
+move:
+old$ tail -n +"$(($(cat lines) + 1))" log | grep -o 'method=[A-Z]*' | sort -u
+method=GET
+old$ curl -sf -o /dev/null localhost:8500/v1/query -d '{{"Name": "nearest", "Service": {{"Service": "web"}}}}'
+old$ {PUT}/catalog/register -d '{{"Node": "rds", "Address": "10.0.0.9", "Service": {{"Service": "sql"}}}}'
+old$ {PUT}/agent/service/register -d '{{"Name": "native", "Connect": {{"Native": true}}}}'
+old$ {PUT}/agent/service/register -d '{{"Name": "rabbitmq", "Check": {{"TTL": "1h", "Notes": "{note}"}}}}'
+old$ {PUT}/kv/vault/core/seal-config -d '{{}}' && {PUT}/kv/prod -d '{{"version":4,"terraform_version":"1.5.0"}}'
+old$ {PUT}/kv/{"k" * 513} && {PUT}/session/create -d '{{"Name": "cron"}}'
+old$ echo 'acl {{ enabled = true }}' > acl.hcl
+old$ {VERDICT % "conf acl.hcl"}
+2
+BLOCKS   keys
+BLOCKS   locks
+BLOCKS   sessions
+BLOCKS   queries
+BLOCKS   nodes
+BLOCKS   mesh
+BLOCKS   checks
+BLOCKS   files
+Vault needs
+Terraform needs
+RabbitMQ needs
+not yet:
+locked& consul agent -dev -hcl='acl {{ enabled = true default_policy = "deny" }}' > log
+locked$ {VERDICT % ""}
+2
+BLOCKS   acls
+not yet:
+far& consul agent -server -bootstrap -datacenter=dc2 -data-dir=data -retry-join-wan=old > log
+far$ {VERDICT % ""}
+2
+BLOCKS   wan
+not yet:
+lone& consul agent -data-dir=data > log
+lone$ bruit consul preflight > report; echo $?; tail -n 1 report | cut -d: -f1
+1
+no verdict
+""")
+
+
+@discovery(long=True, seconds_max=300)
+def test_preflight_says_not_yet_while_patroni_runs(lab: Any) -> None:
+    """PostgreSQL refuses to run as root, so Patroni gets a user namespace in which it is the user postgres."""
+    patroni = program("patroni", "tools/needs all")
+    binaries = sorted(glob.glob("/usr/lib/postgresql/*/bin"))
+    if not binaries:
+        raise missing("PostgreSQL", "tools/needs all")
+    settings = {"scope": "shop", "name": "pg1", "consul": {"host": "127.0.0.1:8500"},
+                "restapi": {"listen": "127.0.0.1:8008", "connect_address": "10.82.0.1:8008"},
+                "bootstrap": {"dcs": {"loop_wait": 2}, "initdb": ["no-sync"]},
+                "postgresql": {"listen": "127.0.0.1:5432", "connect_address": "10.82.0.1:5432", "data_dir": "pg",
+                               "bin_dir": binaries[-1], "pgpass": "pgpass",
+                               "parameters": {"unix_socket_directories": "."},
+                               "authentication": {"superuser": {"username": "postgres"},
+                                                  "replication": {"username": "replica", "password": "invented"}}}}
+    site = Site(lab, real_consul())
+    site.play(f"""
+db& consul {SERVER} > log
+db$ consul kv put a b && echo '{json.dumps(settings)}' > patroni.yml
+Success! Data written to: a
+db& unshare --map-user=postgres --map-group=postgres --pid --kill-child --mount-proc \
+sh -c '{patroni} patroni.yml & until test -e stop; do sleep 0.2; done; kill $!; wait' > patroni.log 2>&1
+db$ test -e pg/postmaster.pid
+db$ curl -sf -o /dev/null localhost:8008/leader
+db$ {VERDICT % ""}; grep -o '"shop-pg1" on the node db holds service/shop/' report
+2
+BLOCKS   locks
+BLOCKS   sessions
+Patroni needs
+not yet:
+"shop-pg1" on the node db holds service/shop/
+db$ touch stop && test ! -e pg/postmaster.pid
+db$ for id in $({API}/session/list | grep -o '[0-9a-f-]\\{{36\\}}'); do {PUT}/session/destroy/$id; done
+db$ {VERDICT % ""}
+2
+BLOCKS   locks
+Patroni needs
+not yet:
+db$ consul kv delete -recurse service/shop > /dev/null; {VERDICT % ""}
+0
+move:
+""")
+
+
 @discovery(long=True)
 def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
     Site(lab, real_consul()).play(f"""

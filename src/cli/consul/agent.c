@@ -165,29 +165,37 @@ int br_invoke_keyring(struct br_invocation *call)
 
 static void print_validation_note(void *call, const char *sentence)
 {
-    if (!((const struct br_invocation *)call)->quiet)
+    if (!((const struct br_invocation *)call)->quiet || strncmp(sentence, "Error: ", 7) == 0)
         (void)br_invocation_fail("%s", sentence);
 }
 
-int br_invoke_validate(struct br_invocation *call)
+bool br_invocation_validate(struct br_invocation *call, struct br_values paths, const char *key,
+                            br_options_note_fn note, void *context)
 {
     struct br_options options;
     struct br_values words = {.items = NULL};
-    if (call->word_count == 0)
-        return br_invocation_fail("Must specify at least one config file or directory");
-    bool is_valid = br_values_add(&words, "-config-format") && br_values_add(&words, call->config_format);
-    for (int i = 0; i < call->word_count; i++)
-        is_valid = is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, call->words[i]);
+    bool is_valid = br_values_add(&words, "-config-format") && br_values_add(&words, call->config_format) &&
+                    (key == NULL || (br_values_add(&words, "-encrypt") && br_values_add(&words, key)));
+    for (size_t i = 0; i < paths.count; i++)
+        is_valid = is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, paths.items[i]);
     (void)br_why(call->why, BRUIT_ENOMEM, "out of memory");
     if (is_valid) {
         is_valid =
             br_dropin_parse(&options, (int)words.count, (char **)words.items, call->why) == BR_FLAGS_OK &&
-            br_validate_options(&options, print_validation_note, call, call->why) == 0 &&
+            br_validate_options(&options, note, context, call->why) == 0 &&
             br_watches_validate(&options, call->why) == 0;
         br_options_release(&options);
     }
     free(words.items);
-    if (!is_valid)
+    return is_valid;
+}
+
+int br_invoke_validate(struct br_invocation *call)
+{
+    struct br_values paths = {(const char **)call->words, (size_t)call->word_count};
+    if (call->word_count == 0)
+        return br_invocation_fail("Must specify at least one config file or directory");
+    if (!br_invocation_validate(call, paths, NULL, print_validation_note, call))
         return br_invocation_fail("Config validation failed: %s", call->why);
     if (!call->quiet)
         (void)puts("Configuration is valid!");

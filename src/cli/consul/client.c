@@ -179,6 +179,8 @@ static long perform_request(struct br_invocation *call, const char *method)
     SET_OPTION(PATH_AS_IS, 1L);
     SET_OPTION(CONNECT_TO, route.size > 0 ? &routes : NULL);
     SET_OPTION(CONNECTTIMEOUT, 30L);
+    SET_OPTION(LOW_SPEED_LIMIT, 1L);
+    SET_OPTION(LOW_SPEED_TIME, call->silence_seconds_max);
     SET_OPTION(HTTPHEADER, &headers);
     SET_OPTION(USERPWD, flag_or_variable("", "CONSUL_HTTP_AUTH"));
     SET_OPTION(POSTFIELDS, br_blob_string(&call->body));
@@ -230,9 +232,8 @@ static long send_request(struct br_invocation *call, const char *method)
 
 #endif
 
-bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
+bool br_invocation_try(struct br_invocation *call, const char *method)
 {
-    struct br_blob message = BR_BLOB_EMPTY;
     call->text.size = 0;
     call->index[0] = call->page[0] = 0;
     long status = call->http_status = send_request(call, method);
@@ -249,6 +250,13 @@ bool br_invocation_send(struct br_invocation *call, const char *method, const ch
         (void)br_why(call->why, BRUIT_EIO, "Unexpected response code: %ld (%.700s)%s", status,
                      br_blob_string(&call->text),
                      status == 403 ? ": this command sends the token in CONSUL_HTTP_TOKEN" : "");
+    return is_done;
+}
+
+bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
+{
+    struct br_blob message = BR_BLOB_EMPTY;
+    bool is_done = br_invocation_try(call, method);
     BR_BLOB_FORMAT(&message, format);
     if (!is_done)
         (void)br_invocation_fail("%s: %s", br_blob_string(&message), call->why);

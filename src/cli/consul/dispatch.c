@@ -110,6 +110,8 @@ static const struct consul_command {
     {"maint", "", AGENT "|disable|enable|reason|service", 0, br_invoke_maint, "Begins, ends or shows maintenance"},
     {"members", "", AGENT "|detailed|segment|status|wan", 0, br_invoke_members, "Lists the members"},
     {"monitor", "", AGENT "|log-level", 0, br_invoke_monitor, "Follows the agent's log"},
+    {"preflight", "[PATH...]", AGENT "|config-format", ANY_COUNT, br_invoke_preflight,
+     "Asks a running Consul, and reads its files, whether it can move to bruit"},
     {"reload", "", AGENT, 0, br_invoke_reload, "Makes the agent read its files again"},
     {"services deregister", "[FILE...]", QUERY "|id", ANY_COUNT, br_invoke_deregister, "Removes services"},
     {"services register", "[FILE...]", QUERY "|address|id|kind|meta|name|port|tag|tagged-address", ANY_COUNT,

@@ -7,6 +7,7 @@
 #ifndef BR_CLI_CONSUL_INVOCATION_H
 #define BR_CLI_CONSUL_INVOCATION_H
 
+#include "agent/config/options.h"
 #include "agent/config/schema.h"
 #include "text/flags.h"
 #include "text/table.h"
@@ -30,6 +31,7 @@ struct br_invocation {
     struct br_blob target, body;
     bool allows_404;   /* it then has no reply */
     bool prints_reply; /* as it arrives */
+    long silence_seconds_max; /* it fails if no byte comes for this long; 0: never */
 
     void *curl;       /* NULL before the first request */
     long http_status; /* of the last request; 0 if there was no answer */
@@ -51,6 +53,9 @@ void br_invocation_param(struct br_invocation *call, const char *key, const char
 /* Sends the request. On failure it prints the formatted text and the cause, and returns false. */
 bool br_invocation_send(struct br_invocation *call, const char *method, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* The same without printing: the cause is in call->why. */
+bool br_invocation_try(struct br_invocation *call, const char *method);
 
 void br_invocation_close(struct br_invocation *call);
 
@@ -78,12 +83,22 @@ br_invocation_fn br_invoke_event, br_invoke_force_leave, br_invoke_info, br_invo
     br_invoke_keyring, br_invoke_leave, br_invoke_monitor, br_invoke_reload, br_invoke_validate,
     br_invoke_version;
 
+/*
+ * agent.c: makes the checks of an agent's start on these files, with -encrypt=`key` unless that is NULL. `note` gets
+ * the warnings. Returns false with sentences in call->why.
+ */
+bool br_invocation_validate(struct br_invocation *call, struct br_values paths, const char *key,
+                            br_options_note_fn note, void *context);
+
 /* catalog.c */
 br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services;
 
 /* kv.c */
 br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_invoke_kv_export,
     br_invoke_kv_import;
+
+/* preflight.c */
+br_invocation_fn br_invoke_preflight;
 
 /* services.c */
 br_invocation_fn br_invoke_register, br_invoke_deregister, br_invoke_maint;

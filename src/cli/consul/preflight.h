@@ -1,0 +1,51 @@
+/*
+ * `bruit consul preflight`: says before a move whether a running Consul is used for something that bruit lacks.
+ *
+ *     preflight.c        the order of the checks, their lines and the verdict; the checks of the agent and its files
+ *     preflight_data.c   the checks of sessions, keys, nodes and services, and the programs that they point to
+ *
+ * It sends only GET requests. It says "move" only if every check got its answer.
+ */
+#ifndef BR_CLI_CONSUL_PREFLIGHT_H
+#define BR_CLI_CONSUL_PREFLIGHT_H
+
+#include "cli/consul/invocation.h"
+
+/* The programs for which the report names another way. */
+enum br_preflight_program {
+    BR_USES_VAULT,
+    BR_USES_PATRONI,
+    BR_USES_TERRAFORM,
+    BR_USES_RABBITMQ,
+    BR_USES_COUNT
+};
+
+struct br_preflight {
+    struct br_invocation *call;
+    unsigned blocker_count, unknown_count;
+    bool uses[BR_USES_COUNT];
+    bool may_see_part; /* ACLs may hide entries from the checks */
+
+    /* The check that is running. */
+    struct br_blob lines;
+    size_t line_count;
+    bool is_blocked, is_unknown;
+};
+
+/* Sends GET /v1/`path``name`. Returns the reply, which the caller frees; or NULL for 404 and after an error. */
+json_t *br_preflight_ask(struct br_preflight *preflight, const char *path, const char *name);
+
+/* These add a line to the running check: of something that forbids the move, or that only needs attention. */
+void br_preflight_block(struct br_preflight *preflight, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void br_preflight_note(struct br_preflight *preflight, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Ends the check and prints it: `content` if it has no lines, else those, and `advice` if one of them blocks. */
+void br_preflight_report(struct br_preflight *preflight, const char *name, const char *content,
+                         const char *advice);
+
+/* preflight_data.c: runs and reports the checks of what the cluster holds. */
+void br_preflight_check_data(struct br_preflight *preflight);
+
+#endif

@@ -1,0 +1,246 @@
+/* The checks of `bruit consul preflight` that look at what the cluster holds; see preflight.h. */
+#include "cli/consul/preflight.h"
+
+#include "agent/consul/flags.h"
+#include "agent/http/request.h"
+
+#include <bruit/kv.h>
+
+#include <inttypes.h>
+
+/* The default of kv_memory. */
+#define STORE_SIZE_MAX ((uint64_t)64 << 20)
+
+/* The start of a value, in which a program's mark must stand. It is a whole number of groups of base64. */
+#define HEAD_TEXT_SIZE 400
+
+/* Consul's client marks the keys of its locks and semaphores with these flags. */
+#define LOCK_FLAGS "3304740253564472344|16210313421097356768"
+
+/* ------------------------------------------------------------------ sessions and keys */
+
+/* The first key that each session holds, by its ID. */
+static json_t *map_held_keys(const json_t *entries)
+{
+    json_t *held = json_object();
+    for (size_t i = json_array_size(entries); i-- > 0;) {
+        const json_t *entry = json_array_get(entries, i);
+        if (br_schema_text(entry, "Session")[0] != 0) /* without memory, the line lacks the key */
+            (void)json_object_set(held, br_schema_text(entry, "Session"), json_object_get(entry, "Key"));
+    }
+    return held;
+}
+
+static void check_sessions(struct br_preflight *preflight, const json_t *entries, const json_t *sessions)
+{
+    json_t *held = map_held_keys(entries);
+    for (size_t i = 0; i < json_array_size(sessions); i++) {
+        const json_t *session = json_array_get(sessions, i);
+        const char *name = br_schema_text(session, "Name"),
+                   *key = br_schema_text(held, br_schema_text(session, "ID"));
+        br_preflight_block(preflight, "\"%s\" on the node %s holds %s", name[0] != 0 ? name : "(no name)",
+                           br_schema_text(session, "Node"), key[0] != 0 ? key : "no key");
+    }
+    json_decref(held);
+    br_preflight_report(
+        preflight, "sessions", "none",
+        "bruit has no sessions or locks. Give these programs etcd or their database for them.");
+}
+
+static bool ends_with(const char *text, const char *end)
+{
+    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+static bool has_value_mark(const json_t *entry, const char *mark)
+{
+    char text[HEAD_TEXT_SIZE + 1], why[BR_WHY_MAX];
+    uint8_t head[HEAD_TEXT_SIZE];
+    size_t size = sizeof head;
+    (void)snprintf(text, sizeof text, "%.*s", HEAD_TEXT_SIZE, br_schema_text(entry, "Value"));
+    return br_base64_decode(text, head, &size, why) == 0 && memmem(head, size, mark, strlen(mark)) != NULL;
+}
+
+/* A program that is stopped, or that locks only for a moment, holds no session. Its keys still give it away. */
+static bool find_program(struct br_preflight *preflight, const json_t *entry)
+{
+    static const struct {
+        enum br_preflight_program program;
+        const char *key_end, *value_mark, *what; /* NULL matches any value */
+    } marks[] = {
+        {BR_USES_VAULT, "core/seal-config", NULL, "the storage of Vault"},
+        {BR_USES_VAULT, "core/lock", NULL, "the lock of Vault"},
+        {BR_USES_PATRONI, "", "\"conn_url\":\"postgres", "a member of Patroni"},
+        {BR_USES_PATRONI, "/config", "\"loop_wait\"", "the settings of Patroni"},
+        {BR_USES_TERRAFORM, "", "\"terraform_version\"", "a state of Terraform"},
+        {BR_USES_TERRAFORM, "", "\"current-hash\"", "a state of Terraform"},
+        {BR_USES_TERRAFORM, "/.lockinfo", NULL, "a lock of Terraform"},
+        {BR_USES_RABBITMQ, "/startup_lock", NULL, "the lock of RabbitMQ"},
+    };
+    const char *key = br_schema_text(entry, "Key");
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (!ends_with(key, marks[i].key_end) ||
+            (marks[i].value_mark != NULL && !has_value_mark(entry, marks[i].value_mark)))
+            continue;
+        preflight->uses[marks[i].program] = true;
+        br_preflight_block(preflight, "%s is %s", key, marks[i].what);
+        return true;
+    }
+    return false;
+}
+
+static void check_locks(struct br_preflight *preflight, const json_t *entries)
+{
+    char number[24];
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        bool was_locked = json_integer_value(json_object_get(entry, "LockIndex")) > 0 ||
+                          br_word_is_one_of(br_invocation_number(entry, "Flags", number), LOCK_FLAGS);
+        if (!find_program(preflight, entry) && was_locked)
+            br_preflight_block(preflight, "%s %s", br_schema_text(entry, "Key"),
+                               br_schema_text(entry, "Session")[0] != 0 ? "is locked"
+                                                                        : "has served as a lock");
+    }
+    br_preflight_report(
+        preflight, "locks", "no key has served as one",
+        "Move these programs to another store. Then delete their keys, so that this check passes.");
+}
+
+static void check_sizes(struct br_preflight *preflight, const json_t *entries)
+{
+    char number[24], content[80];
+    uint64_t total = 0;
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        const char *key = br_schema_text(entry, "Key");
+        bool has_flags = strcmp(br_invocation_number(entry, "Flags", number), "0") != 0;
+        size_t size = strcspn(br_schema_text(entry, "Value"), "=") * 3 / 4;
+        total += strlen(key) + size;
+        if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
+            br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
+        else if (size > BR_HTTP_BODY_MAX)
+            br_preflight_block(preflight, "the value of %s has %zu bytes", key, size);
+    }
+    (void)snprintf(content, sizeof content, "%zu, with %" PRIu64 " KiB", json_array_size(entries),
+                   (total + 1023) / 1024);
+    if (total > STORE_SIZE_MAX / 4 * 3)
+        br_preflight_note(preflight, "%s: each agent holds them all, so raise kv_memory from its 64 MiB",
+                          content);
+    br_preflight_report(
+        preflight, "keys", content,
+        "A key has at most 512 bytes, or 498 with flags, and a value 512 KiB. Shorten or split these.");
+}
+
+static void check_store(struct br_preflight *preflight)
+{
+    json_t *entries = br_preflight_ask(preflight, "kv/?recurse", "");
+    if (preflight->is_unknown) {
+        br_preflight_report(preflight, "keys", "", "");
+    } else {
+        check_sizes(preflight, entries);
+        check_locks(preflight, entries);
+    }
+    json_t *sessions = br_preflight_ask(preflight, "session/list", "");
+    check_sessions(preflight, entries, sessions);
+    json_decref(sessions);
+    json_decref(entries);
+}
+
+/* ------------------------------------------------------------------ the catalogue */
+
+static void check_queries(struct br_preflight *preflight)
+{
+    json_t *queries = br_preflight_ask(preflight, "query", "");
+    for (size_t i = 0; i < json_array_size(queries); i++) {
+        const json_t *query = json_array_get(queries, i);
+        const char *name = br_schema_text(query, "Name");
+        br_preflight_block(preflight, "the prepared query \"%s\", for the service %s",
+                           name[0] != 0 ? name : "(no name)",
+                           br_schema_text(json_object_get(query, "Service"), "Service"));
+    }
+    json_decref(queries);
+    br_preflight_report(
+        preflight, "queries", "no prepared queries",
+        "Let their clients ask for NAME.service.consul, or for health/service/NAME with ?near and "
+        "?filter. Then delete the queries.");
+}
+
+static void check_nodes(struct br_preflight *preflight)
+{
+    char content[60];
+    json_t *nodes = br_preflight_ask(preflight, "catalog/nodes", "");
+    json_t *members = br_preflight_ask(preflight, "agent/members", ""), *names = json_object();
+    for (size_t i = 0; i < json_array_size(members); i++) /* without memory, a node counts as external */
+        (void)json_object_set_new(names, br_schema_text(json_array_get(members, i), "Name"), json_true());
+    for (size_t i = 0; members != NULL && i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!br_schema_has(names, br_schema_text(node, "Node")))
+            br_preflight_block(preflight, "the external node %s at %s", br_schema_text(node, "Node"),
+                               br_schema_text(node, "Address"));
+    }
+    (void)snprintf(content, sizeof content, "%zu, each with an agent", json_array_size(nodes));
+    json_decref(nodes);
+    json_decref(members);
+    json_decref(names);
+    br_preflight_report(
+        preflight, "nodes", content,
+        "bruit has no catalog/register. Register their services with an agent, and give each an "
+        "address. Then deregister the nodes.");
+}
+
+/* Only the instances of a service say whether it is a proxy, so this asks for each service. */
+static void check_mesh(struct br_preflight *preflight)
+{
+    json_t *services = br_preflight_ask(preflight, "catalog/services", ""), *tags;
+    const char *name;
+    json_object_foreach(services, name, tags)
+    {
+        json_t *instances =
+            preflight->is_unknown ? NULL : br_preflight_ask(preflight, "catalog/service/", name);
+        for (size_t i = 0; i < json_array_size(instances); i++) {
+            const json_t *instance = json_array_get(instances, i);
+            const char *kind = br_schema_text(instance, "ServiceKind");
+            if (kind[0] == 0 &&
+                !json_is_true(json_object_get(json_object_get(instance, "ServiceConnect"), "Native")))
+                continue;
+            br_preflight_block(preflight, "%s on the node %s is a %s", name, br_schema_text(instance, "Node"),
+                               kind[0] != 0 ? kind : "native member of the mesh");
+            break;
+        }
+        json_decref(instances);
+    }
+    json_decref(services);
+    br_preflight_report(
+        preflight, "mesh", "no service is a part of one",
+        "bruit has no service mesh. Let these services connect directly, and remove their proxies.");
+}
+
+static void check_health_checks(struct br_preflight *preflight)
+{
+    json_t *checks = br_preflight_ask(preflight, "health/state/any", "");
+    for (size_t i = 0; i < json_array_size(checks); i++) {
+        const json_t *check = json_array_get(checks, i);
+        const char *id = br_schema_text(check, "CheckID"), *node = br_schema_text(check, "Node");
+        if (strncmp(br_schema_text(check, "Notes"), "RabbitMQ Consul-based peer discovery", 36) == 0) {
+            preflight->uses[BR_USES_RABBITMQ] = true;
+            br_preflight_block(preflight, "%s on the node %s is of RabbitMQ's peer discovery", id, node);
+        } else if (br_word_is_one_of(br_schema_text(check, "Type"), "docker|udp|h2ping|os_service")) {
+            br_preflight_block(preflight, "%s on the node %s has the type %s", id, node,
+                               br_schema_text(check, "Type"));
+        }
+    }
+    json_decref(checks);
+    br_preflight_report(
+        preflight, "checks", "bruit can run them all",
+        "Replace these checks, or the programs that register them. bruit's types are http, tcp, grpc, "
+        "args, ttl and alias. For Docker, write args with \"docker exec\".");
+}
+
+void br_preflight_check_data(struct br_preflight *preflight)
+{
+    check_store(preflight);
+    check_queries(preflight);
+    check_nodes(preflight);
+    check_mesh(preflight);
+    check_health_checks(preflight);
+}
