@@ -130,6 +130,34 @@ ports.dns
 
 
 @discovery()
+def test_provisioning_scripts_install_completion_and_find_one_leader(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+a$ printf 'alias x=y' > .bashrc; for n in 1 2; do HOME=. consul -autocomplete-install; done && cat .bashrc && ls -A
+alias x=y
+complete -o default -C consul consul
+.bashrc
+a$ HOME=. consul -autocomplete-uninstall && cat .bashrc
+alias x=y
+a$ for words in k 'kv e' 'agent -data' 'kv get -rec' 'kv get '; do COMP_LINE="consul $words" consul consul; done
+keygen
+keyring
+kv
+export
+-datacenter
+-data-dir
+-recurse
+a& consul agent -server -hcl='gossip_lan { gossip_interval = "20ms" }'
+b& consul agent -server -retry-join=a -retry-interval=1s
+a$ consul info | grep -o 'leader = .*\\|num_peers = .*'
+leader = true
+num_peers = 1
+b$ consul info | grep -o 'leader = .*\\|num_peers = .*'
+leader = false
+num_peers = 1
+""")
+
+
+@discovery()
 def test_unsafe_and_ineffective_settings_are_told_at_the_start_and_by_the_doctor(lab: Any) -> None:
     findings = "bruit doctor -format=json %s | grep -o 'open-rpc\\|no-effect\\|verify_[a-z]*\\|-watch[a-z-]*'"
     Site(lab, lab.binaries["ours"]).play(f"""

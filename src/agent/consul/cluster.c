@@ -51,6 +51,48 @@ static void write_coordinate(struct br_json *json, const struct bruit_coordinate
     br_json_close(json);
 }
 
+/* Counts the live members that were started as Consul's servers. `first` is the one whose name sorts first. */
+static size_t count_servers(const struct br_agent *agent, struct bruit_status_member *first)
+{
+    struct bruit_status_member member;
+    struct br_tag_set tags;
+    size_t count = 0;
+    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);) {
+        br_tag_set_read(&tags, member.meta);
+        if (member.status != BRUIT_STATUS_ALIVE ||
+            !br_bytes_equal(br_tag_set_get(&tags, br_bytes_text("role")), br_bytes_text("consul")))
+            continue;
+        if (count++ == 0 || br_bytes_compare(member.name, first->name) < 0)
+            *first = member;
+    }
+    return count;
+}
+
+/*
+ * What `consul info` prints; all values are texts. Scripts wait for "leader = true", or run a job only where they find
+ * it, so one server says so. That is no election: each side of a partition has its own.
+ */
+static void write_self_stats(struct br_json *json, const struct br_agent *agent)
+{
+    struct bruit_status_member first = {.is_self = false};
+    size_t server_count = count_servers(agent, &first);
+    bool is_leader = first.is_self && br_agent_is_synced(agent);
+    br_json_object(json, "Stats");
+    br_json_object(json, "consul");
+    if (agent->options.is_server)
+        br_json_string(json, "leader", is_leader ? "true" : "false");
+    else
+        br_json_printf(json, "known_servers", "\"%zu\"", server_count);
+    br_json_string(json, "server", agent->options.is_server ? "true" : "false");
+    br_json_close(json);
+    if (agent->options.is_server)
+        br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}",
+                       server_count - (server_count > 0), is_leader ? "Leader" : "Follower");
+    br_json_printf(json, "serf_lan", "{\"encrypted\":\"%s\",\"members\":\"%zu\"}",
+                   agent->options.key_size != 0 ? "true" : "false", bruit_status_count(agent->engine));
+    br_json_close(json);
+}
+
 void br_consul_get_self(struct br_http_request *request)
 {
     const struct br_consul *consul = request->state;
@@ -76,7 +118,7 @@ void br_consul_get_self(struct br_http_request *request)
     for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
         if (member.is_self)
             write_member(json, "Member", &member);
-    br_json_printf(json, "Stats", "{\"serf_lan\":{\"members\":\"%zu\"}}", bruit_status_count(agent->engine));
+    write_self_stats(json, agent);
     br_json_object(json, "Meta");
     for (size_t i = 0; i < node->meta_count; i++)
         br_json_string(json, node->meta[i].key, node->meta[i].value);

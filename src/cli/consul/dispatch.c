@@ -261,11 +261,61 @@ static int explain_consul_commands(const char *word, const char *next)
     return wants_help ? 0 : is_group ? 1 : EXIT_UNKNOWN_COMMAND;
 }
 
+/* ------------------------------------------------------------------ completion */
+
+static void offer_word(const char *dash, const char *word, size_t size, const char *typed)
+{
+    char text[BR_CONSUL_NAME_MAX];
+    (void)snprintf(text, sizeof text, "%s%.*s", dash, (int)size, word);
+    if (strncmp(text, typed, strlen(typed)) == 0)
+        (void)puts(text);
+}
+
+static void offer_flags(const struct consul_command *command, const char *typed)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    const struct br_consul_key *row;
+    for (size_t i = 0; i < CONSUL_FLAG_COUNT; i++)
+        if (br_word_is_one_of(consul_flags[i].name, command->flags))
+            offer_word("-", consul_flags[i].name, strlen(consul_flags[i].name), typed);
+    for (size_t i = 0; command->run == NULL && (row = br_consul_key_at(i)) != NULL; i++)
+        for (const char *names = row->flags; br_consul_next_name(&names, name);)
+            offer_word("-", name, strlen(name), typed);
+}
+
+/* After `complete -C`, a shell runs the program with the line in COMP_LINE, and takes each line of its output. */
+static int complete_consul_line(const char *line)
+{
+    char text[1024];
+    const char *point = getenv("COMP_POINT");
+    long size = point == NULL ? 0 : strtol(point, NULL, 10);
+    (void)snprintf(text, size > 0 && size < (long)sizeof text ? (size_t)size + 1 : sizeof text, "%s", line);
+    const char *words = text + strcspn(text, " ") + strspn(text + strcspn(text, " "), " ");
+    const char *typed = strrchr(text, ' ') == NULL ? words : strrchr(text, ' ') + 1;
+    size_t done = (size_t)(typed - words);
+    for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
+        const char *name = consul_commands[i].name;
+        size_t group_size = strcspn(name, " ");
+        bool repeats_group =
+            done == 0 && i > 0 && strncmp(name, consul_commands[i - 1].name, group_size + 1) == 0;
+        if (done > strlen(name) && strncmp(words, name, strlen(name)) == 0 && words[strlen(name)] == ' ')
+            offer_flags(&consul_commands[i], typed[0] == '-' ? typed : " ");
+        else if (strncmp(name, words, done) == 0 && !repeats_group)
+            offer_word("", name + done, strcspn(name + done, " "), typed);
+    }
+    return 0;
+}
+
 static int run_consul(int argc, char **argv)
 {
     const char *word = argc > 0 ? argv[0] : "", *next = argc > 1 ? argv[1] : "";
+    if (getenv("COMP_LINE") != NULL)
+        return complete_consul_line(getenv("COMP_LINE"));
     if (br_word_is_one_of(word, "-v|-version|--version"))
         return br_invoke_version(NULL);
+    if (br_word_is_one_of(word + (strncmp(word, "--", 2) == 0),
+                          "-autocomplete-install|-autocomplete-uninstall"))
+        return br_autocomplete_set(strstr(word, "uninstall") == NULL);
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
         const struct consul_command *command = &consul_commands[i];
         if (strcmp(command->name, word) == 0)

@@ -90,6 +90,9 @@ br_invocation_fn br_invoke_event, br_invoke_force_leave, br_invoke_info, br_invo
 bool br_invocation_validate(struct br_invocation *call, struct br_values paths, const char *key,
                             br_options_note_fn note, void *context);
 
+/* autocomplete.c: -autocomplete-install or -autocomplete-uninstall. Returns the exit code. */
+int br_autocomplete_set(bool is_wanted);
+
 /* catalog.c */
 br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services;
 
