@@ -6,16 +6,16 @@ bool br_doctor_check_history(struct br_doctor *doctor)
     struct br_reply reply;
     unsigned faults_before = br_diagnosis_count(doctor->diagnosis);
     if (!doctor->is_bruit)
-        return br_doctor_report_check(doctor, "memory", BR_CHECK_SKIPPED,
+        return br_doctor_report_check(doctor, "history", BR_CHECK_SKIPPED,
                                       "Serf agents do not record name conflicts, strangers and stalls");
     if (br_session_call_text(doctor->session, "why", "Name", "") != 0 ||
         br_session_read_reply(doctor->session, &reply) != 0)
         return false;
     br_diagnose_history(doctor->diagnosis, reply);
     if (br_diagnosis_count(doctor->diagnosis) > faults_before)
-        return br_doctor_report_check(doctor, "memory", BR_CHECK_WRONG,
+        return br_doctor_report_check(doctor, "history", BR_CHECK_WRONG,
                                       "there were problems in the last minutes");
-    return br_doctor_report_check(doctor, "memory", BR_CHECK_OK,
+    return br_doctor_report_check(doctor, "history", BR_CHECK_OK,
                                   "no name conflicts, strangers or stalls in the last minutes");
 }
 

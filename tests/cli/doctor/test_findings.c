@@ -181,7 +181,7 @@ static void test_serf_agent_gets_fewer_checks(void **state)
     number("NumResp", 2);
     assert_int_equal(run_doctor(), 2);
     assert_contains(output, "a Serf agent: fewer checks\n");
-    assert_contains(output, "skipped  memory ");
+    assert_contains(output, "skipped  history ");
     assert_contains(
         output, "\n1 finding:\n\ngXQJ... (1 of 2 members),  [2J... (1 of 2 members): not every member has ");
     assert_null(strstr(output, "gXQJl"));
