@@ -59,8 +59,8 @@ static const struct br_option table[] = {
          "override earlier ones, flags override files, and lists are joined. SIGHUP reads the files "
          "again."),
     FLAG("data-dir", BR_FLAG_TEXT, data_dir, "path", NULL, "data_dir",
-         "Store replicated state in this directory, in the file state.db, so that confirmed writes "
-         "survive a crash. Needs the SQLite library. Default: in memory only."),
+         "Store replicated state, registered services, the states of checks and the known members in this "
+         "directory, so that they survive a crash. Needs the SQLite library. Default: in memory only."),
     FLAG("datacenter", BR_FLAG_TEXT, datacenter, "name", NULL, "datacenter",
          "The name of the cluster, also in answers over HTTP and DNS. Agents that were given different "
          "ones refuse each other. Without it an agent joins any, and answers as dc1."),
@@ -98,10 +98,10 @@ static const struct br_option table[] = {
     PAIRS("heartbeat", heartbeat, "name=value", "heartbeat",
           "A setting of -detector=heartbeat; may be repeated. interval=1s; nodes=2, the members contacted "
           "in each round; mode=push-pull, push or pull; rate=2000, in bytes a second; rule=phi with "
-          "threshold=8000, or rule=rounds with rounds=20."),
+          "threshold=8000, which is phi 8, or rule=rounds with rounds=20."),
     FLAG("http-addr", BR_FLAG_TEXT, http_addr, "[addr]:port", NULL, "http_addr",
          "Serve Consul's discovery API, /metrics and the page here. \":8500\" listens on loopback. Other "
-         "hosts need -http-token-file. May be repeated. Default: off."),
+         "hosts need -http-token-file or -http-open. May be repeated. Default: off."),
     FLAG("http-allow-host", BR_FLAG_LIST, http_allow_hosts, "name", NULL, "http_allow_hosts",
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),
@@ -169,7 +169,7 @@ static const struct br_option table[] = {
     FLAG("recursor", BR_FLAG_LIST, recursors, "addr[:port]", NULL, "recursors",
          "With -dns-addr: forward questions about other domains to this DNS server; may be repeated."),
     FLAG("rejoin", BR_FLAG_SWITCH, rejoin, NULL, NULL, "rejoin_after_leave",
-         "With -snapshot: rejoin the cluster even if this member had left it."),
+         "With -snapshot or -data-dir: rejoin the cluster even if this member had left it."),
     FLAG("replay", BR_FLAG_SWITCH, replay, NULL, NULL, "replay_on_join",
          "When joining, receive the recent user events that other members still have."),
     FLAG("retry-interval", BR_FLAG_SIGNED_DURATION, retry_interval, "30s", "30s", "retry_interval",
@@ -183,7 +183,8 @@ static const struct br_option table[] = {
          "Exit after this many retries of -retry-join; 0 means never."),
     FLAG("role", BR_FLAG_TEXT, role, "text", NULL, "role", "Deprecated: the same as -tag role=text."),
     FLAG("rpc-addr", BR_FLAG_TEXT, rpc_addr, "addr:port", "127.0.0.1:7373", "rpc_addr",
-         "The address for \"bruit\" and other RPC clients. Default: 127.0.0.1:7373."),
+         "The address for \"bruit\" and other RPC clients. \":7373\" listens on all addresses. "
+         "Default: 127.0.0.1:7373."),
     FLAG("rpc-auth", BR_FLAG_TEXT, rpc_auth, "token", NULL, "rpc_auth",
          "The token that RPC clients must send."),
     FLAG("skip-leave-on-interrupt", BR_FLAG_SWITCH, skip_leave_on_interrupt, NULL, NULL,

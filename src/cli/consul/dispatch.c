@@ -128,7 +128,7 @@ static const char *const absent_commands[][2] = {
     {"config|connect|intention|peering|troubleshoot|resource", "bruit has no service mesh"},
     {"lock", "a lock needs consensus, and bruit has no servers"},
     {"operator", "bruit has no servers and no Raft: \"consul members\" shows the cluster"},
-    {"snapshot", "bruit has no servers: \"consul kv export\" saves the keys"},
+    {"snapshot", "bruit has no servers: \"bruit backup\" or \"consul kv export\" saves the keys"},
     {"exec", "bruit runs no remote commands: fire an event, and give the agents a watch"},
     {"tls", "make certificates with openssl"},
     {"rtt", "use \"bruit rtt\""},
