@@ -6,7 +6,7 @@
     bench/render.py --committed  the page from bench/results.json, measuring and reading nothing else
 
 The page is docs/reference/performance.md. Its words stand in page.md; a line `{{NAME}}` there becomes the table NAME
-of this file.
+of this file. Whenever the page is written, so is the table of figures in README.md (see headlines.py).
 """
 import argparse
 import functools
@@ -16,11 +16,13 @@ import math
 import os
 
 import common
+import headlines
 
 ROOT = os.path.join(common.HERE, "..")
 OUT = os.path.join(ROOT, "build", "bench")
 COMMITTED = os.path.join(common.HERE, "results.json")
 PAGE = os.path.join(ROOT, "docs", "reference", "performance.md")
+README = os.path.join(ROOT, "README.md")
 NAMES = {"plain": "plain", "comp": "compressed", "sealed": "sealed", "comp+seal": "compressed and sealed",
          "nocomp": "compression off"}
 CASES = {"ping": "ping, answered", "known": "20 known members", "new": "20 new members"}
@@ -61,8 +63,11 @@ def ratio(ours, theirs):
 
 
 def added(with_feature, without):
-    """What a feature adds to the median. The table of agents at rest has the absolute figures."""
-    return "%+.3f" % (with_feature["median"] - without["median"])
+    """What a feature adds to the median, unless that is within a tenth, or within the range of the runs without it."""
+    difference = with_feature["median"] - without["median"]
+    if abs(difference) <= without["median"] / 10 or without["min"] <= with_feature["median"] <= without["max"]:
+        return "nothing measurable"
+    return ("+" if difference > 0 else "") + "%.2g" % difference
 
 
 def table(head, rows):
@@ -75,14 +80,14 @@ def newest_machine(results):
 
 
 def source(results, *names):
-    """Under each table: how to do it again, and what else the machine did meanwhile."""
+    """Under each table: how to do it again."""
     parts = []
     for name in names:
         if name in results:
             r = results[name]
             processor = r["machine"]["processor"]
-            other = "" if processor == newest_machine(results)["processor"] else "on an %s; " % processor
-            parts.append("`%s` (%sother processes used %s cores)" % (r["command"], other, number(r["neighbours"], 2)))
+            other = "" if processor == newest_machine(results)["processor"] else " (on an %s)" % processor
+            parts.append("`%s`%s" % (r["command"], other))
     return "\n\n" + "; ".join(parts) + "." if parts else ""
 
 
@@ -102,13 +107,11 @@ def packets(results):
     rows = []
     for (case, variant), c in packet_cases(results).items():
         us, alone = c["us"], alone_of(results, case, variant)
-        theirs, ours, echo = (us[name]["median"] for name in ("memberlist", "bruit", "echo"))
         rows.append([CASES[case], NAMES[variant], "%.0f" % c["packet_bytes"], spread(us["memberlist"]),
                      spread(us["bruit"]), spread(us["echo"]), spread(alone),
-                     ratio(alone["median"], theirs) if alone else "-", number((ours - echo) / (theirs - echo), 2),
-                     us["bruit"]["n"]])
+                     ratio(us["bruit"]["median"], us["memberlist"]["median"]), us["bruit"]["n"]])
     return table(["packet", "variant", "bytes", "memberlist, µs", "bruit, µs", "bare echo, µs", "engine alone, µs",
-                  "engine alone / memberlist", "(bruit − echo) / (memberlist − echo)", "n"], rows) \
+                  "bruit / memberlist", "n"], rows) \
         + _losses(results) + source(results, "packets", "alone")
 
 
@@ -132,16 +135,19 @@ def agents(results):
     return table(["packet", "serf agent, µs", "bruit agent, µs", "ratio", "n"], rows) + source(results, "packets")
 
 
+def _rate(limit):
+    """A receiver that drops nothing and leaves its core idle has waited for the sender, so its limit is higher."""
+    if limit["messages_dropped"] >= 0.005:
+        return "%.0f, and drops %.0f %% of their messages" % (limit["packets_s"], 100 * limit["messages_dropped"])
+    return "%s%.0f" % ("at least " if limit["busy"] < 0.9 else "", limit["packets_s"])
+
+
 def limits(results):
     rows = []
     for (case, variant), c in packet_cases(results).items():
         if c["limits"]:
-            rows.append([CASES[case], NAMES[variant]] + [
-                "%.0f (%.0f %% of a core, %.0f %% dropped)" % (
-                    limit["packets_s"], 100 * limit["busy"], 100 * limit["messages_dropped"])
-                for limit in (c["limits"][name] for name in ("memberlist", "bruit", "echo"))])
-    return table(["packet", "variant", "memberlist, packets/s", "bruit", "bare echo"], rows) \
-        + source(results, "packets")
+            rows.append([CASES[case], NAMES[variant]] + [_rate(c["limits"][name]) for name in ("memberlist", "bruit")])
+    return table(["packet", "variant", "memberlist, packets/s", "bruit"], rows) + source(results, "packets")
 
 
 def pushpull(results):
@@ -178,15 +184,15 @@ def converge(results):
     for name in ("converge-50", "converge-100"):
         for kind, of in kinds_of(results, name):
             for how in of:
-                each = ", ".join("over 120" if r["all_s"] is None else number(r["all_s"], 2) for r in of[how]["rows"])
+                unfinished = sum(r["all_s"] is None for r in of[how]["rows"])
                 rows.append([results[name]["n"], {"mixed": "half Serf, half bruit"}.get(kind, kind),
                              {"cold": "started at once", "warm": "told to join at once"}[how],
-                             spread(of[how]["all_s"]),
+                             spread(of[how]["all_s"]) + ("; %d took over 120" % unfinished if unfinished else ""),
                              of_serfs(kind, of[how]["all_s"], results[name]["kinds"],
-                                      lambda serf, how=how: serf.get(how, {}).get("all_s")), each,
+                                      lambda serf, how=how: serf.get(how, {}).get("all_s")),
                              number(max(r["busy_cores"] for r in of[how]["rows"]), 2), len(of[how]["rows"])])
-    return table(["agents", "of", "how", "full view everywhere, s", "of Serf's", "each run", "cores busy, at most",
-                  "n"], rows) \
+    return table(["agents", "of", "how", "full view everywhere, s", "ratio to Serf", "cores busy, at most", "n"],
+                 rows) \
         + source(results, "converge-50", "converge-100")
 
 
@@ -201,8 +207,9 @@ def events(results):
                          number(1e3 * of["p99_s"], 3) if of["p99_s"] else "-", of["late"],
                          of.get("very_late", "-"), of["never"],
                          number(cost.get("udp"), 3), number(cost.get("udp_bytes"), 3), of["events"]])
-    return table(["agents", "of", "half have it, ms", "all have it, ms", "of Serf's", "99 %, ms", "later than 250 ms",
-                  "later than 5 s", "later than 45 s", "packets an event", "bytes an event", "n"], rows) \
+    return table(["agents", "of", "half have it, ms", "all have it, ms", "ratio to Serf", "99 %, ms",
+                  "events later than 250 ms", "than 5 s", "than 45 s", "packets an event", "bytes an event", "n"],
+                 rows) \
         + source(results, "events-50")
 
 
@@ -220,13 +227,13 @@ def idle(results):
             rows[-1].append(number(windows[0].get("wakeups_s"), 3))
             rows[-1] += [number(windows[0].get(key), 3) for key in ("udp_s", "udp_bytes_s", "tcp_bytes_s")] + \
                         ["%d × %.0f s" % (len(windows), windows[0]["seconds"])]
-    return table(["agent", "agents", "CPU, % of a core", "of Serf's", "RSS, MiB", "of Serf's",
-                  "RSS minus shared, MiB", "of Serf's", "wake-ups/s", "UDP packets/s", "UDP bytes/s",
+    return table(["agent", "agents", "CPU, % of a core", "ratio to Serf", "RSS, MiB", "ratio to Serf",
+                  "RSS minus shared, MiB", "ratio to Serf", "wake-ups/s", "UDP packets/s", "UDP bytes/s",
                   "TCP bytes/s", "measured"], rows) + source(results, "idle-50")
 
 
 def failures(results):
-    kinds = {"bruit": "bruit", "fast": "bruit, `-watch=fast`", "serf": "Serf", "erlang": "Erlang"}
+    kinds = {"bruit": "bruit", "fast": "bruit, `-watch=fast`", "serf": "Serf", "erlang": "Erlang nodes"}
     rows = []
     for fault, text in (("crash", "`kill -9`"), ("silent", "dead host"), ("stall", "stopped process")):
         figures = results.get("detect-" + fault, {}).get("figures", {})
@@ -259,8 +266,9 @@ def forming(results):
     names = [name for name in ("forming-500", "forming-1000") if name in results]
     columns = {"agents": "agents", "starting_s": "starting them, s",
                "complete_after_last_start_s": "then until all views are complete, s",
-               "at_rest_after_complete_s": "then until rest, s", "kb_each_until_rest": "kB each",
-               "cpu_ms_each_until_rest": "ms of CPU each"}
+               "at_rest_after_complete_s": "then until rest, s",
+               "kb_each_until_rest": "kB sent by each agent until then",
+               "cpu_ms_each_until_rest": "its ms of CPU"}
     rows = [[number(results[name][key]) for key in columns] for name in names]
     return table(list(columns.values()), rows) + source(results, *names)
 
@@ -377,9 +385,8 @@ def machine(results):
     m = newest_machine(results)
     noise = max(r["neighbours"] for r in results.values())
     few = any(r.get("quick") for r in results.values())
-    warning = "" if noise < 0.3 and not few else (
-        "\n\n%sOther programs used up to %s of its cores meanwhile." % (
-            "These are the figures of a quick run. " if few else "", number(noise, 2)))
+    warning = "\n\n%sOther programs used at most %s cores during a measurement." % (
+        "These are the figures of a quick run. " if few else "", number(noise, 2))
     return ("%(processor)s, %(cores)d cores, %(memory_gib)d GiB, Linux %(kernel)s, %(system)s; %(compiler)s, "
             "Python %(python)s; peers: %(peers)s." % m + warning)
 
@@ -399,7 +406,7 @@ def kept(results, name):
 
 TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, forming, events, topics, idle, watching,
                                   failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
-                                  discovery_rest, processes, machine, program)}
+                                  discovery_rest, processes, machine, program, headlines.summary)}
 TABLES.update({name: functools.partial(kept, name=name)
                for name in ("simulated", "state", "backup", "writers", "delays", "store", "python")})
 
@@ -426,7 +433,7 @@ def slim(value):
 
 def page(results):
     with open(os.path.join(common.HERE, "page.md")) as f:
-        lines = f.read().replace("](../docs/", "](../").split("\n")
+        lines = f.read().replace("](../bench/", "](../../bench/").replace("](../docs/", "](../").split("\n")
     out = []
     for line in lines:
         name = line[2:-2] if line.startswith("{{") and line.endswith("}}") else None
@@ -454,6 +461,10 @@ def main():
     if options.publish or options.committed:
         with open(PAGE, "w") as f:
             f.write(text)
+        with open(README) as f:
+            readme = headlines.with_headlines(f.read(), results)
+        with open(README, "w") as f:
+            f.write(readme)
     else:
         with open(os.path.join(options.out, "performance.md"), "w") as f:
             f.write(text)
