@@ -1,6 +1,5 @@
-# The manual as a site. tools/site copies the pages to docs_dir, and takes the navigation from docs/README.md.
+# The manual as a site. tools/site copies the pages to docs_dir, and adds the name and the navigation.
 INHERIT: build/site-source/navigation.yml
-site_name: bruit
 docs_dir: build/site-source/pages
 site_dir: build/site
 strict: true
@@ -30,7 +29,8 @@ extra:
 
 markdown_extensions:
   - tables
-  - pymdownx.highlight
+  - pymdownx.highlight:
+      pygments_lang_class: true
   - pymdownx.superfences
   - toc:
       permalink: true

@@ -32,6 +32,12 @@ def install_tools() -> None:
     stamp.touch()
 
 
+def version() -> str:
+    found = re.search(r'#define BRUIT_VERSION_STRING "(.+)"', (ROOT / "include/bruit/version.h").read_text())
+    assert found, "version.h has no BRUIT_VERSION_STRING"
+    return found[1]
+
+
 def gather_sources() -> None:
     shutil.rmtree(SOURCE, ignore_errors=True)
     pages = SOURCE / "pages"
@@ -41,7 +47,8 @@ def gather_sources() -> None:
     shutil.copy(ROOT / "tools/manual/style.css", pages / "assets")
     shutil.copy(TOOLS / "node_modules/iframe-worker/shim/index.js", pages / "assets/iframe-worker.js")
     shutil.copy(TOOLS / "node_modules/iframe-worker/LICENSE", pages / "assets/iframe-worker.LICENSE")
-    settings = {"nav": navigation(), "not_in_nav": "/source/\n/internals/decisions/"}
+    settings = {"site_name": f"bruit {version()}", "nav": navigation(),
+                "not_in_nav": "/source/\n/internals/decisions/"}
     (SOURCE / "navigation.yml").write_text(json.dumps(settings))
 
 

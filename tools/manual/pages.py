@@ -85,16 +85,17 @@ def copy_pages(folder: Path) -> None:
 
 
 def navigation() -> list[object]:
-    """A section for each heading of docs/README.md, with the pages that it links to first."""
+    """A section for each heading of docs/README.md, with the pages of its own folder in the order of their links."""
     sections: dict[str, list[object]] = {}
     seen = set()
     for section in (DOCS / "README.md").read_text().split("\n## ")[1:]:
-        entries = sections[section.partition("\n")[0]] = []
+        heading = section.partition("\n")[0]
+        entries = sections[heading] = []
         for title, page in re.findall(r"\[([^]]+)\]\(([\w/-]+\.md)\)", section):
-            if page not in seen:
+            if page not in seen and Path(page).parts[0] in (heading.lower(), page):
                 seen.add(page)
                 entries.append({title[0].upper() + title[1:]: page})
     sections["Simulator"].append({"Run it here": "simulator/page/index.html"})
     sections["Reference"].append({"C headers": [{header.name: str(place_of(header))}
                                                 for header in sorted(HEADERS.glob("*.h"))]})
-    return [{"The manual": "README.md"}, *({title: entries} for title, entries in sections.items())]
+    return [{"Home": "README.md"}, *({title: entries} for title, entries in sections.items())]
