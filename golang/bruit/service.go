@@ -36,6 +36,7 @@ type Service struct {
 	Tags    []string
 	Meta    map[string]string
 	Checks  []Check // the program runs them, and registers the service again with each new result
+	Tied    bool    // it runs in this process: a crash makes it critical without a grace, and any stop removes it
 }
 
 // Check is the result of a health check.
@@ -67,7 +68,7 @@ func (m *Member) Register(ctx context.Context, service Service) error {
 	}
 	if err == nil {
 		err = m.call(ctx, func(now C.bruit_time) error {
-			return check(C.bruit_service_put(m.engine, raw, now), whys{
+			return check(C.bruit_service_put_sized(m.engine, raw, now, raw.struct_size), whys{
 				ErrInvalid: "the Health of a check is not Passing, Warning or Critical",
 				ErrTooBig:  "ID and name may have 240 bytes each, and the whole service 64 KiB",
 				ErrFull:    "the replicated state is full: delete keys, or raise Config.KVMemory",
@@ -112,6 +113,9 @@ func (s Service) toC(a *arena) (*C.struct_bruit_service, error) {
 		meta: array(a, meta), meta_count: C.uint16_t(len(meta)),
 		checks: array(a, checks), check_count: C.uint16_t(len(checks)),
 		weight_passing: C.uint16_t(max(s.Weight, 1)), weight_warning: 1,
+	}
+	if s.Tied {
+		raw.flags = C.BRUIT_SERVICE_TIED
 	}
 	if a.hasZero {
 		return nil, fail(ErrInvalid, "a text of the service %q contains a zero byte", s.ID)
@@ -179,7 +183,8 @@ func (m *Member) instancesOf(name string) (instances []Instance) {
 func newInstance(raw *C.struct_bruit_instance) Instance {
 	s := raw.service
 	service := Service{Name: C.GoString(s.name), ID: C.GoString(s.id), Address: C.GoString(s.address),
-		Port: uint16(s.port), Weight: uint16(s.weight_passing), Meta: map[string]string{}}
+		Port: uint16(s.port), Weight: uint16(s.weight_passing), Meta: map[string]string{},
+		Tied: s.flags&C.BRUIT_SERVICE_TIED != 0}
 	if service.Address == "" {
 		service.Address = addrFromC(raw.member_addr).Addr().String()
 	}

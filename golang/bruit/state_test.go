@@ -90,6 +90,22 @@ func TestServicesFollowTheirChecksAndTheirMember(t *testing.T) {
 	expect(t, len(must(watcher.Next(ctx))), 0)
 }
 
+func TestOnlyATiedServiceGoesAtOnceWhenItsMemberCrashes(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{ServiceGrace: time.Hour}, "a", "b")
+	a, b := members[0], members[1]
+	expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "beside"}), nil)
+	expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "inside", Tied: true}), nil)
+	eventually(ctx, t, "both instances", func() bool { return len(must(a.Lookup(ctx, "web"))) == 2 })
+	expect(t, must(a.Lookup(ctx, "web"))[1].Tied, true)
+	eventually(ctx, t, "the watch link", func() bool { return a.Stats().WatchLinks == 1 })
+	b.Close()
+	eventually(ctx, t, "the crash", func() bool { return len(must(a.Lookup(ctx, "web"))) < 2 })
+	left := must(a.Lookup(ctx, "web"))
+	expect(t, len(left), 1)
+	expect(t, left[0].ID, "beside")
+}
+
 func TestAggregatesCoverAllMembers(t *testing.T) {
 	ctx := begin(t)
 	a, b := pair(ctx, t)

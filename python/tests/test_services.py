@@ -1,6 +1,6 @@
 """Services, and members that share a host."""
 import pytest
-from support import HOST, PATIENCE, blocking_member, cluster, member
+from support import HOST, PATIENCE, blocking_member, cluster, member, until
 
 import bruit
 import bruit.sim
@@ -22,9 +22,23 @@ async def test_others_follow_a_service_through_its_life():
         b.services.register("web", 81, id="web-2", address="::1")
         assert [each.addr for each in await anext(watch)] == ["[::1]:81"]
         assert (b.services.deregister("web"), b.services.deregister("web")) == (True, False)
+        await until(lambda: a.stats["watch_links"] == 1)  # or a could not tell the crash from a cut
         await b.close()
         assert await anext(watch) == []
     assert [each async for each in watch] == []
+
+
+async def test_only_a_tied_service_goes_at_once_when_its_member_crashes():
+    async with cluster("a", "b", service_grace=600) as (a, b):
+        b.services.register("web", 80, id="beside")
+        b.services.register("web", 81, id="inside", tied=True)
+        b.services.set_health("inside", "passing", "a new result keeps the tie")
+        watch = a.services.watch("web")
+        while len(await anext(watch)) < 2:
+            continue
+        await until(lambda: a.stats["watch_links"] == 1)
+        await b.close()
+        assert [each.id for each in await anext(watch)] == ["beside"]
 
 
 def test_no_list_is_given_before_the_first_sync():

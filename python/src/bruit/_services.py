@@ -47,8 +47,11 @@ class LocalServices:
 
     def register(self, name: str, port: int = 0, *, id: str | None = None, address: str = "",
                  tags: str | Iterable[str] = (), meta: Mapping[str, str] | None = None,
-                 health: Health = "passing") -> None:
-        """Offers a service until we stop, or replaces ours with this `id`, which is by default the name."""
+                 health: Health = "passing", tied: bool = False) -> None:
+        """Offers a service until we stop, or replaces ours with this `id`, which is by default the name.
+
+        A `tied` service runs in this process. So a crash makes it critical without a grace, and any stop removes it.
+        """
         id = name if id is None else id
         if not name or not id:
             raise Invalid("a service needs a name, and its ID must not be empty")
@@ -62,7 +65,7 @@ class LocalServices:
             "address": arena.text("the address", address), "port": to_count("port", port, 0, 65535),
             "tags": arena.new("char *[]", texts), "tag_count": min(len(texts), COUNT_MAX),
             "meta": arena.new("struct bruit_service_pair[]", pairs), "meta_count": min(len(pairs), COUNT_MAX),
-            "check_count": 1, "weight_passing": 1, "weight_warning": 1,
+            "check_count": 1, "weight_passing": 1, "weight_warning": 1, "flags": lib.BRUIT_SERVICE_TIED if tied else 0,
         })
         with self._lock:
             self._put(id, service, health, "")
