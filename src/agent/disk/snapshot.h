@@ -18,7 +18,7 @@
 #define BR_AGENT_DISK_SNAPSHOT_H
 
 #include "agent/disk/job.h"
-#include "module/remembered.h"
+#include "agent/disk/known.h"
 #include "text/value.h"
 
 #include <bruit/types.h>
@@ -30,9 +30,6 @@
 
 /* A failing disk is not tried more often than this. */
 #define BR_SNAPSHOT_RETRY (30 * BRUIT_SECOND)
-
-/* As many members as an engine may have; a file with more was not written by one. */
-#define BR_SNAPSHOT_NODES_MAX 65536
 
 struct br_snapshot;
 

@@ -1,0 +1,46 @@
+/* The members that a snapshot knows, by name. */
+#ifndef BR_AGENT_DISK_KNOWN_H
+#define BR_AGENT_DISK_KNOWN_H
+
+#include "base/table.h"
+#include "module/remembered.h"
+
+/* As many members as an engine may have; a file with more was not written by one. */
+#define BR_SNAPSHOT_NODES_MAX 65536
+
+struct br_known_member {
+    char addr[BRUIT_ADDR_TEXT_MAX > 280 ? BRUIT_ADDR_TEXT_MAX : 280]; /* a host name may stand there, too */
+    uint64_t failed_at_s;                                             /* 0: it is alive */
+    struct br_fate fate;
+    uint32_t index;
+    size_t name_size;
+    uint8_t name[];
+};
+
+struct br_known {
+    struct br_alloc alloc;
+    struct br_table table; /* names to indices of `members` */
+    uint8_t hash_key[16];
+    struct br_known_member **members; /* owned */
+    uint32_t count, capacity;
+};
+
+void br_known_init(struct br_known *known);
+void br_known_fini(struct br_known *known);
+
+/* NULL if the name is unknown; the second also if the member is alive. */
+struct br_known_member *br_known_find(const struct br_known *known, struct bruit_bytes name);
+struct br_known_member *br_known_find_failed(const struct br_known *known, struct bruit_bytes name);
+
+/* Adds or replaces a member, without a fate. Without room or memory a new one stays unknown. */
+void br_known_put(struct br_known *known, struct bruit_bytes name, const char *addr, uint64_t failed_at_s);
+/* The last member takes the index of the forgotten one. */
+void br_known_forget(struct br_known *known, struct bruit_bytes name);
+void br_known_forget_all(struct br_known *known);
+
+static inline struct bruit_bytes br_known_name(const struct br_known_member *member)
+{
+    return (struct bruit_bytes){member->name, member->name_size};
+}
+
+#endif
