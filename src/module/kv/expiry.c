@@ -8,10 +8,11 @@
  * thousand would. So each member waits for a random time within a third period, and the first deletes make the others
  * unnecessary.
  *
- * Values that belong to a member are removed in the same way, when that member has been dead, gone or forgotten for a
- * grace period. Each of these values has an alarm. It is set when the value arrives while its owner is away, when the
- * owner disappears, and again when another member does, who may have been first in turn. An unknown owner counts as
- * forgotten only after we have known other members for a grace period.
+ * Values that belong to a member are removed when that member has been dead, gone or forgotten for a grace period. They
+ * show until then, and the first peer in the order may have failed too, or may hear of the failure late. So the next
+ * ones follow in short turns, twice as many in each. Each of these values has an alarm. It is set when the owner
+ * disappears, or when the value arrives while its owner is away. An unknown owner counts as forgotten only after we
+ * have known other members for a grace period.
  *
  * A member removes nothing while no majority stands behind the owner's failure. After a time in a minority the grace
  * period begins again, because the owner may be the next to return.
@@ -31,6 +32,9 @@
 #define WALK_BUDGET 4096
 /* No hook tells us when a failure is no longer in doubt, so we ask this often. */
 #define OWNER_REVIEW_EVERY BRUIT_SECOND
+/* So many peers have a short turn. By default a turn takes 1.5 s, in which a delete reaches the next ones. */
+#define PEERS_IN_TURN 16
+#define TURNS_PER_GRACE 20
 
 struct br_kv_gone_owner {
     struct br_buf *name; /* held */
@@ -48,15 +52,15 @@ static uint64_t rendezvous_rank(struct bruit_bytes name, uint64_t hash)
     return br_siphash24(key, name);
 }
 
-/* Rendezvous hashing (Thaler and Ravishankar, 1998): do we come first among the live peers? */
-static bool is_first_for_key(const struct br_kv *kv, uint64_t hash)
+/* Rendezvous hashing (Thaler and Ravishankar, 1998): how many live peers come before us? Counts up to `limit`. */
+static uint32_t count_peers_before(const struct br_kv *kv, uint64_t hash, uint32_t limit)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     uint64_t ours = rendezvous_rank(br_kv_own_name(kv), hash);
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
-        if (rendezvous_rank(bruit_member_name(engine, node), hash) > ours)
-            return false;
-    return true;
+    uint32_t count = 0;
+    for (bruit_node node = 0; count < limit && (node = br_kv_next_peer(kv, node)) != 0;)
+        count += rendezvous_rank(bruit_member_name(engine, node), hash) > ours;
+    return count;
 }
 
 /* When the member died or left. BRUIT_NEVER: it lives. 0: it is unknown. */
@@ -153,7 +157,7 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
     const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
     bruit_time late = br_time_since(since, br_kv_now(kv));
     uint64_t hash = br_kv_store_key(&kv->store, s->key)->hash;
-    if (is_ours || late >= 2 * grace || (late >= grace && is_first_for_key(kv, hash)))
+    if (is_ours || late >= 2 * grace || (late >= grace && count_peers_before(kv, hash, 1) == 0))
         remove_sibling(kv, sibling);
     else
         set_alarm(kv, sibling, br_time_add(since, late >= grace ? last_resort_delay(kv, grace) : grace));
@@ -163,9 +167,11 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
 static void set_owner_alarm(struct br_kv *kv, uint32_t sibling, bruit_time since)
 {
     uint64_t hash = br_kv_store_key(&kv->store, br_kv_store_sibling(&kv->store, sibling)->key)->hash;
-    bruit_time grace = kv->options.owner_grace;
-    set_alarm(kv, sibling,
-              br_time_add(since, is_first_for_key(kv, hash) ? grace : last_resort_delay(kv, grace)));
+    bruit_time grace = kv->options.owner_grace, delay = grace;
+    uint32_t place = count_peers_before(kv, hash, PEERS_IN_TURN);
+    for (uint32_t rest = place; rest > 0; rest /= 2)
+        delay = br_time_add(delay, grace / TURNS_PER_GRACE);
+    set_alarm(kv, sibling, br_time_add(since, place < PEERS_IN_TURN ? delay : last_resort_delay(kv, grace)));
 }
 
 /* Have we known a peer for a grace period? Before that, an unknown owner may well be alive. */
@@ -269,15 +275,12 @@ void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
-    for (uint32_t i = 0; i < kv->expiry.owner_count; i++)
-        if (!kv->expiry.owners[i].is_in_doubt)
-            begin_owner_walk(kv, &kv->expiry.owners[i]);
     struct br_kv_gone_owner *owner = doubt_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node));
     if (owner != NULL) /* without memory another member removes its values */
         owner->since = br_kv_now(kv);
 }
 
-/* Returns whether the owner stays on the list. The last turn ends three grace periods after `since`. */
+/* Returns whether the owner stays on the list. */
 static bool review_gone_owner(struct br_kv *kv, struct br_kv_gone_owner *owner)
 {
     struct bruit_bytes name = br_buf_bytes(owner->name);
@@ -289,8 +292,7 @@ static bool review_gone_owner(struct br_kv *kv, struct br_kv_gone_owner *owner)
         owner->since = br_kv_now(kv);
     if (was_in_doubt && !owner->is_in_doubt)
         begin_owner_walk(kv, owner);
-    return owner->is_in_doubt || owner->cursor != BR_KV_NONE ||
-           br_time_since(owner->since, br_kv_now(kv)) < br_time_mul(kv->options.owner_grace, 3);
+    return owner->is_in_doubt || owner->cursor != BR_KV_NONE;
 }
 
 static void review_gone_owners(struct br_kv *kv)
