@@ -160,7 +160,7 @@ def in_a_terminal_a_bar_shows_how_long_and_ctrl_c_ends_it(lab):
     for words, early in ((["spread", "--nodes", "1M", "--trials", "1M"], b"Stopped early"),
                          (["spread", "--heartbeat", "--nodes", "2k", "--trials", "1k"], b"Stopped early"),
                          (["detect", "--loss", "30%", "--watch", "30m"], b"Ended early"),
-                         (["swarm", "--seeds", "1M", *expected_failures()], b"Ended early")):
+                         (["swarm", "--seeds", "1M"], b"Ended early")):
         child, terminal = pty.fork()
         if child == 0:
             os.execv(lab.program, [lab.program, *words])
@@ -206,14 +206,8 @@ def a_recording_is_replayed_with_the_same_hash(lab):
     assert lab.run("replay", path).returncode == REFUSED
 
 
-def expected_failures():
-    with open(os.path.join(os.path.dirname(__file__), "..", "..", "sets", "expected-failures")) as file:
-        names = ",".join(line.split()[0] for line in file if not line.startswith("#"))
-    return ["--without", names] if names else []
-
-
 def stories_are_counted_shown_and_replayed(lab):
-    done = lab.run("stories", "--steps", "1", *expected_failures())
+    done = lab.run("stories", "--steps", "1")
     assert done.returncode == GOOD, done.stdout
     assert "16 stories in 32 runs, 0 failed" in done.stdout, done.stdout
     assert re.search(r"keys +100.0 ", done.stdout), done.stdout
@@ -228,10 +222,10 @@ def stories_are_counted_shown_and_replayed(lab):
 
 
 def a_swarm_counts_seeds_and_events(lab):
-    done = lab.run("swarm", "--seeds", "20", "--from", "100", *expected_failures())
+    done = lab.run("swarm", "--seeds", "20", "--from", "100")
     assert done.returncode == GOOD, done.stdout
     assert re.search(r"20 seeds, \d+ engine events, 0 failed", done.stdout), done.stdout
-    again = lab.run("swarm", "--seeds", "20", "--from", "100", *expected_failures(), "--jobs", "1")
+    again = lab.run("swarm", "--seeds", "20", "--from", "100", "--jobs", "1")
     assert done.stdout.splitlines()[-1] == again.stdout.splitlines()[-1], (done.stdout, again.stdout)
 
 
