@@ -227,12 +227,14 @@ if(TARGET bruit AND NOT BRUIT_FUZZ)
         PASS_REGULAR_EXPRESSION "there is no command 'membrs': did you mean 'members'\\?\n")
 endif()
 
-# The commands of the manual, on three hosts.
+# The commands of the manual, on three hosts, and its examples of output.
 if(TARGET bruit AND NOT BRUIT_FUZZ)
     set(run_pages Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/run_pages.py $<TARGET_FILE:bruit>)
     add_test(NAME docs/pages COMMAND ${run_pages})
     add_test(NAME docs/pages-long COMMAND ${run_pages} --long)
-    set_tests_properties(docs/pages docs/pages-long PROPERTIES LABELS "unit;realtime" TIMEOUT 600)
+    add_test(NAME docs/outputs
+        COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/outputs.py $<TARGET_FILE:bruit>)
+    set_tests_properties(docs/pages docs/pages-long docs/outputs PROPERTIES LABELS "unit;realtime" TIMEOUT 600)
 endif()
 
 if(NOT BRUIT_FUZZ)
