@@ -29,10 +29,11 @@ from manual import DOCS  # noqa: E402
 
 # The PID namespace ends all agents with their section.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-SECTIONS_AT_ONCE = 16   # they mostly wait
+SECTIONS_AT_ONCE = 32   # they mostly wait
 PATIENCE_SECONDS = 20   # News needs a moment, so a command is repeated until it prints what the page says.
 SECTION_SECONDS_MAX = 120
 END = "-- the command has ended with "
+KILLED_JOB = re.compile(r"bash: line \d+: +\d+ Killed")     # The shell says this during some later command.
 PART = re.compile(r"^```(?P<language>\w*)\n(?P<block>.*?)^```|^<!-- \$ (?P<hidden>[^\n]*) -->"
                   r"|^(?P<loose><!-- numbers vary -->)|^#+ (?P<heading>[^\n]*)", re.DOTALL | re.MULTILINE)
 IDENTIFIER = re.compile(r"\b[0-9a-f]{16}\b|\b\d{17,}\b")
@@ -105,7 +106,8 @@ def run_command(shell: subprocess.Popen[str], command: str) -> list[str]:
         if line.startswith(END):
             code = int(line.removeprefix(END))
             return [*lines, f"(exit code {code})"] if code else lines
-        lines.append(line.rstrip())
+        if not KILLED_JOB.match(line):
+            lines.append(line.rstrip())
     return [*lines, "(exit code of a command that did not end)"]
 
 
