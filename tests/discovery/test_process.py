@@ -324,6 +324,17 @@ start
 
 
 @discovery()
+def test_a_client_may_see_another_boot_id_than_the_agent(lab: Any) -> None:
+    """In a container of systemd-nspawn, the sandbox of the agent's unit uncovers the boot ID of the kernel."""
+    need_pid_namespaces()
+    node, boot_id = Node(lab), os.path.join(folder(lab), "boot_id")
+    write(boot_id, "00000000-0000-4000-8000-000000000000\n")
+    same(run("unshare", "-rm", "sh", "-ec", 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"', boot_id,
+             *command(node, "register"), "-name=web", f"-pid={sleeper(lab).pid}"), (0, ""))
+    await_passing(node)
+
+
+@discovery()
 def test_a_reused_number_is_not_taken_for_the_service(lab: Any) -> None:
     prefix, place = need_pid_namespaces(), folder(lab)
     done = subprocess.run([*prefix, "sh", "-c", REUSE, "sh", os.path.abspath(Node(lab).program), lab.block.address(9)],

@@ -125,6 +125,15 @@ int br_pid_open(struct br_pid *out, int number, char why[BR_WHY_MAX])
         number);
 }
 
+bool br_pid_matches_claim(const struct br_pid *pid, const char *claimed)
+{
+    /* An identity is NUMBER/START, and on Linux then /BOOT. */
+    const char *start = strchr(pid->identity, '/');
+    BR_ASSERT(start != NULL);
+    const char *end = start + 1 + strcspn(start + 1, "/");
+    return strncmp(claimed, pid->identity, (size_t)(end - pid->identity) + 1) == 0;
+}
+
 int br_pid_parse(const char *text)
 {
     static const char blanks[] = " \t\r\n";

@@ -23,6 +23,12 @@ struct br_pid {
  */
 int br_pid_open(struct br_pid *out, int number, char why[BR_WHY_MAX]);
 
+/*
+ * Whether `claimed` is the identity that another program has just seen of this process. The boot does not count: in
+ * a container of systemd-nspawn, a sandboxed unit sees another boot ID than the programs outside its sandbox.
+ */
+bool br_pid_matches_claim(const struct br_pid *pid, const char *claimed);
+
 /* Reads a process number, with optional blanks around it. Returns 0 if `text` is something else. */
 int br_pid_parse(const char *text);
 

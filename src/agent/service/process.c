@@ -118,7 +118,8 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX])
         int error = br_pid_open(&pid, number, why);
         if (error == 0)
             (void)close(pid.fd);
-        if (claimed[0] != 0 && (error == BRUIT_ENOENT || (error == 0 && strcmp(claimed, pid.identity) != 0)))
+        if (claimed[0] != 0 &&
+            (error == BRUIT_ENOENT || (error == 0 && !br_pid_matches_claim(&pid, claimed))))
             return br_why(why, BRUIT_EINVAL,
                           "The agent does not see that process under the number %d. If it runs in another "
                           "container or on another host, start the service with \"bruit service run\"",
