@@ -1,5 +1,5 @@
 # bruit as a StatefulSet, rendered from packaging/chart by packaging/render-manifests. docs/operating/kubernetes.md explains it.
-# Push the image of the Containerfile to your registry, name it below in both places, and then:
+# Push the image of the Containerfile to your registry, name it in both `image` lines, and then:
 #
 #   kubectl create secret generic bruit --from-literal=key.json="{\"encrypt_key\": \"$(bruit keygen)\"}"
 #   kubectl create secret generic bruit-tokens \

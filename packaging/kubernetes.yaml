@@ -1,5 +1,5 @@
 # bruit as a DaemonSet, rendered from packaging/chart by packaging/render-manifests. docs/operating/kubernetes.md explains it.
-# Push the image of the Containerfile to your registry, name it below in both places, and then:
+# Push the image of the Containerfile to your registry, name it in both `image` lines, and then:
 #
 #   kubectl create secret generic bruit --from-literal=key.json="{\"encrypt_key\": \"$(bruit keygen)\"}"
 #   kubectl create secret generic bruit-tokens \
@@ -46,6 +46,19 @@ metadata:
 spec:
   # A service belongs to the agent that registered it, so a pod must always reach the same one.
   internalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: "bruit"
+  ports:
+    - {name: http, port: 8500, protocol: TCP}
+---
+# The same for clients that register nothing. They get answers also while the agent of their node is away.
+apiVersion: v1
+kind: Service
+metadata:
+  name: bruit-any
+  labels:
+    app.kubernetes.io/name: "bruit"
+spec:
   selector:
     app.kubernetes.io/name: "bruit"
   ports:

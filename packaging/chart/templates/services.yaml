@@ -1,3 +1,17 @@
+{{- define "bruit.httpPorts" }}
+    - {name: http, port: 8500, protocol: TCP}
+    {{- if .Values.secrets.certificate }}
+    - {name: https, port: 8501, protocol: TCP}
+    {{- end }}
+{{- end }}
+
+{{- define "bruit.preferOwnNode" }}
+  {{- if and (eq .Values.kind "DaemonSet") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) }}
+  # Kubernetes takes most of a minute to notice a dead node, and sends questions there meanwhile.
+  trafficDistribution: PreferSameNode
+  {{- end }}
+{{- end -}}
+
 apiVersion: v1
 kind: Service
 metadata:
@@ -31,10 +45,23 @@ spec:
   selector:
     {{ include "bruit.label" . }}
   ports:
-    - {name: http, port: 8500, protocol: TCP}
-    {{- if .Values.secrets.certificate }}
-    - {name: https, port: 8501, protocol: TCP}
-    {{- end }}
+    {{- include "bruit.httpPorts" . }}
+{{- if eq .Values.kind "DaemonSet" }}
+---
+# The same for clients that register nothing. They get answers also while the agent of their node is away.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-any
+  labels:
+    {{ include "bruit.label" . }}
+spec:
+  {{- include "bruit.preferOwnNode" . }}
+  selector:
+    {{ include "bruit.label" . }}
+  ports:
+    {{- include "bruit.httpPorts" . }}
+{{- end }}
 ---
 # Forward the domain `consul` of the cluster's DNS to this address.
 apiVersion: v1
@@ -44,6 +71,7 @@ metadata:
   labels:
     {{ include "bruit.label" . }}
 spec:
+  {{- include "bruit.preferOwnNode" . }}
   selector:
     {{ include "bruit.label" . }}
   ports:
