@@ -4,14 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool is_reloaded(const char *key)
+bool br_option_is_reloaded(const char *key)
 {
     return strncmp(key, "dns_config.", 11) == 0 ||
            br_word_is_one_of(key,
                              "log_level|event_handlers|tags|role|leave_on_terminate|skip_leave_on_interrupt|"
                              "node_meta|enable_script_checks|enable_local_script_checks|domain|alt_domain|"
                              "recursors|https_cert_file|https_key_file|https_client_ca_file|"
-                             "encrypt_key|decrypt_keys|auto_reload_config");
+                             "encrypt_key|decrypt_keys|auto_reload_config|check|checks|service|services");
 }
 
 static bool is_same_text(const char *a, const char *b)
@@ -44,7 +44,7 @@ void br_options_note_restarts(const struct br_options *running, const struct br_
     const struct br_option *option;
     for (size_t i = 0; (option = br_option_at(i)) != NULL; i++) {
         size_t offset = option->flag.offset;
-        if (option->key == NULL || is_reloaded(option->key) ||
+        if (option->key == NULL || br_option_is_reloaded(option->key) ||
             offset == offsetof(struct br_options, ignored) ||
             is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset))
             continue;

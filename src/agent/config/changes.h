@@ -4,6 +4,9 @@
 
 #include "agent/config/options.h"
 
+/* Whether a reload applies a new value of this key of the configuration. */
+bool br_option_is_reloaded(const char *key);
+
 /* Warns about each key that differs between the running agent and a reload, and that only a start applies. */
 void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh,
                               br_options_note_fn note, void *context);

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "agent/config/changes.h"
 #include "agent/config/json.h"
 #include "agent/config/options.h"
 
@@ -80,6 +81,17 @@ static void write_row(struct br_blob *out, const struct br_option *option)
     br_blob_text(out, " |\n");
 }
 
+static void write_reloaded_keys(struct br_blob *out)
+{
+    br_blob_text(out,
+                 "\n## What a reload applies\n\nA reload reads the files of `http_token_file` and `keyring_file` "
+                 "again, and applies these keys. All others need a restart.\n\n");
+    const struct br_option *option;
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
+        if (option->key != NULL && option->flag.help != NULL && br_option_is_reloaded(option->key))
+            br_blob_printf(out, "- `%s`\n", option->key);
+}
+
 static void test_page_ends_with_the_option_table(void **state)
 {
     struct br_json_file page;
@@ -92,6 +104,7 @@ static void test_page_ends_with_the_option_table(void **state)
     br_blob_printf(&wanted, "%.*s" HEAD, (int)(head - text), text);
     for (size_t i = 0; br_option_at(i) != NULL; i++)
         write_row(&wanted, br_option_at(i));
+    write_reloaded_keys(&wanted);
     if (must_write) {
         FILE *file = fopen(PAGE, "w");
         assert_non_null(file);
