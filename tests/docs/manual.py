@@ -3,8 +3,27 @@ import re
 import shlex
 import textwrap
 from pathlib import Path
+from typing import NamedTuple
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
+
+
+def sections_of(page: str, *headings: str) -> set[tuple[str, str]]:
+    return {("operating/" + page, heading) for heading in headings}
+
+
+# What each trial of tests/surroundings must follow. It fails unless it has read all of these.
+TRIAL_SECTIONS = {
+    "systemd": sections_of("upgrade.md", "Upgrade", "Roll back", "From 0.3 to 0.2") |
+               sections_of("processes.md", "Under systemd", "PID files") |
+               sections_of("security.md", "After a host is stolen or broken into"),
+    "tarball": sections_of("install.md", "The static program"),
+    "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |
+               sections_of("processes.md", "In a container"),
+    "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "From the manifests of release 0.3",
+                              "Change a secret", "Tokens", "The gossip key"),
+}
+sections_read: set[tuple[str, str]] = set()
 
 # News needs a moment to reach another host, so a command that is to print something gets several tries.
 PRINTS = """
@@ -20,21 +39,46 @@ prints() {
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```|^\n((?: {4}[^\n]*\n)+)|^#+ ([^\n]*)", re.DOTALL | re.MULTILINE)
 
 
+class Block(NamedTuple):
+    heading: str    # of its section
+    language: str   # empty for an indented block
+    text: str
+
+
+def blocks_of(page: str) -> list[Block]:
+    blocks, heading = [], ""
+    for match in BLOCK.finditer((DOCS / page).read_text()):
+        if match[4] is not None:
+            heading = match[4]
+        else:
+            blocks.append(Block(heading, match[1] or "", match[2] or textwrap.dedent(match[3])))
+    return blocks
+
+
 def shell_blocks(page: str) -> list[str]:
     """All blocks of the page that are marked as `sh`."""
-    return [match[2] for match in BLOCK.finditer((DOCS / page).read_text()) if match[1] == "sh"]
+    return [block.text for block in blocks_of(page) if block.language == "sh"]
 
 
 def section_blocks(page: str, heading: str) -> list[str]:
     """All blocks from this heading to the next one, also the indented ones and those in other languages."""
-    blocks, section = [], ""
-    for match in BLOCK.finditer((DOCS / page).read_text()):
-        if match[4] is not None:
-            section = match[4]
-        elif section == heading:
-            blocks.append(match[2] or textwrap.dedent(match[3]))
+    blocks = [block.text for block in blocks_of(page) if block.heading == heading]
     assert blocks, f"{page} has no block under the heading '{heading}'"
+    sections_read.add((page, heading))
     return blocks
+
+
+def only_block(page: str, heading: str) -> str:
+    """Fails if the section gets a second block, which nobody would run."""
+    [block] = section_blocks(page, heading)
+    return block
+
+
+def inline_code(page: str, start: str) -> str:
+    """The first code within a sentence or a table that begins with these words."""
+    match = re.search(f"`({re.escape(start)}[^`]*)`", (DOCS / page).read_text())
+    assert match, f"{page} has no code that begins with '{start}'"
+    return match[1]
 
 
 def place_of(block: str) -> str | None:

@@ -1,70 +1,42 @@
 #!/usr/bin/env python3
 """Runs the `sh` blocks of the manual's start and operating pages on three hosts: run_pages.py BRUIT [--long].
 
-Each host has a network namespace, a host name and a folder that stands for /etc/bruit and /var/lib/bruit. A block runs
-on web1, unless its first line is `# on HOST` or `# on each host`. Each command must succeed, and one that ends in
-`# prints TEXT` must print that text. The script `systemctl` beside this file sends the signals of the unit.
+A block runs on web1, unless its first line is `# on HOST` or `# on each host`. Each command must succeed, and one that
+ends in `# prints TEXT` must print that text. The script `systemctl` beside this file sends the signals of the unit.
+With --long, sections.py follows further sections. The test fails if an operating page has a block that no test runs.
 """
 import os
-import re
 import shlex
 import subprocess
 import sys
 import tempfile
+import traceback
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from manual import place_of, script_of, shell_blocks  # noqa: E402
+from hosts import Host, Network  # noqa: E402
+from manual import DOCS, TRIAL_SECTIONS, blocks_of, place_of, section_blocks, shell_blocks  # noqa: E402
+from rig.waiting import Skip  # noqa: E402
+from sections import FOLLOWERS  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 # Each page works on the cluster that the pages before it have left.
 PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
          "operating/security.md", "operating/upgrade.md"]
 LONG_PAGES = ["operating/backup.md"]    # each leave of an agent takes seconds
-PACKAGED_SETTINGS = ROOT / "packaging/systemd/agent.json"
-HOSTS = ["web1", "web2", "web3"]
+# This block shows a report about a real Consul, which tests/discovery/test_move.py has.
+PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")
 # The PID namespace ends all agents with the test.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-SUDO = 'sudo() { "$@"; }'
-
-
-class Host:
-    def __init__(self, name: str, number: int, top: Path) -> None:
-        self.name = name
-        self.folder = top / name
-        (self.folder / "etc/bruit").mkdir(parents=True)
-        (self.folder / "etc/bruit/agent.json").write_text(self.localize(PACKAGED_SETTINGS.read_text()))
-        self.holder = subprocess.Popen(["unshare", "--net", "--uts", "sh", "-c", "echo; exec sleep 600"],
-                                       stdout=subprocess.PIPE)
-        assert self.holder.stdout is not None
-        self.holder.stdout.readline()
-        run_shell(f"ip link add {name} type veth peer name eth0 netns {self.holder.pid}; "
-                  f"ip link set {name} master switch up")
-        self.run(f"hostname {name}; ip link set lo up; ip addr add 10.0.0.{number}/24 dev eth0; ip link set eth0 up")
-
-    def localize(self, text: str) -> str:
-        """The test has one user. Files that a page writes for all hosts get a path from the working directory."""
-        text = re.sub(r" -[og] bruit\b", "", text).replace('"/var/lib/bruit', '"../bruit')
-        return re.sub(r"/etc/bruit|/var/lib/bruit", lambda path: f"{self.folder}{path[0]}", text)
-
-    def run(self, script: str) -> None:
-        script = SUDO + script_of(self.localize(script))
-        subprocess.run(["nsenter", "--target", str(self.holder.pid), "--net", "--uts", "sh", "-ec", script],
-                       cwd=self.folder.parent, env={**os.environ, "HOST_ROOT": str(self.folder)}, check=True,
-                       stdin=subprocess.DEVNULL, timeout=120)
-
-
-def run_shell(script: str) -> None:
-    subprocess.run(["sh", "-ec", script], check=True)
 
 
 def run_page(page: str, hosts: list[Host]) -> None:
     blocks = shell_blocks(page)
     assert blocks, f"{page} has no commands"
     for block in blocks:
-        where = place_of(block) or HOSTS[0]
+        where = place_of(block) or hosts[0].name
         chosen = [host for host in hosts if where in (host.name, "each host")]
         assert chosen, f"{page}: there is no host {where}"
         for host in chosen:
@@ -72,18 +44,40 @@ def run_page(page: str, hosts: list[Host]) -> None:
             host.run(block)
 
 
+def run_sections(network: Network) -> None:
+    for (page, heading), follow in FOLLOWERS.items():
+        print(f"--- {page}, {heading}", flush=True)
+        try:
+            follow(network, *section_blocks(page, heading))
+        except Skip as reason:
+            print(f"[  SKIPPED ] {heading}: {reason}")
+        for host in network.hosts:
+            host.close_terminals()
+
+
+def find_untested_sections() -> list[str]:
+    followed = {PREFLIGHT, *FOLLOWERS, *(section for sections in TRIAL_SECTIONS.values() for section in sections)}
+    pages = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md"))
+    return [f"{page}, {block.heading}" for page in pages for block in blocks_of(page)
+            if (page, block.heading) not in followed and block.language != "console"    # outputs.py runs those
+            and not (block.language == "sh" and page in PAGES + LONG_PAGES)]
+
+
 def run_pages(bruit: Path, top: Path) -> int:
     (top / "bin").mkdir()
     (top / "bin/bruit").symlink_to(bruit)
     os.environ["PATH"] = f"{top}/bin:{HERE}:{os.environ['PATH']}"
-    run_shell("ip link add switch type bridge; ip link set switch up")
-    hosts = [Host(name, number, top) for number, name in enumerate(HOSTS, 1)]
+    network = Network(top)
+    hosts = [network.new_host() for _ in range(3)]
     try:
         for page in PAGES + (LONG_PAGES if "--long" in sys.argv else []):
             run_page(page, hosts)
-    except subprocess.SubprocessError:
-        for log in sorted(top.glob("*/log")):
+        if "--long" in sys.argv:
+            run_sections(network)
+    except (subprocess.SubprocessError, AssertionError):
+        for log in sorted(top.glob("*/log*")):
             print(f"--- log of {log.parent.name}:\n{log.read_text()}")
+        traceback.print_exc()
         return 1
     return 0
 
@@ -92,6 +86,9 @@ def main() -> int:
     if os.getpid() == 1:
         with tempfile.TemporaryDirectory() as top:
             return run_pages(Path(sys.argv[1]).resolve(), Path(top))
+    if untested := find_untested_sections():
+        print("No test runs a block of these sections. Add them to sections.py, or to a trial:", *untested, sep="\n")
+        return 1
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     trial = f"{shlex.join(ISOLATED)} sh -c 'ip link add switch type bridge && ip link add type veth'"
     if subprocess.run(["sh", "-c", trial], check=False).returncode != 0:

@@ -1,7 +1,8 @@
 """A client that keeps asking about healthy services and stored keys while a trial disturbs the agents.
 
-An answer is *right*, *empty* (it says that there is no such instance or key), or *failed* (none came, or an error).
-A client can survive a failure by keeping what it knew, but it believes an empty answer. So no answer may be empty.
+An answer is *right* or *empty*: it says that there is no such instance or key. A question *fails* if it gets an error
+or no answer. A client can survive a failure by keeping what it knew, but it believes an empty answer. So no answer
+may be empty, and questions may fail only where the trial says so.
 """
 import contextlib
 import http.client
@@ -12,16 +13,17 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from typing import Literal
+from dataclasses import dataclass, replace
 
 from lab import BRIDGE, Host, Lab, say
 from rig.linux import enter, inside
 from rig.waiting import Failure, now, until
 
-Outcome = Literal["right", "empty", "failed"]
+RIGHT, EMPTY, TIMEOUT = "right", "empty", "timed out"   # every other outcome names an error
 PAUSE_SECONDS = 0.1
 TIMEOUT_SECONDS = 0.5
+# A busy machine misses the timeout now and then. An outage of some seconds exceeds this share.
+TIMEOUT_SHARE_MAX = 0.005
 NO_ERROR, NO_SUCH_NAME = 0, 3
 # The service behind all registrations. It runs on the bridge, so no trial makes it unhealthy.
 HEALTHY_PORT = 8080
@@ -31,34 +33,40 @@ HEALTHY = f"-address={BRIDGE} -port={HEALTHY_PORT} -http=http://{BRIDGE}:{HEALTH
 @dataclass(frozen=True)
 class Question:
     text: str
-    ask: Callable[[], Outcome]
+    ask: Callable[[], str]
+    may_fail: bool = False
+
+
+def allow_failures(*questions: Question) -> list[Question]:
+    """For questions to the very agent that the trial takes away."""
+    return [replace(question, may_fail=True) for question in questions]
 
 
 def by_dns(server: str, port: int, service: str) -> Question:
     labels = b"".join(bytes([len(label)]) + label.encode() for label in (service, "service", "consul", ""))
     query = struct.pack(">6H", 1, 0x100, 1, 0, 0, 0) + labels + struct.pack(">2H", 33, 1)   # SRV, with recursion
 
-    def ask() -> Outcome:
+    def ask() -> str:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as connection:
             connection.settimeout(TIMEOUT_SECONDS)
             connection.connect((server, port))
             connection.send(query)
             _, flags, _, answer_count = struct.unpack(">4H", connection.recv(4096)[:8])
         if flags & 15 not in (NO_ERROR, NO_SUCH_NAME):
-            return "failed"
-        return "right" if answer_count > 0 else "empty"
+            return f"response code {flags & 15}"
+        return RIGHT if answer_count > 0 else EMPTY
     return Question(f"{service} by DNS at {server}", ask)
 
 
 def by_http(server: str, path: str, token: Callable[[], str] = str) -> Question:
     """`path` is that of a list or a key, below /v1/."""
-    def ask() -> Outcome:
+    def ask() -> str:
         with contextlib.closing(http.client.HTTPConnection(server, 8500, TIMEOUT_SECONDS)) as connection:
             connection.request("GET", "/v1/" + path, headers={"X-Consul-Token": token()})
             answer = connection.getresponse()
             if answer.status not in (200, 404):
-                return "failed"
-            return "empty" if answer.status == 404 or answer.read().strip() == b"[]" else "right"
+                return f"status {answer.status}"
+            return EMPTY if answer.status == 404 or answer.read().strip() == b"[]" else RIGHT
     return Question(f"{path} at {server}", ask)
 
 
@@ -68,7 +76,7 @@ class Asker(threading.Thread):
     def __init__(self, host: Host, question: Question) -> None:
         super().__init__(daemon=True)
         self.namespace, self.question = host.network(), question
-        self.outcomes: list[Outcome] = []
+        self.outcomes: list[str] = []
         self.is_done = False
 
     def run(self) -> None:
@@ -77,14 +85,16 @@ class Asker(threading.Thread):
             next_at = now() + PAUSE_SECONDS
             try:
                 self.outcomes.append(self.question.ask())
-            except (OSError, http.client.HTTPException):
-                self.outcomes.append("failed")
+            except TimeoutError:
+                self.outcomes.append(TIMEOUT)
+            except (OSError, http.client.HTTPException) as error:
+                self.outcomes.append(type(error).__name__)
             time.sleep(max(0.0, next_at - now()))
 
     def wait_until_right(self) -> None:
         """Waits for a second of right answers, because the questions may go to several agents."""
         first = len(self.outcomes)
-        until(lambda: self.outcomes[first:][-10:] == ["right"] * 10, 180,
+        until(lambda: self.outcomes[first:][-10:] == [RIGHT] * 10, 180,
               lambda: f"{self.question.text} is answered: {self.outcomes[-10:]}")
 
 
@@ -108,12 +118,17 @@ def asking(trial: str, host: Host, questions: list[Question]) -> Iterator[None]:
     say(f"{trial}: {describe(sum(counts, Counter()))}")
     for asker, count in zip(askers, counts, strict=True):
         print(f"           {asker.question.text}: {describe(count)}")
-    if any(count["empty"] for count in counts):
-        raise Failure(f"{trial}: an answer about a healthy service or a stored key was empty")
+    for question, count in zip(questions, counts, strict=True):
+        error_count = count.total() - count[RIGHT] - count[EMPTY] - count[TIMEOUT]
+        has_failed = error_count > 0 or count[TIMEOUT] > 1 + TIMEOUT_SHARE_MAX * count.total()
+        if count[EMPTY] or (has_failed and not question.may_fail):
+            raise Failure(f"{trial}: {question.text}: {describe(count)}")
 
 
-def describe(count: Counter[Outcome]) -> str:
-    return f"{count.total()} questions, {count['empty']} empty answers, {count['failed']} failed"
+def describe(count: Counter[str]) -> str:
+    failures = {outcome: times for outcome, times in count.most_common() if outcome not in (RIGHT, EMPTY)}
+    causes = "".join(f"; {times} {outcome}" for outcome, times in failures.items())
+    return f"{count.total()} questions, {count[EMPTY]} empty answers, {sum(failures.values())} failed{causes}"
 
 
 class Healthy(http.server.BaseHTTPRequestHandler):

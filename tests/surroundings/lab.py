@@ -7,6 +7,7 @@ subtree leaves nothing behind. The hosts see /sys and the settings of the whole 
 import contextlib
 import os
 import resource
+import shlex
 import shutil
 import subprocess
 from pathlib import Path
@@ -203,6 +204,9 @@ class Host:
             return output_of(command, seconds)
         except Failure as failure:
             raise Failure(f"on {self.name}: " + str(failure).replace(script_of(""), "")) from None
+
+    def write(self, path: str, text: str) -> None:
+        self.run(f"printf %s {shlex.quote(text)} | install -D -m 644 /dev/stdin {path}")
 
     def succeeds(self, script: str) -> bool:
         try:

@@ -16,11 +16,13 @@ import trial_kubernetes  # noqa: E402
 import trial_systemd  # noqa: E402
 from client import serve_healthy  # noqa: E402
 from lab import Lab, output_of, say  # noqa: E402
+from manual import TRIAL_SECTIONS, sections_read  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from supplies import ROOT, Release, fetch_programs, fetch_root, need, share_release  # noqa: E402
 from support import RELEASES, program_of  # noqa: E402
 
-TRIALS = {"systemd": trial_systemd.run, "compose": trial_compose.run, "kubernetes": trial_kubernetes.run}
+TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
+          "kubernetes": trial_kubernetes.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 
@@ -36,9 +38,10 @@ def parse_options() -> argparse.Namespace:
 
 def releases_of(options: argparse.Namespace) -> list[Release]:
     """The working tree may still have the version of the last release, so its package gets a higher one."""
-    last = RELEASES[-1]
-    return [Release("old", f"{last.version}.0", program_of(last, ROOT / "build/released").parent, last.commit),
-            Release("new", f"{last.version}.0+next", options.build.resolve(), None)]
+    earlier = {"systemd": {"older": RELEASES[1], "old": RELEASES[-1]}, "kubernetes": {"old": RELEASES[-1]}}
+    return [Release("new", f"{RELEASES[-1].version}.0+next", options.build.resolve(), None),
+            *(Release(name, f"{each.version}.0", program_of(each, ROOT / "build/released").parent, each.commit)
+              for name, each in earlier.get(options.trial, {}).items())]
 
 
 def hold(lab: Lab) -> None:
@@ -59,6 +62,8 @@ def run_trial(options: argparse.Namespace) -> int:
             share_release(lab, release)
         serve_healthy(lab)
         TRIALS[options.trial](lab)
+        unread = TRIAL_SECTIONS[options.trial] - sections_read
+        assert not unread, f"the trial has not followed these sections of the manual: {unread}"
     except AssertionError:
         traceback.print_exc()
         print(f"The logs and the disks of the hosts are in {lab.folder}.", flush=True)

@@ -14,9 +14,10 @@ from rig.waiting import Skip
 ROOT = Path(__file__).resolve().parents[2]
 DEBIAN_PACKAGES = ("systemd-sysv,dbus,sudo,procps,iproute2,iptables,conntrack,curl,bind9-dnsutils,openssl,"
                    "ca-certificates,libuv1,libjansson4,libsqlite3-0,libmicrohttpd12,docker.io,"
-                   "containernetworking-plugins")
-CONDA_PACKAGES = ("kubernetes-server=1.34.3", "kubernetes-node=1.34.3", "kubernetes-client=1.34.3", "kubernetes-helm",
-                  "etcd", "coredns", "docker-compose")
+                   "containernetworking-plugins,ufw")
+CONDA_PACKAGES = ("kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4 etcd "
+                  "coredns docker-compose prometheus")
+STAMP = "installed-packages"
 NO_COMPILER = "override_dh_auto_configure override_dh_auto_build override_dh_auto_install override_dh_missing:\n"
 
 
@@ -34,16 +35,27 @@ def need(*programs: str) -> None:
             raise Skip("needs " + program)
 
 
+def is_complete(folder: Path, packages: str) -> bool:
+    """Removes a folder that is unfinished, or has other packages."""
+    if (folder / STAMP).exists() and (folder / STAMP).read_text() == packages:
+        return True
+    shutil.rmtree(folder, ignore_errors=True)
+    return False
+
+
 def fetch_programs(folder: Path) -> None:
-    if not (folder / "bin/helm").exists():
-        need("micromamba")
-        say("installing Kubernetes, Helm and Compose from conda-forge, once")
-        output_of(["micromamba", "create", "-q", "-y", "-p", str(folder), "-c", "conda-forge", *CONDA_PACKAGES], 1800)
+    if is_complete(folder, CONDA_PACKAGES):
+        return
+    need("micromamba")
+    say("installing Kubernetes, Helm, Compose and Prometheus from conda-forge, once")
+    output_of(["micromamba", "create", "-q", "-y", "-p", str(folder), "-c", "conda-forge", *CONDA_PACKAGES.split()],
+              1800)
+    (folder / STAMP).write_text(CONDA_PACKAGES)
 
 
 def fetch_root(root: Path) -> None:
     """The root has this machine's release of Debian, because the programs were linked against its libraries."""
-    if root.exists():
+    if is_complete(root, DEBIAN_PACKAGES):
         return
     need("mmdebstrap", "apt-get")
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
@@ -52,13 +64,11 @@ def fetch_root(root: Path) -> None:
     if not mirrors:
         raise Skip("needs Debian, and a mirror that apt knows")
     say("making a Debian root, once")
-    new = root.with_suffix(".new")
-    shutil.rmtree(new, ignore_errors=True)
     output_of(["unshare", "--mount", "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io",
-               "--dpkgopt=path-exclude=/usr/share/locale/*", "--include=" + DEBIAN_PACKAGES, release, str(new),
+               "--dpkgopt=path-exclude=/usr/share/locale/*", "--include=" + DEBIAN_PACKAGES, release, str(root),
                f"deb {mirrors[0]} {release} main"], 1800)
-    settle_root(new)
-    new.rename(root)
+    settle_root(root)
+    (root / STAMP).write_text(DEBIAN_PACKAGES)
 
 
 def settle_root(root: Path) -> None:
@@ -80,7 +90,8 @@ def share_release(lab: Lab, release: Release) -> None:
     else:
         output_of(["sh", "-ec", 'git archive "$0" packaging | tar -xC "$1"', release.commit, str(clone)], folder=ROOT)
     shutil.copy(ROOT / "LICENSE", clone)
-    output_of([str(clone / "packaging/container-files"), str(release.build), str(clone / "build/container/root")])
+    if (gather := clone / "packaging/container-files").exists():    # release 0.2 lacks it
+        output_of([str(gather), str(release.build), str(clone / "build/container/root")])
     wrap_package(clone, release)
 
 

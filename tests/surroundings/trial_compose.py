@@ -1,9 +1,9 @@
 """The image under Docker: the manual's commands, the Compose file through restarts, and Compose files for Consul."""
 import json
 
-from client import HEALTHY, KEY_COUNT, asking, by_dns, by_http, expect_keys, put_keys
+from client import HEALTHY, KEY_COUNT, allow_failures, asking, by_dns, by_http, expect_keys, put_keys
 from lab import Host, Lab, say
-from manual import section_blocks
+from manual import only_block
 
 PAGE = "operating/install.md"
 COMPOSE = "docker compose -f /share/new/packaging/compose/compose.yaml"
@@ -17,6 +17,27 @@ CONSUL_SERVICES: dict[str, dict[str, object]] = {
     "flags": {"command": SERVER},
     "shell": {"command": ["sh", "-c", "exec consul agent " + SERVER]},
 }
+# The manual's lines follow these.
+WRAPPED_IMAGE = """FROM {image}
+COPY server /
+WORKDIR /
+"""
+START_WRAPPED = r"""
+printf '#!/bin/sh\nexec httpd -f -p 8080\n' >server
+chmod +x server
+docker build -t wrapped .
+docker run -d --name host-agent --network host {image} agent -rpc-addr=172.17.0.1:7373 -rpc-auth=secret
+docker run -d --name wrapped --hostname one -e SERF_RPC_AUTH=secret wrapped
+bruit() {{ docker exec -e BRUIT_RPC_ADDR=172.17.0.1:7373 -e SERF_RPC_AUTH=secret host-agent bruit "$@"; }}
+bruit service show web | grep 'web-one.*172.17.0'      # prints passing
+docker kill wrapped
+bruit service show web || true      # prints critical
+docker rm -f host-agent
+"""
+
+
+def restart(host: Host, agent: str) -> None:
+    host.run(f"{COMPOSE} restart {agent}; {COMPOSE} exec -T {agent} bruit wait -synced -members=3 -timeout=2m")
 
 
 def try_restarts(host: Host) -> None:
@@ -25,11 +46,13 @@ def try_restarts(host: Host) -> None:
         host.run(f"{COMPOSE} exec -T {agent} bruit service register -name=on-{agent} {HEALTHY}")
     questions = [by_dns("127.0.0.1", 8600, "on-" + agent) for agent in AGENTS] + [by_http("127.0.0.1", "kv/stored/1")]
     web = by_http("127.0.0.1", "health/service/web?passing")
-    with asking("Compose, restart of each agent", host, [*questions, web]):
-        for agent in reversed(AGENTS):
-            host.run(f"{COMPOSE} restart {agent}; {COMPOSE} exec -T {agent} bruit wait -synced -members=3 -timeout=2m")
+    with asking("Compose, restart of the other agents", host, [*questions, web]):
+        restart(host, "agent3")
+        restart(host, "agent2")
+    with asking("Compose, restart of the agent that is asked", host, allow_failures(*questions, web)):
+        restart(host, "agent1")
     # The container `web` is really down meanwhile, so it must only return.
-    with asking("Compose, restart of Docker", host, questions):
+    with asking("Compose, restart of Docker", host, allow_failures(*questions)):
         host.run("systemctl restart docker")
         host.wait_for("curl -fsS 'localhost:8500/v1/health/service/web?passing' | grep Address")
     for agent in AGENTS:
@@ -38,7 +61,7 @@ def try_restarts(host: Host) -> None:
 
 
 def try_consuls_files(host: Host) -> None:
-    host.run(section_blocks(PAGE, "In the place of Consul's image")[0], "/share/new")
+    host.run(only_block(PAGE, "In the place of Consul's image"), "/share/new")
     image = host.run("docker images bruit-consul --format '{{.Repository}}:{{.Tag}}'")
     services = {name: {"image": image, **service} for name, service in CONSUL_SERVICES.items()}
     (host.lab.share / "compose.yaml").write_text(json.dumps({"services": services}))
@@ -50,11 +73,22 @@ def try_consuls_files(host: Host) -> None:
     say(f"{len(services)} kinds of Compose files for Consul run, also on a volume of its user")
 
 
+def try_wrapper(host: Host) -> None:
+    image = host.run("docker images bruit --format '{{.Repository}}:{{.Tag}}'")
+    folder = host.lab.share / "wrapped"
+    folder.mkdir()
+    (folder / "Dockerfile").write_text(WRAPPED_IMAGE.format(image=image) +
+                                       only_block("operating/processes.md", "In a container"))
+    host.run(START_WRAPPED.format(image=image), "/share/wrapped")
+    say("a wrapped container registers with the agent of its host, and is critical when it is killed")
+
+
 def run(lab: Lab) -> None:
     host = lab.new_host(3)
     host.run("systemctl start docker")
-    host.run(section_blocks(PAGE, "Container")[0] + "docker rm -f bruit", "/share/new")
-    host.run(section_blocks(PAGE, "Compose")[0], "/share/new")
+    host.run(only_block(PAGE, "Container") + "docker rm -f bruit", "/share/new")
+    host.run(only_block(PAGE, "Compose"), "/share/new")
     try_restarts(host)
     host.run(f"{COMPOSE} down")
     try_consuls_files(host)
+    try_wrapper(host)

@@ -1,8 +1,8 @@
 """The chart and its manifests under two kubelets, as kubernetes.md describes them."""
-from client import HEALTHY, KEY_COUNT, Question, asking, by_dns, by_http, expect_keys, put_keys
+from client import HEALTHY, KEY_COUNT, Question, allow_failures, asking, by_dns, by_http, expect_keys, put_keys
 from kubelets import Cluster
 from lab import BRIDGE, Lab, say
-from manual import section_blocks
+from manual import only_block, section_blocks
 from rig.waiting import now
 
 PAGE = "operating/kubernetes.md"
@@ -10,6 +10,29 @@ CLONE = "/share/new"
 NEW_CERTIFICATE = """
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} -keyout tls.key -out tls.crt
 kubectl create secret tls https --cert=tls.crt --key=tls.key --dry-run=client -o yaml | kubectl apply -f -
+"""
+# The API server must accept each value in its place. It does not know the kind PodMonitor.
+ALL_VALUES = """
+values="--set tolerations[0].key=a,tolerations[0].operator=Exists,nodeSelector.b=c,priorityClassName=d
+    --set podAnnotations.e=f,image.pullSecrets={g},storage.className=h,storage.size=2Gi,resources.limits.memory=1Gi"
+for kind in DaemonSet StatefulSet; do
+    helm template other packaging/chart --set kind=$kind $values |
+        kubectl create --dry-run=server --validate=strict -f - -o yaml >objects
+    for line in 'key: a' 'b: c' 'priorityClassName: d' 'e: f' 'name: g' 'memory: 1Gi'; do grep "$line$" objects; done
+done
+grep 'storageClassName: h' objects
+grep 'storage: 2Gi' objects
+helm template other packaging/chart --set prometheus.podMonitor=true | grep 'kind: PodMonitor'
+"""
+PROMETHEUS = """
+mkdir -p /etc/prometheus
+kubectl get secret bruit-tokens -o jsonpath={{.data.read}} | base64 -d >/etc/prometheus/bruit-token
+cat >/etc/prometheus/prometheus.yml <<END
+global: {{scrape_interval: 2s}}
+scrape_configs:
+{job}
+END
+systemd-run -u prometheus /programs/prometheus --config.file=/etc/prometheus/prometheus.yml --storage.tsdb.path=/tmp/db
 """
 
 
@@ -20,7 +43,7 @@ class Installation:
         self.cluster, self.console, self.namespace, self.kind = cluster, cluster.console, namespace, kind
         self.token = ""
         self.services: dict[str, str] = {}  # the node of each
-        self.console.run(f"kubectl create namespace {namespace}")
+        self.console.run(f"kubectl get namespace {namespace} || kubectl create namespace {namespace}")
 
     def run(self, script: str) -> str:
         """The manual's commands name no namespace."""
@@ -28,7 +51,7 @@ class Installation:
                                 f'kubectl() {{ command kubectl -n {self.namespace} "$@"; }}\n' + script, CLONE)
 
     def follow(self, heading: str) -> None:
-        self.run(section_blocks(PAGE, heading)[0])
+        self.run(only_block(PAGE, heading))
 
     def wait_for(self, script: str) -> None:
         self.run(f"until {{ {script}; }} >/dev/null 2>&1; do sleep 2; done")
@@ -48,31 +71,35 @@ class Installation:
         return self.run("kubectl get secret bruit bruit-tokens -o 'jsonpath={.items[*].data}'")
 
     def read_token(self) -> None:
-        self.token = self.run("kubectl get secret bruit-tokens -o jsonpath={.data.tokens} | base64 -d").split()[1]
+        """Takes the newest read token."""
+        self.token = self.run("kubectl get secret bruit-tokens -o jsonpath={.data.tokens} | base64 -d").split()[-3]
 
     def fill(self) -> None:
-        """Stores the keys, and registers a service at each agent."""
-        pods = self.pods()
-        self.run(f"kubectl exec service/bruit -- bruit wait -members={len(pods)} -timeout=2m")
+        self.run(f"kubectl exec service/bruit -- bruit wait -members={len(self.pods())} -timeout=2m")
         put_keys(self.console, self.shell_in("service/bruit"))
-        for number, (pod, node) in enumerate(pods.items()):
-            self.services[f"web-{number}"] = node
-            self.run(f"kubectl exec {pod} -- bruit service register -name=web-{number} {HEALTHY}")
+        self.register()
         self.read_token()
 
-    def key_question(self) -> Question:
-        return by_http(self.address_of("bruit-http"), "kv/stored/1", lambda: self.token)
+    def register(self) -> None:
+        """Registers a service at each agent."""
+        for number, (pod, node) in enumerate(self.pods().items()):
+            self.services[f"web-{number}"] = node
+            self.run(f"kubectl exec {pod} -- bruit service register -name=web-{number} {HEALTHY}")
+
+    def question(self, service: str, path: str = "kv/stored/1") -> Question:
+        return by_http(self.address_of(service), path, lambda: self.token)
 
     def questions(self, without_node: str = "") -> list[Question]:
-        services = [name for name, node in self.services.items() if node != without_node]
-        dns, http = self.address_of("bruit-dns"), self.address_of("bruit-http")
-        return [*(by_dns(dns, 53, name) for name in services), self.key_question(),
-                by_http(http, f"health/service/{services[-1]}?passing", lambda: self.token)]
+        """To the services that lead to any agent."""
+        names = [name for name, node in self.services.items() if node != without_node]
+        dns, http = self.address_of("bruit-dns"), "bruit-any" if self.kind == "daemonset" else "bruit-http"
+        return [*(by_dns(dns, 53, name) for name in names), self.question(http),
+                self.question(http, f"health/service/{names[-1]}?passing")]
 
     def expect_keys(self) -> None:
         for pod in self.pods():
             expect_keys(self.console, self.shell_in(pod))
-        say(f"{self.namespace}: all {KEY_COUNT} keys are in each pod")
+        say(f"{self.kind} in {self.namespace}: all {KEY_COUNT} keys are in each pod")
 
     def finish_rollout(self) -> None:
         self.run(f"kubectl rollout status {self.kind}/bruit")
@@ -82,9 +109,6 @@ class Installation:
         self.wait_for(f"kubectl logs -l app.kubernetes.io/name=bruit --tail=-1 | grep -F '{log_words}'")
         self.run(f"if kubectl rollout status {self.kind}/bruit --timeout=45s; then exit 1; fi\n"
                  f"test $(kubectl get {self.kind} bruit -o jsonpath={{.status.updatedNumberScheduled}}) = 1")
-
-    def remove(self) -> None:
-        self.run(f"kubectl delete {self.kind} bruit --cascade=foreground")
 
 
 def try_manifests_of_last_release(cluster: Cluster) -> None:
@@ -97,22 +121,26 @@ def try_manifests_of_last_release(cluster: Cluster) -> None:
     old.fill()
     secrets = old.secrets()
     with asking("Kubernetes, from the last release's manifests, at first without DNS", old.console,
-                [old.key_question()]):
+                allow_failures(old.question("bruit-http"))):
         cluster.stop_dns()
         old.run("kubectl apply --validate=strict -f packaging/kubernetes.yaml")
         old.expect_stopped_rollout("gets no answer")
         cluster.start_dns("")
         old.finish_rollout()
         old.follow("From the manifests of release 0.3")
-        old.run("helm upgrade bruit packaging/chart --wait --set settings.service_grace=3m")
-        old.finish_rollout()
     assert old.secrets() == secrets, "the chart has not taken the existing secrets"
     old.expect_keys()
-    old.remove()
+    old.register()
+    # Pods with a disk find the members that they remember.
+    with asking("Kubernetes, a new value for the chart, without DNS", old.console, old.questions()):
+        cluster.stop_dns()
+        old.run("helm upgrade bruit packaging/chart --set settings.service_grace=3m")
+        old.finish_rollout()
+    old.expect_keys()
 
 
 def try_install(cluster: Cluster) -> Installation:
-    daemons, started = Installation(cluster, "daemons", "daemonset"), now()
+    daemons, started = Installation(cluster, "default", "daemonset"), now()
     daemons.run(f"kubectl taint node {cluster.nodes[1].name} dedicated=x:NoSchedule")
     daemons.follow("Install")
     daemons.run(f"kubectl exec service/bruit -- bruit wait -members=2 -timeout=2m\n"
@@ -120,26 +148,37 @@ def try_install(cluster: Cluster) -> Installation:
     say(f"the chart is installed after {now() - started:.0f} s, also on a tainted node")
     daemons.fill()
     cluster.stop_dns()
-    cluster.start_dns(section_blocks(PAGE, "Use it")[0].replace("CLUSTER-IP", daemons.address_of("bruit-dns")))
+    corefile, job = section_blocks(PAGE, "Use it")
+    cluster.start_dns(corefile.replace("CLUSTER-IP", daemons.address_of("bruit-dns")))
     daemons.console.wait_for(f"dig +short @{BRIDGE} web-0.service.consul | grep -x {BRIDGE}", 60)
+    daemons.run(PROMETHEUS.format(job=job))
+    daemons.wait_for("""curl -s 'localhost:9090/api/v1/query?query=sum(up)' | grep -F '"2"]'""")
+    daemons.run("systemctl stop prometheus" + ALL_VALUES)
+    say("CoreDNS forwards, Prometheus finds both pods, and the values reach their places")
     return daemons
 
 
 def try_changes(daemons: Installation) -> None:
     secrets, console, questions = daemons.secrets(), daemons.console, daemons.questions()
-    with asking("Kubernetes, rollout of the DaemonSet", console, questions):
-        daemons.run("helm upgrade bruit packaging/chart")
+    local = daemons.question("bruit-http")
+    with asking("Kubernetes, rollout of the DaemonSet", console, questions + allow_failures(local)):
+        # The grace must also outlast the rollout with a wrong key, which a slow machine could stretch beyond it.
+        daemons.run("helm upgrade bruit packaging/chart --set settings.service_grace=10m")
         daemons.follow("Upgrade")
     assert daemons.secrets() == secrets, "an upgrade has changed the secrets"
-    with asking("Kubernetes, change of the tokens", console, questions):
-        daemons.follow("Change tokens and certificates")
+    update = only_block(PAGE, "Change a secret")
+    with asking("Kubernetes, change of the tokens", console, [*questions, local]):
+        add, remove = section_blocks(PAGE, "Tokens")
+        old_token = daemons.token
+        variables = daemons.run(update + add + 'echo "reader=$reader writer=$writer"').splitlines()[-1]
+        daemons.read_token()
+        daemons.run(variables + "\n" + remove)
         for pod in daemons.pods():
             address = daemons.run(f"kubectl get pod {pod} -o jsonpath={{.status.podIP}}")
-            daemons.wait_for(f"curl -sS {address}:8500/v1/agent/self?token={daemons.token} | grep 'Permission denied'")
-        daemons.read_token()
-    with asking("Kubernetes, change of the key", console, questions):
-        daemons.follow("Change the gossip key")
-    with asking("Kubernetes, rollout with a wrong key", console, questions):
+            daemons.wait_for(f"curl -sS {address}:8500/v1/agent/self?token={old_token} | grep 'Permission denied'")
+    with asking("Kubernetes, change of the key", console, [*questions, local]):
+        daemons.run(update + only_block(PAGE, "The gossip key"))
+    with asking("Kubernetes, rollout with a wrong key", console, questions + allow_failures(local)):
         right = daemons.run("kubectl get secret bruit -o jsonpath={.data}")
         daemons.run(r'''kubectl patch secret bruit -p "stringData: {key.json: '{\"encrypt_key\": \"$(
                             openssl rand -base64 32)\"}'}"''')
@@ -169,10 +208,11 @@ def try_stateful_set(cluster: Cluster) -> Installation:
     return stateful
 
 
-def try_crash(cluster: Cluster, installations: list[Installation]) -> None:
+def try_crash(cluster: Cluster, daemons: Installation, stateful: Installation) -> None:
     """The services of the lost node's agents are rightly critical, so they must only return."""
-    lost = cluster.nodes[1]
-    questions = [question for each in installations for question in each.questions(without_node=lost.name)]
+    lost, installations = cluster.nodes[1], (daemons, stateful)
+    # The services of the StatefulSet lead to the dead pod too, until Kubernetes gives up on its node.
+    questions = daemons.questions(without_node=lost.name) + allow_failures(*stateful.questions(without_node=lost.name))
     with asking("Kubernetes, a crashed node", cluster.console, questions):
         lost.crash()
         cluster.console.run(f"kubectl wait --for=condition=Ready=Unknown node {lost.name} --timeout=5m")
@@ -190,5 +230,5 @@ def run(lab: Lab) -> None:
     cluster = Cluster(lab)
     daemons = try_install(cluster)
     try_changes(daemons)
-    try_crash(cluster, [daemons, try_stateful_set(cluster)])
+    try_crash(cluster, daemons, try_stateful_set(cluster))
     try_manifests_of_last_release(cluster)

@@ -1,7 +1,11 @@
 """The Debian package under systemd: a cluster of the last release, its upgrade and rollback, and the manual."""
-from client import HEALTHY, KEY_COUNT, asking, by_http, expect_keys, put_keys
+import shutil
+
+from client import HEALTHY, KEY_COUNT, Question, allow_failures, asking, by_http, expect_keys, put_keys
 from lab import Host, Lab, say
-from manual import place_of, section_blocks, shell_blocks
+from manual import inline_code, only_block, place_of, section_blocks, shell_blocks
+from rig.waiting import Skip
+from supplies import ROOT
 
 # Counts what would page somebody.
 ALARM = r"""
@@ -18,6 +22,40 @@ END
 systemctl reload bruit
 bruit check list | grep ^journal      # prints passing
 """
+WEB_SERVER = r"""
+printf '#!/bin/sh\nexec python3 -m http.server 8080\n' >/usr/local/bin/web
+chmod +x /usr/local/bin/web
+"""
+USE_WEB_UNIT = """
+systemctl daemon-reload
+systemctl start web
+bruit service show web | grep web3      # prints passing
+kill -9 "$(pgrep -f '^python3 -m http.server')"
+bruit service show web | grep web3      # prints critical
+systemctl restart web
+bruit service show web | grep web3      # prints passing
+systemctl stop web
+bruit service show web | grep -c web3 || true      # prints 0
+"""
+USE_PID_FILE = """
+systemctl reload bruit
+systemd-run -u nginx sleep infinity
+systemctl show -P MainPID nginx >/run/nginx.pid
+bruit service show web | grep web3      # prints passing
+systemctl stop nginx
+bruit service show web | grep web3      # prints critical
+rm /etc/bruit/web.hcl
+systemctl reload bruit
+"""
+OPEN_SANDBOX = """
+install -d -o bruit /etc/haproxy
+echo '{"dns_addr": ":53", "event_handlers": ["user:deploy=touch /etc/haproxy/new"]}' >/etc/bruit/opened.json
+systemctl daemon-reload
+systemctl restart bruit
+dig +short @127.0.0.1 web1.node.consul      # prints 10.0.0.1
+bruit event -coalesce=false deploy
+ls /etc/haproxy                             # prints new
+"""
 
 
 def follow(hosts: list[Host], blocks: list[str]) -> None:
@@ -28,12 +66,17 @@ def follow(hosts: list[Host], blocks: list[str]) -> None:
                 host.run(block)
 
 
-def replace_package(hosts: list[Host], heading: str, release: str) -> None:
-    """Follows the blocks of a section of upgrade.md on one host after the other. The first host comes last."""
-    for host in reversed(hosts):
+def replace_package(hosts: list[Host], questions: list[Question], heading: str, release: str) -> None:
+    """Follows the blocks of a section of upgrade.md on one host after the other."""
+    def replace_on(host: Host) -> None:
         for block in section_blocks("operating/upgrade.md", heading):
             host.run(block, "/share/" + release)
         host.run(f"cmp /proc/$(systemctl show -P MainPID bruit)/exe /share/{release}/source/debian/bruit/usr/bin/bruit")
+    with asking(f"systemd, {heading.lower()}: the other hosts", hosts[0], questions):
+        for host in hosts[1:]:
+            replace_on(host)
+    with asking(f"systemd, {heading.lower()}: the host that is asked", hosts[0], allow_failures(*questions)):
+        replace_on(hosts[0])
     for host in hosts:
         expect_keys(host, "sh")
     say(f"all {KEY_COUNT} keys are on each host")
@@ -41,7 +84,8 @@ def replace_package(hosts: list[Host], heading: str, release: str) -> None:
 
 def start_cluster(hosts: list[Host]) -> None:
     for host in hosts:
-        host.run(section_blocks("start.md", "1. Install")[0], "/share/old")
+        host.run(only_block("start.md", "1. Install"), "/share/old")
+        host.run(only_block("start.md", "2. Open the ports") + "ufw logging off; ufw --force enable")
     follow(hosts, shell_blocks("start.md"))
     put_keys(hosts[0], "sh")
     for host in hosts:
@@ -62,11 +106,52 @@ def try_unit(host: Host) -> None:
     say("a restart is no failure; checks see all processes; validate and the journal tell of an unreadable file")
 
 
+def try_ties(host: Host) -> None:
+    host.run(WEB_SERVER)
+    for unit in section_blocks("operating/processes.md", "Under systemd"):
+        host.write("/etc/systemd/system/web.service", unit)
+        host.run(USE_WEB_UNIT)
+    host.write("/etc/bruit/web.hcl", only_block("operating/processes.md", "PID files"))
+    host.run(USE_PID_FILE)
+    say("both units and the PID file tie a service to its process")
+
+
+def try_opened_sandbox(host: Host) -> None:
+    lines = [inline_code("operating/install.md", key + "=")
+             for key in ("ReadWritePaths", "MemoryDenyWriteExecute", "CapabilityBoundingSet", "AmbientCapabilities")]
+    host.write("/etc/systemd/system/bruit.service.d/override.conf", "\n".join(["[Service]", *lines, ""]))
+    host.run(OPEN_SANDBOX)
+    say("an opened sandbox allows port 53, and a handler that writes elsewhere")
+
+
+def try_stolen_host(hosts: list[Host], stolen: Host) -> None:
+    page = "operating/security.md"
+    for host in hosts:
+        host.run(only_block(page, "After a host is stolen or broken into"))
+    hosts[0].run(inline_code(page, "bruit wait -node"))
+    follow(hosts, section_blocks(page, "Change the key"))
+    hosts[0].run(inline_code(page, "bruit force-leave").replace("NAME", stolen.name))
+    for host in hosts:
+        host.run(f"bruit wait -node={stolen.name} -status=absent")
+    key = hosts[0].run("bruit keys -list | awk '/\\[/ {print $1}'")
+    stolen.run(f"! grep -F '{key}' /var/lib/bruit/keyring")
+    say("a stolen host is shut out, and does not learn the new key")
+
+
+def try_release_before(host: Host) -> None:
+    """From the last release back to 0.2, and from there straight to today's."""
+    host.run(only_block("operating/upgrade.md", "From 0.3 to 0.2"), "/share/older")
+    host.run(f"bruit version      # prints 0.2\nbruit kv list stored/ | wc -l      # prints {KEY_COUNT}")
+    host.run("apt install ./new/bruit_*.deb")
+    expect_keys(host, "sh")
+    say(f"all {KEY_COUNT} keys are there under release 0.2, and after an upgrade from it")
+
+
 def try_stopped_agent(host: Host, other: Host) -> None:
     host.run("bruit leave")
     host.wait_for("! systemctl is-active bruit")
     host.expect("apt install ./new/bruit_*.deb >/dev/null 2>&1; systemctl show -P ActiveState bruit", "inactive")
-    host.run("systemctl start bruit; bruit wait -members=3; apt purge bruit; test -s /var/lib/bruit/state.db")
+    host.run("systemctl start bruit; bruit wait -members=2; apt purge bruit; test -s /var/lib/bruit/state.db")
     other.run(f"bruit wait -node={host.name} -status=left")
     say("an upgrade starts no agent that has left; a purge makes it leave, and keeps its data")
 
@@ -76,15 +161,33 @@ def run(lab: Lab) -> None:
     start_cluster(hosts)
     questions = [by_http("127.0.0.1", f"health/service/on-{host.name}?passing") for host in hosts]
     questions.append(by_http("127.0.0.1", "kv/colour"))
-    with asking("systemd, upgrade from the last release", hosts[0], questions):
-        replace_package(hosts, "Upgrade", "new")
+    replace_package(hosts, questions, "Upgrade", "new")
     try_unit(hosts[2])
+    try_ties(hosts[2])
     with asking("systemd, change of the key", hosts[0], questions):
         follow(hosts, section_blocks("operating/security.md", "Change the key"))
-    with asking("systemd, rollback", hosts[0], questions):
-        replace_package(hosts, "Roll back", "old")
-    try_stopped_agent(hosts[2], hosts[1])
-    hosts[0].run("apt install ./new/bruit_*.deb")
+    replace_package(hosts, questions, "Roll back", "old")
+    try_release_before(hosts[2])
+    for host in hosts[:2]:
+        host.run("apt install ./new/bruit_*.deb; bruit wait -synced -members=3")
     follow(hosts, shell_blocks("operating/configure.md"))
     follow(hosts, section_blocks("operating/security.md", "Protect the HTTP API"))
     say("configure.md and HTTPS work in the sandbox")
+    try_opened_sandbox(hosts[1])
+    try_stolen_host(hosts[:2], hosts[2])
+    try_stopped_agent(hosts[1], hosts[0])
+
+
+def run_tarball(lab: Lab) -> None:
+    tarballs = sorted(ROOT.glob("build/packages/bruit-*-linux-*.tar.gz"), key=lambda path: path.stat().st_mtime)
+    if not tarballs:
+        raise Skip("needs the result of `packaging/build static`")
+    shutil.copy(tarballs[-1], lab.share)
+    host = lab.new_host(1)
+    host.run(only_block("operating/install.md", "The static program"))
+    host.run("""systemctl enable --now bruit
+                bruit kv put colour green
+                systemctl reload bruit
+                systemctl restart bruit""")
+    host.expect("bruit wait -synced >/dev/null; bruit kv get colour", "green")
+    say("the static program runs under its unit, and keeps a key over a restart")

@@ -91,7 +91,9 @@ part_packages() {
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
-    for trial in systemd compose kubernetes; do step "under $trial" python3 tests/surroundings/run.py $trial; done
+    for trial in systemd tarball compose kubernetes; do
+        step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
+    done
 }
 
 part_ports() {
