@@ -1,7 +1,13 @@
 /* Refuses Consul's settings that bruit cannot keep, and names those without an effect; see settings.h. */
 #include "agent/dropin/settings.h"
 
+#include "agent/config/cautions.h"
+
 #include <strings.h>
+
+#define NO_PEER_TLS \
+    "Agents show each other no certificates. Whoever has the gossip key may join, and read and write all keys and " \
+    "services."
 
 static bool asks_for_something(const json_t *value)
 {
@@ -86,14 +92,28 @@ static void refuse_settings(const struct br_settings_reader *reader, const struc
     }
 }
 
-/* Whether the setting demands certificates between agents. Without a gossip key it is refused. */
+/* Whether the setting demands certificates between agents. Without a gossip key, most of these are refused. */
 static bool asks_for_peer_tls(const json_t *settings, const char *name)
 {
-    return br_setting_row(name) == br_setting_row("verify_outgoing") && br_setting_is_on(settings, name) &&
-           !is_overridden(settings, name);
+    return (br_setting_row(name) == br_setting_row("verify_outgoing") ||
+            strcmp(name, "tls.https.verify_outgoing") == 0) &&
+           br_setting_is_on(settings, name) && !is_overridden(settings, name);
 }
 
-static void note_needless_settings(struct br_options *options)
+/* Whoever follows the warning and removes verify_incoming must not open HTTPS to all by that. */
+static void note_peer_tls(struct br_options *options, const char *name)
+{
+    char place[BR_WHY_MAX];
+    bool guards_https = options->https_client_ca_file != NULL &&
+                        br_word_is_one_of(name, "verify_incoming|tls.defaults.verify_incoming");
+    (void)br_setting_fail(options->consul, name, place, "%s", guards_https ? ", except on HTTPS," : "");
+    br_options_note_no_effect(options, name, place,
+                              guards_https ? NO_PEER_TLS " Do not just remove it: verify_incoming_https keeps HTTPS "
+                                                         "closed to clients without a certificate."
+                                           : NO_PEER_TLS);
+}
+
+void br_dropin_note_needless(struct br_options *options)
 {
     struct br_blob line = BR_BLOB_EMPTY;
     const char *name;
@@ -106,24 +126,22 @@ static void note_needless_settings(struct br_options *options)
         if (row->answer == BR_CONSUL_MISSED && asks_for_something(json_object_get(setting, "value")))
             br_setting_warn_no_effect(options, name, row->text);
         if (asks_for_peer_tls(options->consul, name))
-            br_setting_warn_no_effect(
-                options, name,
-                "Agents show each other no certificates, which serve HTTPS only. Whoever has "
-                "the gossip key may join, and read and write all keys and services.");
+            note_peer_tls(options, name);
     }
+    if (json_is_true(json_object_get(br_setting(options->consul, "tls.grpc"), "verify_incoming")))
+        br_setting_warn_no_effect(options, "tls.grpc",
+                                  "Nothing listens for gRPC, so its verify_incoming guards nothing.");
     if (line.size > 0)
         options->files.warn(options->files.context, br_blob_string(&line));
     br_blob_release(&line);
 }
 
-void br_dropin_judge(const struct br_settings_reader *reader, struct br_options *options)
+void br_dropin_judge(const struct br_settings_reader *reader, const struct br_options *options)
 {
     refuse_settings(reader, options);
     refuse_cloud_seeds(reader, "retry_join");
     refuse_cloud_seeds(reader, "start_join");
     refuse_foreign_watches(reader, options);
-    if (reader->refusals->count == 0)
-        note_needless_settings(options);
 }
 
 void br_dropin_reword(char why[BR_WHY_MAX])

@@ -83,8 +83,11 @@ void br_dropin_help(struct br_blob *out);
 
 /* ------------------------------------------------------------------ refusal.c, translate.c */
 
-/* Refuses what bruit cannot do as safely as the settings ask, and names the settings without an effect. */
-void br_dropin_judge(const struct br_settings_reader *reader, struct br_options *options);
+/* Refuses what bruit cannot do as safely as the settings ask. */
+void br_dropin_judge(const struct br_settings_reader *reader, const struct br_options *options);
+
+/* Names the settings without an effect. The options for HTTPS must be filled. */
+void br_dropin_note_needless(struct br_options *options);
 
 /* Fills the options from `options->consul`, or refuses them. It reads the host's interfaces, and changes no file. */
 void br_dropin_translate(const struct br_settings_reader *reader, struct br_options *options);

@@ -456,4 +456,6 @@ void br_dropin_translate(const struct br_settings_reader *reader, struct br_opti
     translate_role(&t);
     if (t.error != 0)
         br_settings_refuse(reader, why);
+    if (reader->refusals->count == 0)
+        br_dropin_note_needless(options);
 }

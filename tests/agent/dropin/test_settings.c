@@ -243,6 +243,13 @@ static void test_certificates_between_agents_are_never_ignored_in_silence(void *
     assert_has(br_blob_string(&notes),
                "'verify_incoming_https' in line 1 of '-hcl' has no effect: HTTPS is off");
     assert_int_equal(json_object_size(options.ineffective), 2);
+    assert_string_equal(READ("-encrypt=" KEY, "-https-port=1",
+                             "-hcl=verify_incoming=true cert_file=\"a\" key_file=\"b\" ca_file=\"c\"",
+                             "-hcl=tls { https { verify_outgoing = true } grpc { verify_incoming = true } }"),
+                        "");
+    assert_has(br_blob_string(&notes), "'verify_incoming' in line 1 of '-hcl', except on HTTPS, has no effect");
+    assert_has(json_string_value(json_object_get(options.ineffective, "verify_incoming")), "verify_incoming_https");
+    assert_int_equal(json_object_size(options.ineffective), 3);
 }
 
 static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
