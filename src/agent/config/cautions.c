@@ -28,6 +28,17 @@ static bool is_watch_given(const struct br_options *options)
     return option != NULL && options->watch != option->flag.fallback;
 }
 
+/* Returns the last value that -heartbeat gives to this name, or NULL. */
+static const char *heartbeat_setting(const struct br_options *options, const char *name)
+{
+    const char *value = NULL;
+    size_t size = strlen(name);
+    for (size_t i = 0; i < options->heartbeat.count; i++)
+        if (strncmp(options->heartbeat.items[i], name, size) == 0 && options->heartbeat.items[i][size] == '=')
+            value = options->heartbeat.items[i] + size + 1;
+    return value;
+}
+
 void br_options_note_ineffective(struct br_options *options)
 {
     static const char no_watching[] =
@@ -36,6 +47,10 @@ void br_options_note_ineffective(struct br_options *options)
         "SWIM has no heartbeats or generations. It needs -detector=heartbeat.";
     static const char no_https[] = "There is no -https-addr, and plain HTTP uses no certificates.";
     static const char no_http[] = "There is no -http-addr or -https-addr. For the RPC, set -rpc-auth.";
+    static const char no_dns[] = "There is no -dns-addr.";
+    const char *rule = heartbeat_setting(options, "rule");
+    bool counts_rounds = rule != NULL && strcmp(rule, "rounds") == 0;
+    bool is_own = options->consul == NULL; /* under Consul's keys, the names of our flags would mislead */
     bool is_swim = strcmp(options->detector, "swim") == 0,
          beats = strcmp(options->detector, "heartbeat") == 0;
     bool is_watch_off = strcmp(options->watch, "off") == 0;
@@ -50,10 +65,19 @@ void br_options_note_ineffective(struct br_options *options)
         {is_swim && is_watch_off && options->watch_window != 0, "-watch-window", "Watching is off."},
         {is_swim && options->generation_file != NULL, "-generation-file", no_heartbeats},
         {is_swim && options->heartbeat.count > 0, "-heartbeat", no_heartbeats},
+        {beats && !counts_rounds && heartbeat_setting(options, "rounds") != NULL, "-heartbeat rounds",
+         "It needs -heartbeat rule=rounds."},
+        {beats && counts_rounds && heartbeat_setting(options, "threshold") != NULL, "-heartbeat threshold",
+         "It needs -heartbeat rule=phi."},
         {!has_https && options->https_cert_file != NULL, "-https-cert-file", no_https},
         {!has_https && options->https_client_ca_file != NULL, "-https-client-ca-file", no_https},
         {!has_http && options->http_token_file != NULL, "-http-token-file", no_http},
         {!has_http && options->http_writers.count > 0, "-http-writer", no_http},
+        {is_own && !has_http && options->http_open, "-http-open", "There is no -http-addr or -https-addr."},
+        {is_own && has_http && options->http_open && options->http_token_file != NULL, "-http-open",
+         "With -http-token-file, every client needs a token."},
+        {is_own && options->dns_addr == NULL && options->recursors.count > 0, "-recursor", no_dns},
+        {is_own && options->dns_addr == NULL && options->alt_domain != NULL, "-alt-domain", no_dns},
     };
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
         if (rules[i].applies)

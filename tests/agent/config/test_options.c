@@ -227,7 +227,14 @@ static void test_options_without_effect_are_told(void **state)
     assert_non_null(strstr(notes, "-topic-keep=0s has no effect"));
     assert_non_null(strstr(notes, "-topic-feeds=0 has no effect"));
     assert_true(options.topic_feeds == 4096 && options.topic_keep == 120 * BRUIT_SECOND);
-    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-watch=off")), 0);
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-heartbeat=rounds=9", "-recursor=::1")), 0);
+    assert_non_null(strstr(notes, "-heartbeat rounds has no effect"));
+    assert_non_null(strstr(notes, "-recursor has no effect"));
+    assert_int_equal(check(WORDS("-node=n", "-http-addr=:1", "-http-open", "-http-token-file=b")), 0);
+    assert_non_null(strstr(notes, "-http-open has no effect"));
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-watch=off", "-heartbeat=rounds=9",
+                                 "-heartbeat=rule=rounds")),
+                     0);
     assert_string_equal(notes, "");
 }
 
