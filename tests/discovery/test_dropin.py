@@ -205,7 +205,19 @@ box$ ip route add default dev tun0 metric 1 && echo 'data_dir = "data" bind_addr
                           ("exclude `rfc` `6598|1918` | limit 2", "127.0.0.1,10.82.0.1"),
                           ("include `address` `/24|100$`", "10.82.0.1,10.82.0.100"),
                           ("include `flags` `forwardable|up` | limit 1", "127.0.0.1"),
+                          ("offset 1 | math `network` `+258`", "10.82.0.2,10.82.0.100,192.168.1.2,100.64.0.9"),
+                          ("offset 1 | limit 1 | math `address` `-2`", "10.81.255.255"),
+                          ("offset 1 | limit 1 | math `mask` `8` | math `network` `-1`", "10.255.255.255"),
                           ("exclude `flags` `loopback|link-local unicast` | limit 1", "10.82.0.1")):
-        template = f"x{{{{ GetAllInterfaces | include `type` `IPv4` | {steps} | join `address` `,` }}}}x:1"
-        site.expect("box", f"echo 'advertise_addr = \"{template}\"' > a.hcl; "
-                    "consul validate base.hcl a.hcl 2>&1 | grep -o '\\bx[0-9.,]*x\\b' | head -n 1", f"x{wanted}x\n")
+        expect_template(site, f"{{{{ GetAllInterfaces | include `type` `IPv4` | {steps} | join `address` `,` }}}}",
+                        wanted)
+    expect_template(site, "{{ with GetInterfaceIP `none` }}{{ . }}{{ else }}{{ GetPrivateIP }}{{ end }}", "10.82.0.1")
+    expect_template(site, "{{ GetDefaultInterfaces | include `type` `IPv4` | join `last_usable` `,` }}",
+                    "10.82.0.254,10.82.0.100")
+    site.expect("box", "ip link set tun0 down", "")
+    expect_template(site, "{{ GetPrivateIPs }}", "192.168.8.6", end="")
+
+
+def expect_template(site: Site, template: str, first_word: str, end: str = "x:1") -> None:
+    site.expect("box", f"echo 'advertise_addr = \"x{template}{end}\"' > a.hcl; consul validate base.hcl a.hcl 2>&1 | "
+                "grep -o '\\bx[0-9][0-9.,]*\\|\\bxx\\b' | head -n 1", f"x{first_word or 'x'}\n")

@@ -1,6 +1,7 @@
 /* See pipeline.h. Each step narrows or sorts a list, and the last may make a text. */
 #include "agent/dropin/pipeline.h"
 
+#include "agent/dropin/arithmetic.h"
 #include "base/check.h"
 #include "base/pattern.h"
 
@@ -263,16 +264,29 @@ static int cut_list(struct br_pipeline *pipeline, const struct template_step *st
     return 0;
 }
 
+static int calculate_list(struct br_pipeline *pipeline, const struct template_step *step)
+{
+    for (size_t i = 0; i < pipeline->list.count; i++)
+        if (!br_interface_calculate(&pipeline->list.items[i], step->words[1], step->words[2]))
+            return br_why(pipeline->why, BRUIT_EINVAL,
+                          "math takes \"address\" or \"network\" and a number with a sign, or \"mask\" and its bits");
+    return 0;
+}
+
 /* ------------------------------------------------------------------ the first and the last step */
 
 static int write_attributes(struct br_pipeline *pipeline, const struct template_step *step)
 {
+    static const struct br_interface sample = {.addr.size = 4};
+    struct bruit_addr addr;
     char address[BRUIT_ADDR_TEXT_MAX];
     bool is_name = strcmp(step->words[1], "name") == 0, is_join = strcmp(step->words[0], "join") == 0;
-    if (!is_name && strcmp(step->words[1], "address") != 0)
-        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes \"address\" or \"name\"", step->words[0]);
+    if (!is_name && !br_interface_attribute(&sample, step->words[1], &addr))
+        return br_why(pipeline->why, BRUIT_EINVAL, "%s takes address, name, network, first_usable or last_usable",
+                      step->words[0]);
     for (size_t i = 0; i < pipeline->list.count && (is_join || i == 0); i++) {
-        (void)br_addr_format_ip(&pipeline->list.items[i].addr, address);
+        (void)br_interface_attribute(&pipeline->list.items[i], step->words[1], &addr); /* false for the name */
+        (void)br_addr_format_ip(&addr, address);
         br_blob_printf(pipeline->out, "%s%s", i == 0 ? "" : step->words[2],
                        is_name ? pipeline->list.items[i].name : address);
     }
@@ -296,13 +310,17 @@ static int list_interfaces(struct br_pipeline *pipeline, const struct template_s
 #define FIRST " | attr `address` }}"
 #define EVERY " | join `address` ` ` }}"
 
-static const char *const shorthands[][2] = {
+/* For all addresses, Consul takes interfaces that are down too, and does not put the default one first. */
+#define FORWARDABLE "GetAllInterfaces | sort `type,size` | include `flags` `forwardable` | "
+
+/* The name, its steps, and those of the plain reading if they differ. */
+static const char *const shorthands[][3] = {
     {"GetPrivateInterfaces", USABLE "include `rfc` `6890` }}"},
     {"GetPublicInterfaces", USABLE "exclude `rfc` `6890` }}"},
     {"GetPrivateIP", "GetPrivateInterfaces" FIRST},
     {"GetPublicIP", "GetPublicInterfaces" FIRST},
-    {"GetPrivateIPs", "GetPrivateInterfaces" EVERY},
-    {"GetPublicIPs", "GetPublicInterfaces" EVERY},
+    {"GetPrivateIPs", FORWARDABLE "include `rfc` `6890`" EVERY, "GetPrivateInterfaces" EVERY},
+    {"GetPublicIPs", FORWARDABLE "exclude `rfc` `6890`" EVERY, "GetPublicInterfaces" EVERY},
     {"GetInterfaceIP", "include `flags` `forwardable` | sort `type,size`" FIRST},
     {"GetInterfaceIPs", "sort `type,size`" EVERY},
 };
@@ -312,7 +330,7 @@ static int run_shorthand(struct br_pipeline *pipeline, const struct template_ste
     size_t i = 0;
     while (strcmp(shorthands[i][0], step->words[0]) != 0)
         i++;
-    const char *text = shorthands[i][1];
+    const char *text = shorthands[i][pipeline->is_plain && shorthands[i][2] != NULL ? 2 : 1];
     if (step->count == 2) {
         struct template_step by_name = {.words = {"include", "name"}, .count = 3};
         memcpy(by_name.words[2], step->words[1], STEP_WORD_MAX);
@@ -338,6 +356,7 @@ static const struct {
     {"sort", 1, false, sort_list},
     {"unique", 1, false, drop_repeats},
     {"limit|offset", 1, false, cut_list},
+    {"math", 2, false, calculate_list},
     {"attr", 1, false, write_attributes},
     {"join", 2, false, write_attributes},
 };
@@ -354,6 +373,11 @@ static int load_variable(struct br_pipeline *pipeline, const char *name)
         return br_why(pipeline->why, BRUIT_EINVAL, "no with or range sets %s", name);
     if (pipeline->state != BR_PIPELINE_EMPTY)
         return br_why(pipeline->why, BRUIT_EINVAL, "%s must be in the first step", name);
+    if (variable->text != NULL) {
+        br_blob_text(pipeline->out, variable->text);
+        pipeline->state = BR_PIPELINE_TEXT;
+        return 0;
+    }
     memcpy(pipeline->list.items, variable->list.items, variable->list.count * sizeof *variable->list.items);
     pipeline->list.count = variable->list.count;
     pipeline->state = BR_PIPELINE_LIST;

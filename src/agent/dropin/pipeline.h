@@ -10,6 +10,7 @@ struct br_pipeline_variable {
     const struct br_pipeline_variable *outer;
     struct bruit_bytes name; /* with its $; empty if only the dot names it */
     struct br_interfaces list;
+    const char *text; /* its value instead of the list, or NULL */
 };
 
 struct br_pipeline {

@@ -15,10 +15,12 @@ struct expansion {
     const char *at;
     unsigned depth, pipeline_count;
     bool is_plain;
+    bool is_at_else; /* the last body has ended with the word else, and `at` is behind it */
     char *why;
 };
 
 static int expand_body(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out);
+static int expand_action(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out);
 
 static void skip_template_blanks(struct expansion *e)
 {
@@ -70,64 +72,113 @@ static void close_action(struct expansion *e)
         skip_template_blanks(e);
 }
 
-/* The body runs once for `with`, and once for each item for `range`. Without items it is only checked. */
-static int expand_block(struct expansion *e, struct br_pipeline_variable variable, bool is_range,
+enum block { NO_BLOCK, IF, WITH, RANGE };
+
+/* Expands what follows an `else`, with the block's {{ end }}. */
+static int expand_else(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out)
+{
+    e->is_at_else = false;
+    if (strncmp(e->at, "if ", 3) == 0) /* its end is ours too */
+        return expand_action(e, variables, out);
+    if (!br_pipeline_is_end(e->at))
+        return br_why(e->why, BRUIT_EINVAL, "else stands alone, or before if");
+    close_action(e);
+    int error = expand_body(e, variables, out);
+    return error == 0 && e->is_at_else ? br_why(e->why, BRUIT_EINVAL, "a block has only one else") : error;
+}
+
+/* The body runs once for each item of a `range`, and else once. A branch that is not taken is only checked. */
+static int expand_block(struct expansion *e, enum block block, struct br_pipeline_variable variable,
                         struct br_blob *out)
 {
     const struct br_interfaces list = variable.list;
     const char *body = e->at;
+    bool is_empty = variable.text != NULL ? variable.text[0] == 0 : list.count == 0;
     struct br_blob unused = BR_BLOB_EMPTY;
     int error = 0;
     if (e->depth == BLOCK_DEPTH_MAX)
         return br_why(e->why, BRUIT_EINVAL, "with and range nest at most %d deep", BLOCK_DEPTH_MAX);
     e->depth++;
-    if (!is_range || list.count == 0)
-        error = expand_body(e, &variable, list.count == 0 ? &unused : out);
-    for (size_t i = 0; is_range && error == 0 && i < list.count; i++) {
+    if (block != RANGE || is_empty)
+        error = expand_body(e, block == IF ? variable.outer : &variable, is_empty ? &unused : out);
+    for (size_t i = 0; block == RANGE && error == 0 && i < list.count; i++) {
         variable.list = (struct br_interfaces){&list.items[i], 1};
         e->at = body;
         error = expand_body(e, &variable, out);
     }
+    if (error == 0 && e->is_at_else)
+        error = expand_else(e, variable.outer, is_empty ? out : &unused);
     e->depth--;
     br_blob_release(&unused);
     return error;
+}
+
+static int check_result(const struct br_pipeline *pipeline, enum block block)
+{
+    if (block == RANGE && pipeline->state != BR_PIPELINE_LIST)
+        return br_why(pipeline->why, BRUIT_EINVAL, "range takes a list of interfaces");
+    if (block == NO_BLOCK && pipeline->state != BR_PIPELINE_TEXT)
+        return br_why(pipeline->why, BRUIT_EINVAL, "end the pipeline with | attr \"address\"");
+    return 0;
 }
 
 static int expand_action(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out)
 {
     if (++e->pipeline_count > PIPELINES_MAX)
         return br_why(e->why, BRUIT_EINVAL, "a template runs at most %d pipelines", PIPELINES_MAX);
-    bool is_range = take_keyword(e, "range"), is_block = is_range || take_keyword(e, "with");
-    struct bruit_bytes name = is_block ? take_declaration(e) : br_bytes(NULL, 0);
-    struct br_pipeline pipeline = {
-        .host = e->host, .variables = variables, .is_plain = e->is_plain, .out = out, .why = e->why};
+    enum block block = take_keyword(e, "range")  ? RANGE
+                       : take_keyword(e, "with") ? WITH
+                       : take_keyword(e, "if")   ? IF
+                                                 : NO_BLOCK;
+    struct bruit_bytes name = block == WITH || block == RANGE ? take_declaration(e) : br_bytes(NULL, 0);
+    struct br_blob text = BR_BLOB_EMPTY;
+    struct br_pipeline pipeline = {.host = e->host,
+                                   .variables = variables,
+                                   .is_plain = e->is_plain,
+                                   .out = block == NO_BLOCK ? out : &text,
+                                   .why = e->why};
     pipeline.list.items = calloc(br_pipeline_capacity(e->host), sizeof *e->host->items);
     if (pipeline.list.items == NULL)
         return br_why(e->why, BRUIT_ENOMEM, "out of memory");
     int error = br_pipeline_run(&pipeline, &e->at);
-    if (error == 0 && is_block && pipeline.state != BR_PIPELINE_LIST)
-        error = br_why(e->why, BRUIT_EINVAL, "with and range take a list of interfaces");
-    if (error == 0 && !is_block && pipeline.state != BR_PIPELINE_TEXT)
-        error = br_why(e->why, BRUIT_EINVAL, "end the pipeline with | attr \"address\"");
+    if (error == 0)
+        error = check_result(&pipeline, block);
     if (error == 0)
         close_action(e);
-    if (error == 0 && is_block)
-        error = expand_block(e, (struct br_pipeline_variable){variables, name, pipeline.list}, is_range, out);
+    const char *value = pipeline.state == BR_PIPELINE_TEXT ? br_blob_string(&text) : NULL;
+    if (error == 0 && block != NO_BLOCK)
+        error = expand_block(e, block, (struct br_pipeline_variable){variables, name, pipeline.list, value}, out);
+    br_blob_release(&text);
     free(pipeline.list.items);
     return error;
 }
 
-/* Expands up to the {{ end }} of the current block, or the whole template if there is none. */
+/* Steps over an action that is a comment, if this is one. */
+static bool skip_template_comment(struct expansion *e)
+{
+    const char *end = strncmp(e->at, "/*", 2) == 0 ? strstr(e->at + 2, "*/") : NULL;
+    if (end == NULL || !br_pipeline_is_end(end + 2 + strspn(end + 2, BR_PIPELINE_BLANKS)))
+        return false;
+    e->at = end + 2;
+    skip_template_blanks(e);
+    close_action(e);
+    return true;
+}
+
+/* Expands up to the {{ end }} or `else` of the current block, or the whole template if there is none. */
 static int expand_body(struct expansion *e, const struct br_pipeline_variable *variables, struct br_blob *out)
 {
     while (open_action(e, out)) {
+        e->is_at_else = take_keyword(e, "else");
+        if (e->is_at_else)
+            return e->depth > 0 ? 0 : br_why(e->why, BRUIT_EINVAL, "else needs an if, with or range");
         if (take_keyword(e, "end")) {
             if (e->depth == 0 || !br_pipeline_is_end(e->at))
                 return br_why(e->why, BRUIT_EINVAL, "end stands alone, and closes a with or range");
             close_action(e);
             return 0;
         }
-        int error = expand_action(e, variables, out);
+        int error = skip_template_comment(e) ? 0 : expand_action(e, variables, out);
         if (error != 0)
             return error;
     }

@@ -4,8 +4,9 @@
  *     {{ GetInterfaceIP "eth0" }}
  *     {{ GetPrivateInterfaces | include "network" "10.0.0.0/8" | attr "address" }}
  *     {{ with $all := GetPrivateInterfaces }}{{ range $all }}{{ attr "address" . }} {{ end }}{{ end }}
+ *     {{ with GetInterfaceIP "eth1" }}{{ . }}{{ else }}{{ GetPrivateIP }}{{ end }}
  *
- * docs/operating/from-consul.md lists the functions. There are no conditions.
+ * docs/operating/from-consul.md lists the functions. There are no parentheses, and none of Go's own functions.
  */
 #ifndef BR_AGENT_DROPIN_TEMPLATE_H
 #define BR_AGENT_DROPIN_TEMPLATE_H

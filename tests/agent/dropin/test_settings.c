@@ -332,7 +332,7 @@ static void test_templates_choose_among_interfaces(void **state)
     };
     static const char *const cases[][2] = {
         {"{{GetPrivateIP}}", "192.168.1.5"},
-        {"127.0.0.1 {{ GetPrivateIPs }}", "127.0.0.1 192.168.1.5 172.17.0.1"},
+        {"127.0.0.1 {{ GetPrivateIPs }}", "127.0.0.1 10.0.0.9 172.17.0.1 192.168.1.5"},
         {"{{- GetPublicIP -}}:8301", "198.20.0.7:8301"},
         {"{{ GetInterfaceIP \"eth0\" }}", "192.168.1.5"},
         {"{{ GetInterfaceIP `lo` }}", ""},
@@ -354,7 +354,16 @@ static void test_templates_choose_among_interfaces(void **state)
         {"{{ with GetAllInterfaces }}{{ . | limit 2 | join `name` `.` }}{{ end }}", "lo.docker0"},
         {"{{ with GetAllInterfaces }}", "close each with and range with {{ end }}"},
         {"{{ end }}", "end stands alone, and closes a with or range"},
-        {"{{ with GetPrivateIP }}{{ end }}", "with and range take a list of interfaces"},
+        {"{{ range GetPrivateIP }}{{ end }}", "range takes a list of interfaces"},
+        {"{{ with GetInterfaceIP `eth1` }}{{ . }}{{ else }}b{{ end }}{{/* }} */}}", "198.20.0.7"},
+        {"{{ if GetInterfaceIP `no` }}a{{ else if GetPublicIP }}b{{ else }}c{{ end }}d", "bd"},
+        {"{{ range GetAllInterfaces | limit 2 }}{{ if GetPublicIP }}a{{ else }}b{{ end }}{{ else }}c{{ end }}", "aa"},
+        {"{{ if GetPublicIP }}{{ else }}{{ else }}{{ end }}", "a block has only one else"},
+        {"{{ else }}", "else needs an if, with or range"},
+        {"{{ GetDefaultInterfaces | math `network` `-2` | join `address` ` ` }}",
+         "fe80::ffff:ffff:ffff:fffe 192.168.1.254"},
+        {"{{ GetDefaultInterfaces | math `address` `1` | attr `address` }}",
+         "math takes \"address\" or \"network\" and a number with a sign, or \"mask\" and its bits"},
         {"{{ with $a := GetAllInterfaces }}{{ attr `name` $b }}{{ end }}", "no with or range sets $b"},
         {"{{with GetAllInterfaces}}{{with .}}{{with .}}{{with .}}{{with .}}",
          "with and range nest at most 4 deep"},
@@ -370,6 +379,11 @@ static void test_templates_choose_among_interfaces(void **state)
         assert_string_equal(error == 0 ? br_blob_string(&out) : why, cases[i][1]);
         br_blob_release(&out);
     }
+    struct br_blob plain = BR_BLOB_EMPTY;
+    assert_int_equal(br_template_expand_plainly("{{GetPrivateIPs}}", &(struct br_interfaces){items, 6}, &plain, why),
+                     0);
+    assert_string_equal(br_blob_string(&plain), "192.168.1.5 172.17.0.1");
+    br_blob_release(&plain);
 }
 
 /* ------------------------------------------------------------------ the table and its page */
