@@ -128,6 +128,9 @@ def test_https_a_refused_handshake_says_why_on_both_sides(lab: Any) -> None:
         becomes(lambda: len(secure.node.log_since(0, reason)), 1)    # noqa: B023
     ask(http.client.HTTPConnection(secure.host, HTTPS_PORT), "GET", "/").expect(400, "use https://")
     becomes(lambda: len(secure.node.log_since(0, "WARN. agent: The TLS handshake with 127.")), 7)
+    for flags, advice in (([], "CONSUL_CACERT"), (["-ca-file=" + secure.authority.certificate], "CONSUL_CLIENT_CERT")):
+        code, _, error = lab.command("ours", "consul", "members", "-http-addr=https://" + secure.address, *flags)
+        assert code == 1 and advice in error, error
 
 
 @discovery()

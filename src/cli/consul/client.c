@@ -163,6 +163,19 @@ static bool write_token_header(struct br_invocation *call, struct br_blob *heade
     return error == 0;
 }
 
+/* libcurl has no code for an alert of the server, so only its sentence shows one. */
+static const char *advice_for(CURLcode result, const char *problem)
+{
+    if (result == CURLE_COULDNT_CONNECT)
+        return ": is an agent running there? CONSUL_HTTP_ADDR names another";
+    if (result == CURLE_PEER_FAILED_VERIFICATION)
+        return ": CONSUL_CACERT names the agent's authority, and CONSUL_TLS_SERVER_NAME the name in its certificate";
+    if (strcasestr(problem, "alert") != NULL &&
+        (strcasestr(problem, "certificate") != NULL || strcasestr(problem, " ca") != NULL))
+        return ": the agent wants a client certificate of its authority, in CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY";
+    return result == CURLE_SSL_CONNECT_ERROR ? ": if this port speaks plain HTTP, write http://" : "";
+}
+
 /* Returns the status, or 0 with a sentence in call->why. */
 static long perform_request(struct br_invocation *call, const char *method)
 {
@@ -201,10 +214,7 @@ static long perform_request(struct br_invocation *call, const char *method)
         (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
     else if (has_token)
         (void)br_why(call->why, BRUIT_EIO, "%s %.300s: %s%s", method, br_blob_string(&url),
-                     problem[0] != 0 ? problem : br_curl.easy_strerror(result),
-                     result == CURLE_COULDNT_CONNECT
-                         ? ": is an agent running there? CONSUL_HTTP_ADDR names another"
-                         : "");
+                     problem[0] != 0 ? problem : br_curl.easy_strerror(result), advice_for(result, problem));
     br_blob_release(&url);
     br_blob_release(&route);
     br_blob_release(&token);
