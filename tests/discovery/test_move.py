@@ -84,12 +84,13 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
         node.request("PUT", "session/create", "{}", {"User-Agent": client}).expect(501)
     node.request("PUT", "kv/a?cas=0", "b", {"User-Agent": "x" * 500}).expect(501)
     node.get("acl/info/secret-token").expect(501)
+    node.request("PUT", "agent/token/default", "{}").expect(501)
     code, report, _ = lab.command("ours", "doctor", "-rpc-addr=" + node.rpc_text)
     [finding] = node.read("bruit/doctor")["findings"]
     same((code, finding["id"], finding["warning"]), (0, "unsupported", True))
     for text in (report, finding["who"]):
         for words in ("locks (3 requests", "from Patroni/3.0 at 127.", " and vault at ", "check-and-set (1 request",
-                      "acls (1 request"):
+                      "acls (2 requests"):
             assert words in text, (words, text)
     until(lambda: node.log_since(0, "has no ACLs"), SECONDS, "the last refusal in the log")
     lines = node.log_since(0, "Answered 501")
