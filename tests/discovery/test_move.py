@@ -98,6 +98,17 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
 
 
 @discovery()
+def test_validate_points_a_person_to_preflight(lab: Any) -> None:
+    program("script")
+    Site(lab, lab.binaries["ours"]).play("""
+box$ echo 'data_dir = "data"' > a.hcl && consul validate a.hcl
+Configuration is valid!
+box$ script -qc 'consul validate a.hcl' /dev/null < /dev/null | grep -o 'consul preflight'
+consul preflight
+""")
+
+
+@discovery()
 def test_preflight_gives_no_verdict_without_consul(lab: Any) -> None:
     node = Node(lab)
     for address, words in ((node.url, "is bruit already"),

@@ -10,6 +10,7 @@
 #include <bruit/version.h>
 
 #include <stdlib.h>
+#include <unistd.h>
 
 static int put_and_say(struct br_invocation *call, const char *path, const char *failure, const char *success)
 {
@@ -199,6 +200,11 @@ int br_invoke_validate(struct br_invocation *call)
         return br_invocation_fail("Config validation failed: %s", call->why);
     if (!call->quiet)
         (void)puts("Configuration is valid!");
+    /* Scripts get only Consul's sentence. A person may take it to mean that the cluster can move. */
+    if (!call->quiet && isatty(STDERR_FILENO))
+        (void)fputs("No file shows whether programs need locks. Before a move, \"bruit consul preflight\" asks the "
+                    "running Consul.\n",
+                    stderr);
     return 0;
 }
 
