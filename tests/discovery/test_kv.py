@@ -2,6 +2,7 @@
 import base64
 
 from harness import Node, becomes, cluster, discovery, folder, same
+from stories import Site
 from support import until
 
 
@@ -106,3 +107,21 @@ def test_an_expiry_ends_the_wait_although_the_writer_is_dead(lab, path):
     index = until(renew_lease, 30, "the value arrives")
     alpha.kill()
     beta.get("%s&index=%d&wait=8s" % (path, index)).expect(404)
+
+
+@discovery(once=True)
+def test_a_repeated_delete_fails_while_the_disk_does(lab):
+    """The key is gone from memory after the first attempt, but a restart would bring it back."""
+    status = "curl -s -o /dev/null -w '%{http_code}\\n' localhost:8500/v1/kv/"
+    Site(lab, lab.binaries["ours"]).play(f"""
+box& sh -c 'mkdir data && mount -t tmpfs -o size=2m none data && exec consul agent -data-dir=data -pid-file=pid'
+box$ {status}a -X PUT -d b
+200
+box$ cat /dev/zero > "/proc/$(cat pid)/cwd/data/junk" 2> /dev/null; {status}c -X PUT -d "$(seq 9000)"
+500
+box$ {status}a -X DELETE; {status}a -X DELETE
+500
+500
+box$ rm -f "/proc/$(cat pid)/cwd/data/junk"; {status}a -X DELETE
+200
+""")

@@ -317,13 +317,23 @@ static void explain_refused_change(struct br_http_request *request, int error)
         br_http_fail(request, 500, "%s", br_agent_strerror(error));
 }
 
+static void explain_unsaved_change(struct br_http_request *request)
+{
+    br_http_fail(request, 500, "The write is only in memory, since the disk is full, slow or broken: check -data-dir");
+}
+
 /* Finishes the request, unless it awaits a write. */
 static void settle_write(struct br_http_request *request, int error)
 {
+    struct bruit_kv_stat stat = {0};
+    if (error == 0 && ((struct kv_write *)request->context)->id != 0)
+        return;
+    /* A delete that finds nothing may repeat one that the disk has refused, and the key may still be there. */
     if (error != 0)
         explain_refused_change(request, error);
-    if (error != 0 || ((struct kv_write *)request->context)->id == 0)
-        br_http_finish(request);
+    else if (bruit_kv_stat(request->agent->engine, &stat) == 0 && stat.is_failed)
+        explain_unsaved_change(request);
+    br_http_finish(request);
 }
 
 static void free_kv_write(struct br_http_request *request)
@@ -391,9 +401,7 @@ bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *
         if (done->error == 0 && write->has_more)
             return true;
         if (done->error != 0)
-            br_http_fail(
-                request, 500,
-                "The write is only in memory, since the disk is full, slow or broken: check -data-dir");
+            explain_unsaved_change(request);
         br_http_finish(request);
         break;
     }
