@@ -109,7 +109,7 @@ struct br_stop {
     bruit_time began_at;
     bruit_time progress_at;
     bruit_time traced_at;
-    bool has_unreached; /* from br_host_note_unreached() */
+    bruit_time unreached_at; /* the earliest of br_host_note_unreached(), or BRUIT_NEVER */
 };
 
 struct bruit_host {

@@ -97,8 +97,8 @@ void br_host_cancel_in_order(struct bruit_host *host, uint32_t order, bruit_hand
 /* As bruit_host_send(), but as a datagram even to a member that datagrams do not reach: for tests of the network. */
 int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message);
 
-/* For on_stop(): there are members that may run, though we cannot reach them. So we are not alone. */
-void br_host_note_unreached(struct bruit_host *host);
+/* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
+void br_host_note_unreached(struct bruit_host *host, bruit_time since);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);

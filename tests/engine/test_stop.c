@@ -189,13 +189,36 @@ static void test_member_that_was_long_cut_off_says_what_stays_behind(void **stat
     assert_string_equal(text, "writes: 2; messages on topics: 1");
 }
 
+/* The only other holder has crashed, and the newcomer stands still for longer than an idle member would wait. */
+static void test_last_holder_waits_for_a_silent_newcomer(void **state)
+{
+    struct world *w = *state;
+    struct bruit_kv_stat stat;
+    for (int key = '0'; key < '0' + 60; key++)
+        assert_int_equal(put(w, 1, (char[]){(char)key, 0}, 60000), 0);
+    world_settle(w, 1);
+    world_run(w, 100 * S);
+    world_kill(w, 1);
+    world_kill(w, 2);
+    world_run(w, 100 * S);
+    w->latency = 50 * MS;
+    add_members(w, 1);
+    world_pause(w, 3);
+    begin(w, 0, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    world_run(w, 1500 * MS);
+    world_resume(w, 3);
+    assert_int_equal(await_end(w, 0, 45 * S), 0);
+    assert_int_equal(bruit_kv_stat(ENGINE(3), &stat), 0);
+    assert_int_equal(stat.keys, 60);
+}
+
 /* The keys are old and everywhere. A newcomer is still fetching them when all their holders leave. */
 static void test_last_holder_waits_for_a_newcomer(void **state)
 {
     struct world *w = *state;
     struct bruit_kv_stat stat;
-    for (char key = '0'; key < '0' + 60; key++)
-        assert_int_equal(put(w, 0, (char[]){key, 0}, 60000), 0);
+    for (int key = '0'; key < '0' + 60; key++)
+        assert_int_equal(put(w, 0, (char[]){(char)key, 0}, 60000), 0);
     world_settle(w, 0);
     world_run(w, 200 * S);
     assert_int_equal(leave(w, 1) + leave(w, 2), 0);
@@ -238,7 +261,7 @@ static void test_member_that_is_cut_off_reports_its_events_and_nothing_else(void
     char text[100];
     assert_int_equal(put(w, 2, "spread", 1), 0);
     world_settle(w, 2);
-    world_run(w, 30 * S);
+    world_run(w, 90 * S);
     world_partition(w, 2, true);
     world_run(w, 120 * S);
     assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
@@ -246,6 +269,19 @@ static void test_member_that_is_cut_off_reports_its_events_and_nothing_else(void
     assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
     (void)bruit_stop_remains(ENGINE(2), text, sizeof text);
     assert_string_equal(text, "user events: 1");
+}
+
+static void test_member_that_is_cut_off_with_old_data_reports_nothing(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(put(w, 2, "old", 1) + publish(w, 2, 1), 0);
+    assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("old"), bruit_text(""), false, w->now), 0);
+    world_settle(w, 2);
+    world_run(w, 90 * S);
+    world_partition(w, 2, true);
+    world_run(w, 40 * S);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, 100 * MS), 0);
 }
 
 /* Starts a member whose only seed is n0 or itself. It accepts a message, and leaves between two rounds. */
@@ -346,6 +382,8 @@ int main(void)
         TEST(test_write_that_nobody_has_does_not_hold_up_a_stop),
         TEST(test_member_that_was_long_cut_off_says_what_stays_behind),
         TEST(test_last_holder_waits_for_a_newcomer),
+        TEST(test_last_holder_waits_for_a_silent_newcomer),
+        TEST(test_member_that_is_cut_off_with_old_data_reports_nothing),
         TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
         TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),

@@ -2,6 +2,9 @@
  * The hand-over, with which every orderly stop begins. Modules do the work, and say at each look how much would stay
  * behind if the process ended now. This file decides how long they get, and keeps what they said last for the report.
  *
+ * All modules follow one rule. A thing is handed over when a member that is not stopping confirms it during the stop.
+ * Without that it is reported, unless nobody can stay, or it had spread before any member fell silent.
+ *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.
  */
@@ -20,6 +23,8 @@
 #define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
 /* So many bytes on links count as progress. The small frames that keep a link alive never add up to it in time. */
 #define HANDOVER_BYTES_STEP 16384
+/* A cut may have begun so long before the first failure that it causes. Probes alone need half of that. */
+#define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
 #define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
 #define HANDOVER_TEXT_MAX 400
 
@@ -30,9 +35,10 @@ bool bruit_host_is_staying(const struct bruit_host *host, bruit_node node)
            !br_process_is_restarting(core, node);
 }
 
-void br_host_note_unreached(struct bruit_host *host)
+void br_host_note_unreached(struct bruit_host *host, bruit_time since)
 {
-    host->engine->stop.has_unreached = true;
+    BR_ASSERT(bruit_is_stopping(host->engine));
+    host->engine->stop.unreached_at = br_time_min(host->engine->stop.unreached_at, since);
 }
 
 /* Do we keep seeds, other than ourselves, of which none has ever answered? */
@@ -48,13 +54,25 @@ static bool has_only_silent_seeds(const struct bruit_engine *engine)
 
 static bool has_unreached_members(const struct bruit_engine *engine)
 {
-    return engine->stop.has_unreached || has_only_silent_seeds(engine);
+    return engine->stop.unreached_at != BRUIT_NEVER;
+}
+
+/* Members that fail during the stop. The status module tells of earlier ones, which the view may have forgotten. */
+static void note_failed_members(struct bruit_engine *engine)
+{
+    struct bruit_member member;
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_DEAD && !member.is_self &&
+            member.since >= engine->stop.began_at && member.cause != BRUIT_CAUSE_CRASHED &&
+            !br_process_is_restarting(&engine->core, node))
+            engine->stop.unreached_at = br_time_min(engine->stop.unreached_at, member.since);
 }
 
 void br_handover_begin(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
     stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
+    stop->unreached_at = has_only_silent_seeds(engine) ? 0 : BRUIT_NEVER;
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stop != NULL)
             engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
@@ -120,10 +138,14 @@ bool br_handover_look(struct bruit_engine *engine)
     uint64_t progress = 0;
     bool is_waiting = false;
     stop->remains = 0;
+    note_failed_members(engine);
+    bruit_time silent_at = br_time_min(stop->unreached_at, stop->began_at);
     for (unsigned i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
-        host->handover = (struct bruit_handover){.what = host->module->name,
-                                                 .has_unreached = has_unreached_members(engine)};
+        host->handover =
+            (struct bruit_handover){.what = host->module->name,
+                                    .has_unreached = has_unreached_members(engine),
+                                    .spread_until = br_time_since(HANDOVER_CUT_UNNOTICED, silent_at)};
         if (host->hooks.hand_over != NULL)
             host->hooks.hand_over(host->state, &host->handover);
         else
@@ -156,15 +178,9 @@ bool br_handover_look(struct bruit_engine *engine)
 static bool is_alone_at_stop(const struct bruit_engine *engine)
 {
     const struct bruit_host *host = &engine->hosts[0];
-    struct bruit_member member;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;) {
-        if (bruit_member_get(engine, node, &member) != 0 || member.is_self)
-            continue;
-        bool may_run = member.state == BRUIT_DEAD && member.cause != BRUIT_CAUSE_CRASHED &&
-                       member.since >= engine->stop.began_at;
-        if (may_run || bruit_host_is_staying(host, node))
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (bruit_host_is_staying(host, node))
             return false;
-    }
     return !has_unreached_members(engine) && !br_host_awaits_members(host);
 }
 

@@ -62,6 +62,7 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
         br_kv_disk_save_context(&kv->disk);
     if (merged->added > 0)
         br_kv_expiry_on_key(kv, change->key);
+    br_kv_handover_on_change(kv, change->key);
     br_kv_notify_watchers(kv);
     br_kv_sync_wake(kv);
     return 0;

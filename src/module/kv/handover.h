@@ -14,9 +14,11 @@ struct br_kv_handover {
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
     uint64_t asked_counter;   /* our counter when the current comparison began */
-    bool is_relied_on;        /* we may be the only one to hold the writes of a member that stopped, */
-    bruit_time relied_until;  /* until a comparison in the majority after this time */
-    bool may_be_last_holder;  /* at the stop: of such writes, or of those that our disk had at the start */
+    /*
+     * The last time at which a peer may have lacked a write: it was new, or the peer was, or the peer fetched.
+     * 0: never. Services do not count, because their members publish them again.
+     */
+    bruit_time unsettled_at;
 
     /* During a stop. */
     bool is_on;
@@ -49,7 +51,10 @@ void br_kv_hand_over(void *self, struct bruit_handover *out);
 void br_kv_handover_on_write(struct br_kv *kv);
 /* A comparison has shown the context of a peer. NULL: it equals ours at the start of the comparison. */
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
-/* A peer that stops has asked for our context. It will rely on us for what we have. */
+/* A write of a peer, or of ours, has changed this key. */
+void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
+void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes);
+/* A peer that stops has asked for our context. */
 void br_kv_handover_on_question(struct br_kv *kv);
 /* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,

@@ -32,6 +32,9 @@
 /* When there was no memory to send a held event. Nothing special about the number. */
 #define SEND_AGAIN (100 * BRUIT_MILLISECOND)
 
+/* A stop waits for the answer to a probe only if probes come at least so often. */
+#define AWAITED_PROBE_INTERVAL_MAX (2 * BRUIT_SECOND)
+
 /* Broadcasts are grouped by the clock at which they were queued, a quarter of the remembered times in each group. */
 #define AGE_SPAN (BR_RECALL_TIMES / 4)
 #define AGE_GROUPS 3
@@ -50,7 +53,11 @@ struct events {
     bruit_time release_at; /* of held events */
     uint64_t min_time; /* events before it are old, whatever the ring says */
     uint32_t size_limit;
-    uint64_t untold; /* our events that found nobody to gossip to, since the last state exchange */
+
+    /* For a stop. */
+    uint64_t unheard;     /* our events since a member last answered a probe */
+    bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
+    bool is_answered;     /* a member has answered a probe during the stop */
 };
 
 static struct events *events_of(const struct bruit_engine *engine)
@@ -184,6 +191,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
         return;
     }
     tell(e, event, is_replayed);
+    e->newest_at = bruit_host_now(e->host);
     if (is_replayed) {
         br_told_add_unsent(&e->told, event->ltime, newest_of(e, event->ltime));
         br_host_doubt(e->host);
@@ -273,8 +281,9 @@ static int send_event(struct events *e, struct br_serf_event *event)
         return status;
     br_lamport_increment(&e->clock);
     tell(e, event, false);
+    e->newest_at = bruit_host_now(e->host);
+    e->unheard++;
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
-    e->untold += is_alone(e);
     if (is_alone(e))
         return 0;
     bruit_handle handle = broadcast_event(e, event->ltime, newest_of(e, event->ltime), br_writer_bytes(&w));
@@ -343,21 +352,54 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
     if (!(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     if (is_alone(e)) { /* no broadcast ends while nobody can receive it */
-        e->untold += br_outbox_count(&e->outbox) - br_outbox_held(&e->outbox);
         br_outbox_expire(&e->outbox, BRUIT_NEVER);
         release_soon(e);
     }
 }
 
-/* Gossip has no receipts. An event is handed over when it has been sent as often as any. */
+/* ------------------------------------------------------------------ stopping */
+
+static void event_on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+{
+    struct events *e = self;
+    (void)rtt;
+    (void)payload;
+    if (!bruit_host_is_staying(e->host, node))
+        return;
+    e->unheard = 0;
+    e->is_answered = bruit_is_stopping(bruit_host_engine(e->host));
+}
+
+static bool does_anybody_stay(const struct events *e)
+{
+    struct bruit_member member;
+    bruit_node node = br_host_next_live(e->host, 0, &member);
+    while (node != 0 && !bruit_host_is_staying(e->host, node))
+        node = br_host_next_live(e->host, node, &member);
+    return node != 0;
+}
+
+/*
+ * Gossip has no receipts, so the answer to a probe stands in for one. Our events are handed over when they have been
+ * sent as often as any, and a member has answered since. For members out of reach, all recent events count.
+ */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
     const struct events *e = self;
+    const struct bruit_config *config = bruit_host_config(e->host);
+    bool has_probes = config->detector == BRUIT_DETECTOR_SWIM && config->probe_interval != 0 &&
+                      config->probe_interval <= AWAITED_PROBE_INTERVAL_MAX;
+    bool has_heir = does_anybody_stay(e), awaits_answer = has_heir && has_probes;
+    uint64_t unconfirmed = 0;
+    if (e->newest_at > out->spread_until && (awaits_answer || !has_heir))
+        unconfirmed = e->unheard > 0 ? e->unheard : out->has_unreached && !(has_heir && e->is_answered);
     out->what = "user events";
-    out->count = out->progress = br_outbox_count(&e->outbox);
-    out->is_waiting = out->count > 0;
-    out->count += out->has_unreached ? e->untold : 0;
+    out->progress = br_outbox_count(&e->outbox);
+    out->count = out->progress > unconfirmed ? out->progress : unconfirmed;
+    out->is_waiting = out->progress > 0 || (awaits_answer && unconfirmed > 0);
 }
+
+/* ------------------------------------------------------------------ time */
 
 static bruit_time event_deadline(const void *self)
 {
@@ -428,7 +470,6 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     struct br_mp_list times = br_mp_list_of(bruit_document_find(document, "Events"));
     struct br_serf_slot slot;
     uint64_t theirs = br_lamport_merge(&e->clock, document, "EventLTime");
-    e->untold = is_alone(e) ? e->untold : 0; /* a seed may lead back to ourselves */
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
     while (br_serf_next_slot(&times, &slot)) {
@@ -496,6 +537,7 @@ const struct bruit_module bruit_event_module = {
     .fini = event_fini,
     .on_message = event_on_message,
     .on_member = event_on_member,
+    .on_ack = event_on_ack,
     .on_broadcast_done = event_on_broadcast_done,
     .deadline = event_deadline,
     .on_time = event_on_time,

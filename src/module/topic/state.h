@@ -176,6 +176,7 @@ struct br_topic_peer {
 
 struct br_topic_stop {
     bool is_on;
+    bool had_heir;
     int64_t began_at;
     int64_t moved_at; /* when `progress` last changed */
     uint64_t progress;

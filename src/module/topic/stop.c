@@ -184,30 +184,54 @@ static uint64_t sent_position(const struct br_topic *t, const struct br_topic_fe
     return most;
 }
 
+static bool has_heir(const struct br_topic *t)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (is_heir(t, &t->peers[i]))
+            return true;
+    return false;
+}
+
+/* Also when we keep no message of it, because a member that has missed some would get its gap from us. */
+static bool may_be_unspread(const struct br_topic *t, const struct br_topic_feed *feed,
+                            bruit_time spread_until)
+{
+    return feed->head > 0 && t->started + (bruit_time)br_topic_later(feed->born, 0) >= spread_until;
+}
+
+/* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
+static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_feed *feed,
+                               bool may_anybody_stay)
+{
+    uint64_t staying = messages_at_heirs(t, feed, false);
+    bool is_in_doubt = may_anybody_stay && t->stop.began_at < t->relied_until && feed->kept.count > 0;
+    uint64_t safe = is_in_doubt ? br_topic_messages_at(br_topic_floor(feed)) : feed->held;
+    safe = safe > feed->held ? feed->held : safe;
+    safe = safe < staying ? staying : safe;
+    return safe < feed->owed ? feed->owed - safe : 0;
+}
+
 void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
     BR_ASSERT(t->stop.is_on);
     bool has_hope = may_find_heir(t), may_anybody_stay = has_hope || out->has_unreached;
+    t->stop.had_heir |= has_heir(t);
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        if (feed->owed == 0)
-            continue;
-        if (messages_at_heirs(t, feed, true) >= feed->owed) {
+        if (feed->owed > 0 && messages_at_heirs(t, feed, true) >= feed->owed) {
             feed->owed = 0;
             if (feed->is_last_told)
                 tell_neighbours(t, feed);
-            continue;
         }
-        /* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
-        uint64_t staying = messages_at_heirs(t, feed, false);
-        bool is_in_doubt = may_anybody_stay && t->stop.began_at < t->relied_until && feed->kept.count > 0;
-        uint64_t safe = is_in_doubt ? br_topic_messages_at(br_topic_floor(feed)) : feed->held;
-        safe = safe > feed->held ? feed->held : safe;
-        safe = safe < staying ? staying : safe;
-        out->count += safe < feed->owed ? feed->owed - safe : 0;
-        out->progress += sent_position(t, feed) + staying;
+        bool needs_heir =
+            may_anybody_stay && !t->stop.had_heir && may_be_unspread(t, feed, out->spread_until);
+        if (feed->owed == 0 && !needs_heir)
+            continue;
+        uint64_t count = count_at_stake(t, feed, may_anybody_stay);
+        out->count += count > 0 ? count : needs_heir;
+        out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
     share_uplink(t, out->progress);

@@ -8,15 +8,13 @@
  * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is
  * full, gives way to a peer that has not been the heir yet.
  *
- * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If no peer answers,
- * we report our own unconfirmed writes, and that a member which stopped before us may have relied on us.
+ * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none that stays
+ * answers, we report our own unconfirmed writes, or that others may not have spread.
  */
 #include "base/array.h"
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* Six rounds of comparisons, after which a write is everywhere that it can get to. */
-#define HANDOVER_SPREAD_TIME (60 * BRUIT_SECOND)
 /* Gossip usually brings the last writes within the first pauses. The pause doubles up to the second value. */
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
@@ -50,21 +48,38 @@ void br_kv_handover_on_write(struct br_kv *kv)
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     struct br_kv_handover *h = &kv->handover;
-    if (br_kv_is_in_minority(kv)) {
-        h->relied_until = br_time_add(br_kv_now(kv), HANDOVER_SPREAD_TIME);
+    if (br_kv_is_in_minority(kv))
         return;
-    }
-    h->is_relied_on &= br_kv_now(kv) < h->relied_until;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;
     uint64_t lacking = held < h->written.counter ? h->written.counter - held : 0;
     if (held > 0 && lacking < h->unconfirmed)
         h->unconfirmed = lacking;
 }
 
+static bool has_keys_of_programs(const struct br_kv *kv)
+{
+    return kv->store.live_keys > kv->store.reserved.live_keys;
+}
+
+static void unsettle_store(struct br_kv *kv)
+{
+    kv->handover.unsettled_at = br_time_max(br_kv_now(kv), 1);
+}
+
+void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
+{
+    if (!br_kv_is_reserved(key))
+        unsettle_store(kv);
+}
+
+void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes)
+{
+    if (changes & BRUIT_CHANGE_JOINED && has_keys_of_programs(kv))
+        unsettle_store(kv);
+}
+
 void br_kv_handover_on_question(struct br_kv *kv)
 {
-    kv->handover.is_relied_on = true;
-    kv->handover.relied_until = br_time_add(br_kv_now(kv), HANDOVER_SPREAD_TIME);
     br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
 }
 
@@ -79,9 +94,10 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     bool has_unspread_disk = kind == BRUIT_STOP_LEAVE && kv->is_loaded && kv->sync.equal_at == 0;
     if (kv->catchup.is_expected && !kv->catchup.is_done &&
         !kv->has_joined) /* the program still tries its seeds */
-        br_host_note_unreached(kv->host);
+        br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
-    h->may_be_last_holder = has_unspread_disk || h->is_relied_on;
+    if (has_unspread_disk && has_keys_of_programs(kv))
+        unsettle_store(kv);
     h->is_done = context->actor_count == 0;
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
@@ -225,6 +241,14 @@ static void ask_round(struct br_kv *kv)
     h->pause = br_time_min(2 * h->pause, HANDOVER_PAUSE_MAX);
 }
 
+/* Only the answer of a peer tells how many writes of others it lacks. Without one, they count as one. */
+static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spread_until)
+{
+    if (h->missing != UINT64_MAX)
+        return h->missing;
+    return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until;
+}
+
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
@@ -241,15 +265,12 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
     out->is_waiting |= peer != 0;
-    /* When all peers stop too, our disk is as good as theirs, and so is their memory. */
-    bool do_all_stop = peer == 0 && br_kv_next_peer(kv, 0) != 0;
-    uint64_t missing = h->missing != UINT64_MAX && !do_all_stop ? h->missing : h->missing_anywhere;
-    /* Only a peer's answer tells how many writes of others it lacks. Without an answer, they count as one. */
-    bool has_asked = h->next_id != h->first_id;
-    bool is_in_doubt =
-        h->may_be_last_holder && (has_asked || br_host_awaits_members(kv->host) || out->has_unreached);
-    if (!(do_all_stop && has_disk))
-        out->count = missing != UINT64_MAX ? missing : h->unconfirmed + (is_in_doubt && h->unconfirmed == 0);
+    if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
+        out->count = count_unconfirmed(h, out->spread_until);
+    else if (br_kv_next_peer(kv, 0) == 0) /* the members that stay have no store */
+        out->count = h->unconfirmed;
+    else if (!has_disk) /* when all stop, our disk is as good as theirs, and so is their memory */
+        out->count = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
 }
 
 /* ---- answers ---- */
@@ -346,6 +367,8 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
 bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_handover *h = &kv->handover;
+    if (has_keys_of_programs(kv))
+        unsettle_store(kv);
     if (h->is_done || peer != h->heir)
         return h->is_done || !is_heir_at_work(kv);
     if (h->heir_fetches < HANDOVER_FETCHES_MAX) {

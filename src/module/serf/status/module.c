@@ -369,17 +369,22 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
-/* A member that refuses connections may run behind a firewall, so it counts here even if it makes no cut. */
+/* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
 static void status_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_status *s = self;
-    const struct bruit_engine *engine = bruit_host_engine(s->host);
     struct bruit_status_member member;
     (void)kind;
-    for (size_t position = 0; bruit_status_next(engine, &position, &member);)
-        if (bruit_status_is_out_of_reach(engine, member.name) ||
-            bruit_status_is_in_doubt(engine, member.name))
-            br_host_note_unreached(s->host);
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        if (!s->roll.entries[entry].used)
+            continue;
+        br_roll_describe(&s->roll, entry, &member);
+        bool has_ended = member.cause == BRUIT_CAUSE_CRASHED || s->roll.entries[entry].has_announced;
+        if (member.status == BRUIT_STATUS_FAILED && !has_ended)
+            br_host_note_unreached(s->host, member.leave_time);
+        else if (bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* it has missed a roll call */
+            br_host_note_unreached(s->host, bruit_host_now(s->host));
+    }
 }
 
 /* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */

@@ -75,7 +75,7 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
     BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
-    e->is_settled = br_host_is_restarting(s->host, e->node);
+    e->is_settled = e->has_announced = br_host_is_restarting(s->host, e->node);
     if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
         begin_tally(s);
 }

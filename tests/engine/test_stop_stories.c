@@ -1,0 +1,165 @@
+/*
+ * Random stories of the orderly stop. One *side* of a cluster is cut off from the rest, and one of its members accepts
+ * a write, a message or a user event. Then the members of that side leave, restart or crash, in turn or together.
+ * The last one that has the thing must not end with success, unless an earlier stop has reported the loss.
+ *
+ * Nobody confirms a user event. So a side of several members gets one only when it knows of its cut, and stops in turn.
+ */
+#include "support/world.h"
+
+#include <bruit/bruit.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define SIDE_MAX 3
+
+static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module,
+                                                     &bruit_topic_module, &bruit_event_module};
+/* Before the cut is noticed, while it is, and after all that members keep for a while. */
+static const bruit_time pauses[] = {0, 0, 300 * MS, 2 * S, 15 * S, 140 * S};
+
+enum thing { WRITE, MESSAGE, EVENT, THINGS };
+
+struct story {
+    struct world *world;
+    struct br_rng rng;
+    uint64_t seed;
+    enum thing thing;
+    uint32_t side; /* the members below this number */
+    bool has_ended[SIDE_MAX];
+    bool is_reported;
+};
+
+static bool has_thing(const struct story *s, uint32_t node)
+{
+    struct bruit_engine *engine = s->world->nodes[node].engine;
+    struct bruit_kv_entry entry;
+    struct bruit_topic_stats stats;
+    if (s->thing == WRITE)
+        return bruit_kv_get(engine, bruit_text("k"), 0, &entry) == 0;
+    if (s->thing == EVENT)
+        return bruit_event_time(engine) > 1;
+    assert_int_equal(bruit_topic_stats_get(engine, &stats), 0);
+    return stats.published + stats.received + stats.lost > 0;
+}
+
+static void accept_thing(struct story *s, uint32_t node)
+{
+    struct world *w = s->world;
+    struct bruit_engine *engine = w->nodes[node].engine;
+    struct bruit_bytes name = bruit_text("k");
+    assert_false(has_thing(s, node));
+    assert_int_equal(s->thing == WRITE     ? bruit_kv_put(engine, name, name, NULL, NULL, w->now)
+                     : s->thing == MESSAGE ? bruit_topic_publish(engine, name, name, w->now)
+                                           : bruit_user_event(engine, name, name, false, w->now),
+                     0);
+    world_settle(w, node);
+    assert_true(has_thing(s, node));
+}
+
+static void end_member(struct story *s, uint32_t node)
+{
+    world_kill(s->world, node);
+    s->has_ended[node] = true;
+}
+
+static void judge_stop(struct story *s, uint32_t node, int error)
+{
+    bool is_last_holder = has_thing(s, node);
+    end_member(s, node);
+    for (uint32_t other = 0; other < s->world->count; other++)
+        if (other >= s->side || !s->has_ended[other])
+            is_last_holder = is_last_holder && !has_thing(s, other);
+    s->is_reported |= error == BRUIT_EUNSENT;
+    if (is_last_holder && !s->is_reported)
+        fail_msg("seed %llu: n%u of %u drops thing %d in silence", (unsigned long long)s->seed, node, s->side,
+                 s->thing);
+}
+
+/* Ends the members whose stop is done. Returns whether a stop goes on. */
+static bool reap_members(struct story *s)
+{
+    bool is_any_stopping = false;
+    for (uint32_t node = 0; node < s->side; node++) {
+        if (s->has_ended[node] || !bruit_is_stopping(s->world->nodes[node].engine))
+            continue;
+        const struct world_event *done = world_last_event(s->world, node, BRUIT_EVENT_STOP_DONE);
+        if (done != NULL)
+            judge_stop(s, node, done->error);
+        is_any_stopping |= done == NULL;
+    }
+    return is_any_stopping;
+}
+
+static void await_stops(struct story *s)
+{
+    for (bruit_time end = s->world->now + 45 * S; reap_members(s); world_run(s->world, 10 * MS))
+        assert_true(s->world->now < end);
+}
+
+static void pause_story(struct story *s)
+{
+    struct world *w = s->world;
+    bruit_time end = w->now + pauses[br_rng_below(&s->rng, sizeof pauses / sizeof pauses[0])];
+    while (reap_members(s) && w->now < end)
+        world_run(w, 10 * MS);
+    if (w->now < end)
+        world_run_until(w, end);
+}
+
+static void play_story(uint64_t seed)
+{
+    struct story s = {.world = world_new(seed), .seed = seed};
+    struct world *w = s.world;
+    br_rng_init(&s.rng, seed, "story");
+    s.thing = (enum thing)br_rng_below(&s.rng, THINGS);
+    s.side = 1 + br_rng_below(&s.rng, SIDE_MAX);
+    w->config.modules = modules;
+    w->config.module_count = sizeof modules / sizeof modules[0];
+    w->config.watch = br_rng_below(&s.rng, 4) == 0 ? BRUIT_WATCH_OFF : BRUIT_WATCH_ON;
+    w->latency = MS;
+    w->trace_level = BRUIT_TRACE_WARN;
+    world_cluster(w, s.side + 1 + br_rng_below(&s.rng, 3));
+    assert_true(world_wait_all_alive(w, 60 * S));
+    world_run(w, 5 * S);
+    world_partition(w, s.side, true);
+    pause_story(&s);
+    if (s.thing == EVENT && s.side > 1)
+        world_run(w, 60 * S);
+    accept_thing(&s, br_rng_below(&s.rng, s.side));
+    for (uint32_t node = 0; node < s.side; node++) {
+        pause_story(&s);
+        if (s.thing == EVENT)
+            await_stops(&s);
+        uint32_t way = br_rng_below(&s.rng, 5);
+        if (way == 0 && !reap_members(&s)) { /* not during a stop, because no promise survives a crash */
+            end_member(&s, node);
+            continue;
+        }
+        enum bruit_stop_kind kind = way % 2 == 0 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART;
+        assert_int_equal(bruit_stop(w->nodes[node].engine, kind, BRUIT_STOP_LIMIT, 5 * S, w->now), 0);
+        world_settle(w, node);
+    }
+    await_stops(&s);
+    world_free(w);
+}
+
+static void test_last_holder_never_stops_in_silence(void **state)
+{
+    (void)state;
+    const char *first = getenv("BRUIT_TEST_SEED"), *runs = getenv("BRUIT_TEST_RUNS");
+    for (uint64_t run = 0; run < (runs != NULL ? strtoull(runs, NULL, 10) : 150); run++)
+        play_story((first != NULL ? strtoull(first, NULL, 10) : 1) + run);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_last_holder_never_stops_in_silence)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
