@@ -260,11 +260,12 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     BR_ASSERT_SLOW(alive->meta.size <= BRUIT_META_MAX);
     struct br_core *core = &engine->core;
     uint32_t record;
+    struct br_life life = br_alive_life(alive); /* our own alive points into the record that is replaced below */
     enum br_join_kind kind = slot == 0 ? br_joins_classify(engine, alive) : BR_JOIN_PLAIN;
     int status = prepare_alive(engine, slot, alive, kind, &record);
     if (status != 0)
         return status;
-    if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, br_alive_life(alive)) == BR_PROCESS_END)
+    if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, life) == BR_PROCESS_END)
         br_life_end(engine, slot);
     uint64_t checksum_before = core->view.checksum;
     if (slot == 0) {
@@ -284,7 +285,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     core->view.cause[slot] = 0;
     core->view.has_answered[slot] = false;
     bool lacked_life = !br_has_trait(core, slot, BRUIT_TRAIT_LINKS) && !(changes & BRUIT_CHANGE_JOINED);
-    br_life_store(engine, slot, BR_HEARD_ALIVE, br_alive_life(alive));
+    br_life_store(engine, slot, BR_HEARD_ALIVE, life);
     core->counters.alive++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_sync_grant(&engine->sync, engine->gossip.saved_bytes);
