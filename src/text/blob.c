@@ -21,7 +21,7 @@ uint8_t *br_blob_reserve(struct br_blob *blob, size_t extra)
         return NULL;
     }
     size_t needed = blob->size + extra;
-    if (needed > blob->capacity) {
+    if (needed > blob->capacity || blob->data == NULL) {
         size_t capacity = blob->capacity == 0 ? FIRST_SIZE : blob->capacity;
         while (capacity < needed)
             capacity *= 2;
