@@ -12,7 +12,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -90,7 +90,7 @@ class Load:
             while not self.has_ended:
                 action(rpc)
 
-    def users(self) -> list[Callable[[], None]]:
+    def users(self) -> Sequence[Callable[[], None]]:
         return ([partial(self.repeat, self.agent, action) for action in (self.write, self.publish, self.answer)] +
                 [partial(self.repeat, other, self.ask) for other in self.others])
 
