@@ -70,8 +70,9 @@ static size_t measure_braces(const char *at)
     return depth == 0 ? size : 0;
 }
 
-static size_t read_content(const char *text, bool sees_braces, struct br_blob *out)
+size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out)
 {
+    BR_ASSERT(text[0] == '"');
     const char *at = text + 1;
     while (*at != '"') {
         size_t size = *at == 0 || *at == '\n' ? 0 : 1;
@@ -86,15 +87,4 @@ static size_t read_content(const char *text, bool sees_braces, struct br_blob *o
         at += size;
     }
     return (size_t)(at + 1 - text);
-}
-
-size_t br_hcl_text_read(const char *text, bool *has_open_braces, struct br_blob *out)
-{
-    BR_ASSERT(text[0] == '"');
-    size_t start = out->size, size = *has_open_braces ? 0 : read_content(text, true, out);
-    if (size > 0)
-        return size;
-    *has_open_braces = true;
-    out->size = start;
-    return read_content(text, false, out);
 }

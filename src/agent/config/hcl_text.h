@@ -13,9 +13,8 @@
  * `text` begins with a quote, and ends with a zero byte. Appends the content to `out`, and returns the size with both
  * quotes. Returns 0 if the quote is not closed, or an escape is invalid or gives a zero byte.
  *
- * Consul refuses a ${ that is never closed, and release 0.3 took it for plain text. Then this sets `has_open_braces`,
- * and takes each further ${ of the file for plain text as well. Pass false for the first text of a file.
+ * Without `sees_braces`, ${ is plain text.
  */
-size_t br_hcl_text_read(const char *text, bool *has_open_braces, struct br_blob *out);
+size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out);
 
 #endif

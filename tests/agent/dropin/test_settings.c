@@ -269,6 +269,9 @@ static void test_hcl_has_the_values_that_consul_reads(void **state)
         {"tags = [\"${A:-\"b\\n\"}\\n\"]", "\"tags\":[\"${A:-\\\"b\\\\n\\\"}\\n\"]"},
         {"tags = [\"${\", \"\\/\\ud83d\\ude00\"]\n",
          "\"tags\":[\"${\",\"/\xf0\x9f\x98\x80\"]"}, /* only bruit takes these */
+        {"meta { a = \"${\" } id = \"b\"", "\"meta\":{\"a\":\"${\"}"},
+        {"tags = [\"${\"]\nport 80", "line 3: near '80'"},
+        {"tags = [\"${\"a\"}\"]\nport 80", "line 3: near '80'"},
         {"port = 0x50", "\"port\":80"},
         {"port = 010", "\"port\":8"},
         {"port = 1e+2", "\"port\":100"},
