@@ -8,18 +8,19 @@ import math
 import os
 import re
 import resource
-import shutil
 import subprocess
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
+
+from bugs import Bug, with_bugs
 
 SECONDS_MAX = 60
 MEMORY_MAX = 4 << 30
 # As in CI, unit tests run with the slow assertions, and campaigns are optimised.
-BUILDS = {"dev": ["--preset", "dev"],
-          "fast": ["-G", "Ninja", "-B", "build/fast", "-DBRUIT_TESTS=OFF", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
-                   "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"]}
+BUILDS = {"dev": (["--preset", "dev"], "all"),
+          "fast": (["-G", "Ninja", "-B", "build/fast", "-DBRUIT_TESTS=OFF", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
+                    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"], "bruit-sim-program")}
 # Those of part_campaigns in ./check.
 CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 100",
@@ -49,81 +50,87 @@ ROOMS = {
 @dataclass
 class Trial:
     name: str
-    build: str
     command: list[str]
     seconds: float = 0  # of CPU, without a bug
+    bugs_met: set[int] = field(default_factory=set)  # no other bug can change its result
 
 
 class Workshop:
-    """A copy of the checkout, with its builds."""
+    """A copy of the checkout with bugs that are switched off, and its builds."""
 
-    def __init__(self, root: Path, folder: Path) -> None:
+    def __init__(self, root: Path, folder: Path, bugs: dict[int, Bug]) -> None:
         self.folder = folder
-        self.copy_from(root)
-        for arguments in BUILDS.values():
-            subprocess.run(["cmake", *arguments], cwd=folder, stdout=subprocess.DEVNULL, check=True)
-        self.trials: dict[str, Trial] = {}
+        self.copy_from(root, bugs)
+        for build, (arguments, target) in BUILDS.items():
+            for command in ["cmake", *arguments], ["ninja", "-C", f"build/{build}", target]:
+                result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+                if result.returncode != 0:
+                    sys.exit(f"{result.stdout[-2000:]}{result.stderr}The copy in {folder} does not compile.")
+        self.trials = self.list_trials()
 
-    def copy_from(self, root: Path) -> None:
+    def copy_from(self, root: Path, bugs: dict[int, Bug]) -> None:
         """Leaves equal files alone, so that a second run compiles only what has changed."""
         listing = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=root,
                                  capture_output=True, text=True, check=True).stdout
-        names = {name for name in listing.split("\0") if (root / name).is_file()}
-        for name in names:
+        originals = {name: root / name for name in listing.split("\0") if (root / name).is_file()}
+        originals["src/base/bug_switch.c"] = Path(__file__).with_name("switch.c")
+        for name, original in originals.items():
+            own_bugs = {number: bug for number, bug in bugs.items() if bug.path == name}
+            content = with_bugs(original.read_bytes(), own_bugs) if own_bugs else original.read_bytes()
+            if name == "CMakeLists.txt":  # the switched forms draw warnings
+                paths = " ".join(sorted({bug.path for bug in bugs.values()}))
+                content += f"set_property(SOURCE {paths} APPEND PROPERTY COMPILE_OPTIONS -w)\n".encode()
             copy = self.folder / name
-            if not copy.exists() or copy.read_bytes() != (root / name).read_bytes():
+            if not copy.exists() or copy.read_bytes() != content:
                 copy.parent.mkdir(parents=True, exist_ok=True)
-                shutil.copy(root / name, copy)
+                copy.write_bytes(content)
+                copy.chmod(original.stat().st_mode)
         for copy in [*self.folder.glob("src/**/*"), *self.folder.glob("tests/**/*")]:
-            if copy.is_file() and str(copy.relative_to(self.folder)) not in names:
+            if copy.is_file() and str(copy.relative_to(self.folder)) not in originals:
                 copy.unlink()
 
-    def makes(self, build: str, *targets: str) -> bool:
-        command = ["ninja", "-C", f"build/{build}", *targets]
-        return subprocess.run(command, cwd=self.folder, stdout=subprocess.DEVNULL, check=False).returncode == 0
-
     def list_trials(self) -> list[Trial]:
-        if not self.makes("dev", "all") or not self.makes("fast", "bruit-sim-program"):
-            sys.exit("The source does not compile without a bug. Run ./check to see why.")
         sets = self.folder / "tests" / "sets"
         long = "|".join(line for line in (sets / "long").read_text().splitlines() if line and line[0] != "#")
         listing = subprocess.run(["ctest", "--test-dir", "build/dev", "--show-only=json-v1", "-LE", "realtime", "-E",
                                   f"^({long})$"], cwd=self.folder, capture_output=True, check=True).stdout
-        tests = [Trial(test["name"], "dev", test["command"]) for test in json.loads(listing)["tests"]
+        tests = [Trial(test["name"], test["command"]) for test in json.loads(listing)["tests"]
                  if "/known-gaps/" not in test["command"][-1]]
         simulator = str(self.folder / "build" / "fast" / "bruit-sim")
-        return tests + [Trial(name, "fast", [simulator, *words.split(), "--jobs", "1"])
-                        for name, words in CAMPAIGNS.items()]
+        return tests + [Trial(name, [simulator, *words.split(), "--jobs", "1"]) for name, words in CAMPAIGNS.items()]
 
-    def trials_of(self, room: str) -> list[Trial]:
-        """The quickest first, and as many as fit into the limit."""
-        self.trials = self.trials or {trial.name: trial for trial in self.list_trials()}
-        trials = [trial for name, trial in self.trials.items() if re.match(ROOMS[room], name)]
+    def run_without_bug(self, trial: Trial) -> None:
+        record = self.folder / "build" / "bugs-met"
+        record.write_text("")
+        has_passed, trial.seconds = self.run(trial, SECONDS_MAX, {"BRUIT_BUGS_MET": str(record)})
+        if has_passed:
+            trial.bugs_met = {int(number) for number in record.read_text().split()}
+        else:
+            print(f"Left out, because it fails or is too slow without a bug: {' '.join(trial.command)}", flush=True)
+
+    def trials_for(self, number: int, room: str) -> list[Trial]:
+        """Those of the room that meet the bug: the quickest first, and as many as fit into the limit."""
+        trials = [trial for trial in self.trials if re.match(ROOMS[room], trial.name)]
         for trial in trials:
             if trial.seconds == 0:
-                has_passed, trial.seconds = self.run(trial, 10 * SECONDS_MAX)
-                if not has_passed:
-                    sys.exit(f"{trial.name} fails without a bug. Mend that first: {' '.join(trial.command)}")
-        trials.sort(key=lambda trial: trial.seconds)
+                self.run_without_bug(trial)
+        trials = sorted((trial for trial in trials if number in trial.bugs_met), key=lambda trial: trial.seconds)
         while sum(trial.seconds for trial in trials) > SECONDS_MAX:
             trials.pop()
         return trials
 
-    def passes(self, trial: Trial) -> bool:
+    def passes(self, trial: Trial, number: int) -> bool:
         """A trial that takes many times its usual CPU time hangs, and CI would end it."""
-        program = os.path.relpath(trial.command[0], self.folder / "build" / trial.build)
-        if not self.makes(trial.build, program):
-            sys.exit(f"{program} does not link.")
-        return self.run(trial, 5 + 5 * trial.seconds)[0]
+        return self.run(trial, 5 + 5 * trial.seconds, {"BRUIT_BUG": str(number)})[0]
 
-    def run(self, trial: Trial, seconds_max: float) -> tuple[bool, float]:
+    def run(self, trial: Trial, seconds_max: float, variables: dict[str, str]) -> tuple[bool, float]:
         def limit() -> None:
             resource.setrlimit(resource.RLIMIT_CPU, (math.ceil(seconds_max),) * 2)
             resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MAX,) * 2)
             resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 
         process = subprocess.Popen(trial.command, cwd=self.folder / "build", preexec_fn=limit,
-                                   env=os.environ | {"BRUIT_TEST_RUNS": "10"}, stdin=subprocess.DEVNULL,
+                                   env=os.environ | {"BRUIT_TEST_RUNS": "10"} | variables, stdin=subprocess.DEVNULL,
                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         _, process.returncode, usage = os.wait4(process.pid, 0)
         return process.returncode == 0, max(usage.ru_utime + usage.ru_stime, 0.001)
