@@ -190,7 +190,8 @@ db& consul {SERVER} > log
 db$ consul kv put a b && echo '{json.dumps(settings)}' > patroni.yml
 Success! Data written to: a
 db& unshare --map-user=postgres --map-group=postgres --pid --kill-child --mount-proc \
-sh -c '{patroni} patroni.yml & until test -e stop; do sleep 0.2; done; kill $!; wait' > patroni.log 2>&1
+sh -c '{patroni} patroni.yml & until test -e stop; do sleep 0.2; done; kill $!; wait; rm stop' \
+> patroni.log 2>&1
 db$ test -e pg/postmaster.pid
 db$ curl -sf -o /dev/null localhost:8008/leader
 db$ {VERDICT % ""}; grep -o '"shop-pg1" on the node db holds service/shop/' report
@@ -200,7 +201,8 @@ BLOCKS   sessions
 Patroni needs
 not yet:
 "shop-pg1" on the node db holds service/shop/
-db$ touch stop && test ! -e pg/postmaster.pid
+db$ touch stop
+db$ test ! -e stop && test ! -e pg/postmaster.pid
 db$ for id in $({API}/session/list | grep -o '[0-9a-f-]\\{{36\\}}'); do {PUT}/session/destroy/$id; done
 db$ {VERDICT % ""}
 2
