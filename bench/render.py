@@ -23,6 +23,7 @@ OUT = os.path.join(ROOT, "build", "bench")
 COMMITTED = os.path.join(common.HERE, "results.json")
 PAGE = os.path.join(ROOT, "docs", "reference", "performance.md")
 README = os.path.join(ROOT, "README.md")
+IN_SIMULATED_TIME = ("simulated", "simulated_topics")
 NAMES = {"plain": "plain", "comp": "compressed", "sealed": "sealed", "comp+seal": "compressed and sealed",
          "nocomp": "compression off"}
 CASES = {"ping": "ping, answered", "known": "20 known members", "new": "20 new members"}
@@ -75,8 +76,13 @@ def table(head, rows):
     return "\n".join(lines + ["| " + " | ".join(str(cell) for cell in row) + " |" for row in rows])
 
 
+def on_real_clocks(results):
+    """The results that depend on their machine; all, if there are no others."""
+    return [r for name, r in results.items() if name not in IN_SIMULATED_TIME] or list(results.values())
+
+
 def newest_machine(results):
-    return max((r["machine"] for r in results.values()), key=lambda m: m["when"])
+    return max((r["machine"] for r in on_real_clocks(results)), key=lambda m: m["when"])
 
 
 def source(results, *names):
@@ -86,7 +92,8 @@ def source(results, *names):
         if name in results:
             r = results[name]
             processor = r["machine"]["processor"]
-            other = "" if processor == newest_machine(results)["processor"] else " (on an %s)" % processor
+            is_alike = name in IN_SIMULATED_TIME or processor == newest_machine(results)["processor"]
+            other = "" if is_alike else " (on an %s)" % processor
             parts.append("`%s`%s" % (r["command"], other))
     return "\n\n" + "; ".join(parts) + "." if parts else ""
 
@@ -383,7 +390,7 @@ def machine(results):
     if not results:
         return "Nothing was measured."
     m = newest_machine(results)
-    noise = max(r["neighbours"] for r in results.values())
+    noise = max(r["neighbours"] for r in on_real_clocks(results))
     few = any(r.get("quick") for r in results.values())
     warning = "\n\n%sOther programs used at most %s cores during a measurement." % (
         "These are the figures of a quick run. " if few else "", number(noise, 2))
@@ -408,7 +415,7 @@ TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, f
                                   failures, groups, stopped, memory, simulator, rumours, crowds, discovery,
                                   discovery_rest, processes, machine, program, headlines.summary)}
 TABLES.update({name: functools.partial(kept, name=name)
-               for name in ("simulated", "state", "backup", "writers", "delays", "store", "python")})
+               for name in (*IN_SIMULATED_TIME, "state", "backup", "writers", "delays", "store", "python")})
 
 
 # ----------------------------------------------------------------------------------------------------------------- page
