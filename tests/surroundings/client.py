@@ -7,6 +7,7 @@ may be empty, and questions may fail only where the trial says so.
 import contextlib
 import http.client
 import http.server
+import itertools
 import socket
 import struct
 import threading
@@ -25,6 +26,9 @@ TIMEOUT_SECONDS = 0.5
 # A busy machine misses the timeout now and then. An outage of some seconds exceeds this share.
 TIMEOUT_SHARE_MAX = 0.005
 NO_ERROR, NO_SUCH_NAME = 0, 3
+# A node sends the datagrams of one source port to the same pod, even just after that has ended. The kernel
+# would choose a recent port now and then, and the question would fail by chance.
+SOURCE_PORTS = itertools.cycle(range(10000, 30000))
 # The service behind all registrations. It runs on the bridge, so no trial makes it unhealthy.
 HEALTHY_PORT = 8080
 HEALTHY = f"-address={BRIDGE} -port={HEALTHY_PORT} -http=http://{BRIDGE}:{HEALTHY_PORT}/ -interval=5s"
@@ -49,6 +53,7 @@ def by_dns(server: str, port: int, service: str) -> Question:
     def ask() -> str:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as connection:
             connection.settimeout(TIMEOUT_SECONDS)
+            connection.bind(("", next(SOURCE_PORTS)))
             connection.connect((server, port))
             connection.send(query)
             _, flags, _, answer_count = struct.unpack(">4H", connection.recv(4096)[:8])
