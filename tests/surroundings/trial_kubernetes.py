@@ -61,6 +61,11 @@ class Installation:
         lines = self.run("kubectl get pods --no-headers -o custom-columns=:metadata.name,:spec.nodeName")
         return dict(line.split() for line in lines.splitlines())
 
+    def seconds_to_sync(self, pod: str) -> int:
+        start, sync = self.run(f"kubectl logs {pod} | grep -e 'agent starting' -e 'Synced:' | cut -d [ -f 1 |\n"
+                               "    date -f - +%s").split()[:2]
+        return int(sync) - int(start)
+
     def shell_in(self, pod: str) -> str:
         return f"kubectl -n {self.namespace} exec {pod} -- sh"
 
@@ -145,7 +150,9 @@ def try_install(cluster: Cluster) -> Installation:
     daemons.follow("Install")
     daemons.run(f"kubectl exec service/bruit -- bruit wait -members=2 -timeout=2m\n"
                 f"kubectl taint node {cluster.nodes[1].name} dedicated-")
-    say(f"the chart is installed after {now() - started:.0f} s, also on a tainted node")
+    slowest = max(daemons.seconds_to_sync(pod) for pod in daemons.pods())
+    assert slowest < 25, f"a first pod has waited {slowest} s, as if the DNS had cached that there are no seeds"
+    say(f"the chart is installed after {now() - started:.0f} s, also on a tainted node; agents sync within {slowest} s")
     daemons.fill()
     cluster.stop_dns()
     corefile, job = section_blocks(PAGE, "Use it")
