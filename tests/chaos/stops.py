@@ -83,6 +83,7 @@ class Load:
         try:
             self.received[question] = as_bytes(rpc.call("direct-send", body, has_answer=True)["Payload"])
         except RpcError:  # the agent does not listen yet, or no longer
+            rpc.read()  # this command has a body even after an error
             time.sleep(0.02)
 
     def repeat(self, at: Member, action: Callable[[Rpc], None]) -> None:
