@@ -17,7 +17,7 @@
 
 static bool is_shown(const struct br_kv *kv, const struct br_kv_sibling *sibling)
 {
-    return !sibling->is_delete && br_kv_sibling_expires(sibling) > br_kv_now(kv);
+    return !sibling->is_delete && !sibling->is_expired && br_kv_sibling_expires(sibling) > br_kv_now(kv);
 }
 
 /*

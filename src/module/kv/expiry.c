@@ -17,7 +17,8 @@
  * A member removes nothing while no majority stands behind the owner's failure. After a time in a minority the grace
  * period begins again, because the owner may be the next to return.
  *
- * lives.c decides which of our own values belong to an earlier life. We remove those at once.
+ * lives.c decides which of our own values belong to an earlier life. We hide those at once, and remove them as soon as
+ * the name is known to be ours.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -32,6 +33,8 @@
 #define WALK_BUDGET 4096
 /* No hook tells us when a failure is no longer in doubt, so we ask this often. */
 #define OWNER_REVIEW_EVERY BRUIT_SECOND
+/* The same for our own name. The other members show the values of our earlier life until then. */
+#define LEFTOVER_REVIEW_EVERY (100 * BRUIT_MILLISECOND)
 /* So many peers have a short turn. By default a turn takes 1.5 s, in which a delete reaches the next ones. */
 #define PEERS_IN_TURN 16
 #define TURNS_PER_GRACE 20
@@ -186,6 +189,15 @@ static bool knows_cluster(const struct br_kv *kv)
     return false;
 }
 
+/* This process may run on a copy of the disk of a member that lives. Only the holder of a name gets synced. */
+static void remove_leftover(struct br_kv *kv, uint32_t sibling)
+{
+    if (kv->catchup.is_awaited || br_host_is_name_held(kv->host))
+        set_alarm(kv, sibling, br_time_add(br_kv_now(kv), LEFTOVER_REVIEW_EVERY));
+    else
+        remove_sibling(kv, sibling);
+}
+
 /* The grace period starts again if the owner was back meanwhile. */
 static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
@@ -204,7 +216,7 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
     if (is_in_doubt && doubt_owner(kv, owner) != NULL)
         return;
     if (is_ours)
-        remove_sibling(kv, sibling);
+        remove_leftover(kv, sibling);
     else if (is_in_doubt || (is_unknown && !knows_cluster(kv)))
         set_alarm(kv, sibling, br_time_add(now, br_time_max(kv->options.owner_grace, BRUIT_SECOND)));
     else if (br_time_since(since, now) < kv->options.owner_grace)
@@ -258,6 +270,8 @@ void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv)));
     set_alarm(kv, sibling, br_kv_now(kv));
+    if (br_kv_store_expire(&kv->store, sibling) == 0) /* without memory it shows until it is removed */
+        br_kv_notify_watchers(kv);
 }
 
 /* ------------------------------------------------------------------ owners that go */

@@ -45,6 +45,18 @@ void br_kv_lives_save(struct br_kv *kv)
                          kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
+/* The next process could not tell our values from those of an earlier life that we have only hidden so far. */
+void br_kv_lives_on_restart(struct br_kv *kv)
+{
+    const struct br_kv_store *s = &kv->store;
+    uint32_t cursor = 0, at;
+    do
+        at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX);
+    while (at != BR_KV_NONE && !br_kv_store_sibling(s, at)->is_expired);
+    kv->lives.is_restarting = at == BR_KV_NONE;
+    br_kv_lives_save(kv);
+}
+
 /* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take it away. */
 void br_kv_lives_start(struct br_kv *kv)
 {

@@ -18,6 +18,8 @@ void br_kv_lives_init(struct br_kv *kv);
 int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
+/* We announce a restart. */
+void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
 void br_kv_lives_save(struct br_kv *kv);
 

@@ -88,8 +88,7 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
-    kv->lives.is_restarting = true;
-    br_kv_lives_save(kv);
+    br_kv_lives_on_restart(kv);
 }
 
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)

@@ -109,11 +109,62 @@ static void test_a_late_value_of_an_earlier_life_ends(void **state)
     world_free(w);
 }
 
+/* A second process starts from a copy of the disk of n1, which lives on, and tries to join under its name. */
+static void test_a_twin_ends_no_value_of_the_holder_of_its_name(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "held");
+    world_run(w, S);
+    uint32_t twin = world_add(w);
+    const struct world_node *holder = &w->nodes[1];
+    w->nodes[twin].config.name = world_bytes(holder->name);
+    assert_int_equal(world_start(w, twin), 0);
+    struct bruit_engine *engine = w->nodes[twin].engine;
+    for (size_t i = 0; i < holder->record_count; i++) {
+        const struct world_record *record = &holder->records[i];
+        struct bruit_bytes key = {record->bytes, record->key_size};
+        struct bruit_bytes value = {record->bytes + record->key_size, record->value_size};
+        assert_int_equal(bruit_kv_load(engine, key, value), 0);
+    }
+    assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
+    world_settle(w, twin);
+    assert_int_equal(world_join(w, twin, 0), 0);
+    world_run(w, 60 * S);
+    assert_null(kv_get(w, twin, "held"));
+    assert_int_equal(kv_stat(w, twin).tombstones, 0);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_true(kv_has(w, node, "held", "x"));
+    world_free(w);
+}
+
+/* n1 crashes, and announces a restart while its new process still waits for the cluster. */
+static void test_a_restart_before_the_first_sync_continues_no_earlier_life(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "old");
+    world_run(w, S);
+    world_cut(w, 1, 0, true);
+    world_cut(w, 1, 2, true);
+    restart(w, 1, false);
+    world_run(w, S);
+    world_cut(w, 1, 0, false);
+    world_cut(w, 1, 2, false);
+    restart(w, 1, true);
+    world_run(w, 15 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_null(kv_get(w, node, "old"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values_end_with_their_life_under_any_clocks),
         cmocka_unit_test(test_a_late_value_of_an_earlier_life_ends),
+        cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
+        cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -429,7 +429,7 @@ bruit_time br_kv_store_next_alarm(const struct br_kv_store *s)
 int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
 {
     struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
-    BR_ASSERT(at->life == BR_KV_EXPIRES);
+    BR_ASSERT(at->life != BR_KV_FOREVER);
     if (at->is_expired)
         return 0;
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)

@@ -330,7 +330,7 @@ uint32_t br_kv_store_pop_alarm(struct br_kv_store *s, bruit_time now);
 bruit_time br_kv_store_next_alarm(const struct br_kv_store *s);
 
 /*
- * The time of a sibling is over. Records that as a change, once; its later removal is then no change, because readers
+ * A lifetime is over. Records that as a change, once; its later removal is then no change, because readers
  * have lost the value already. 0, BRUIT_ENOMEM.
  */
 int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling);
