@@ -5,7 +5,7 @@ import random
 import subprocess
 
 from harness import Node, discovery, folder, same
-from support import until
+from support import Network, enter, until
 
 
 def run(lab, *words, data=b""):
@@ -172,6 +172,30 @@ def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
     assert "-stale" in consul(lab, node, "export")[2]
     assert b"only" in command(lab, node, "backup", "-stale", "-")
     assert b"only" in consul(lab, node, "export", "-stale")[1]
+
+
+@discovery(long=True)
+def test_an_agent_that_fetches_late_says_so(lab):
+    network = Network()
+    seed = Node(lab, "seed", address=network.add_address(1, 1), namespace=network.sides[0], client_address="127.0.0.1")
+    for number in range(40):
+        put(seed, b"%d" % number, os.urandom(60000))
+    network.cut()
+    late = Node(lab, "late", [f"-retry-join={seed.agent.gossip_address}", "-retry-interval=1s"],
+                address=network.add_address(2, 2), namespace=network.sides[1], client_address="127.0.0.2")
+    until(lambda: call(late, "readiness")["Synced"], 60, "it gives up")
+    subprocess.run("tc qdisc add dev net root tbf rate 1mbit burst 32kb latency 50ms".split(), check=True,
+                   preexec_fn=lambda: enter(network.sides[0]))
+    network.heal()
+    until(lambda: call(late, "kv-stat")["keys"] > 0, 60, "it begins to fetch")
+
+    def ask(name, *words):
+        return subprocess.run([lab.binaries["ours"], name, "-rpc-addr=" + late.rpc_text, *words], capture_output=True,
+                              timeout=120, check=False, preexec_fn=lambda: enter(network.sides[1]))
+    assert b"was catching up" in ask("backup", "-stale", "-").stderr
+    assert b"store-behind" in ask("doctor", "-format=json").stdout
+    same(ask("wait", "-synced", "-timeout=100s").returncode, 0)
+    same(call(late, "kv-stat")["keys"], 40)
 
 
 @discovery()

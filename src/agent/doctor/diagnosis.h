@@ -29,6 +29,7 @@ enum br_fault {
     BR_FAULT_NAMES,
     BR_FAULT_DISK,
     BR_FAULT_STORE_FULL,
+    BR_FAULT_STORE_BEHIND,
     BR_FAULT_FEEDS_FULL,
     BR_FAULT_TOPIC_LAG,
     BR_FAULT_CLOCK,
@@ -116,6 +117,8 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
+/* Does this answer to `kv-stat` show a store that is fetching keys? A full store is behind too, but for good. */
+bool br_store_is_fetching(struct br_reply stat);
 
 /* Replaces symptoms by their cause, completes the subjects, and writes "healthy" and "findings". Call it once. */
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json);

@@ -27,6 +27,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Members give different answers for the refused keys.",
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
          "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow."},
+    [BR_FAULT_STORE_BEHIND] =
+        {"store-behind", "it began to serve without the keys of its cluster, and is fetching them now",
+         "It may deny keys and services that exist. If the other members stop now, what it lacks may be lost.",
+         "Wait with `bruit wait -synced` before you restart another agent."},
     [BR_FAULT_FEEDS_FULL] =
         {"feeds-full", "it has no room for some publishers of topics",
          "It refuses new topics, or its subscribers get gaps. Each publisher of each topic needs one feed.",

@@ -32,6 +32,12 @@ static void find_wrong_clock(struct br_diagnosis *diagnosis, struct br_reply sta
                          br_reply_is(stat, "clock_direction", "ahead") ? "ahead of" : "behind");
 }
 
+bool br_store_is_fetching(struct br_reply stat)
+{
+    return br_reply_is(stat, "sync", "behind") && br_reply_is(stat, "complete", "yes") &&
+           br_reply_text(stat, "full_member").size == 0;
+}
+
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
 {
     BR_ASSERT(diagnosis->self != NULL);
@@ -39,6 +45,8 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_DISK, diagnosis->self);
     if (br_reply_uint(stat, "forks") > 0)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_FORK, diagnosis->self);
+    if (br_reply_is(stat, "seeds", "silent") && br_store_is_fetching(stat))
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_BEHIND, diagnosis->self);
     find_full_stores(diagnosis, stat);
     find_wrong_clock(diagnosis, stat);
 }

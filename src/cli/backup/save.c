@@ -189,6 +189,9 @@ static int save_backup(struct br_cli *cli)
         return br_cli_error(cli, "No backup was made: %s", saving.source.why);
     if (saving.source.is_cut_off)
         br_cli_warn(cli, "this agent is cut off from most members, so the backup may lack their newest writes");
+    else if (saving.source.was_fetching)
+        br_cli_warn(
+            cli, "this agent was catching up with other members, so the backup may lack their newest writes");
     if (takes_stdout)
         return 0;
     br_cli_line(cli, "Saved %" PRIu64 " key%s with %" PRIu64 " bytes in %s", saving.keys,

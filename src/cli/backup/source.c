@@ -3,6 +3,7 @@
 
 #include "agent/config/why.h"
 #include "agent/consul/flags.h"
+#include "agent/doctor/diagnosis.h"
 
 uint64_t br_backup_wall_ms(void)
 {
@@ -113,6 +114,7 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
         return error;
     source->key_count = br_reply_uint(stat, "keys");
     source->store_count = 1 + br_reply_uint(stat, "peers");
+    source->was_fetching |= br_store_is_fetching(stat);
     source->has_given_up = br_reply_is(stat, "seeds", "silent");
     if (!allows_full && !br_reply_is(stat, "complete", "yes"))
         return br_why(source->why, BRUIT_EFULL,

@@ -21,6 +21,7 @@ struct br_backup_source {
     bool is_last_page;
     bool is_cut_off;             /* from most members, at the last check */
     bool has_given_up;           /* on its seeds, at the last check */
+    bool was_fetching;           /* keys of other members, at any check */
     bool has_flags;              /* the store has a key of flags */
     uint64_t page_ms, values_ms; /* the wall time at which each was read */
     uint64_t key_count;          /* in the whole store, for progress */

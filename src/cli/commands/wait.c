@@ -12,6 +12,7 @@
  */
 #include "cli/command.h"
 
+#include "agent/doctor/diagnosis.h"
 #include "cli/member.h"
 #include "cli/query.h"
 
@@ -179,25 +180,46 @@ static bool check_node_status(struct waiter *w)
     return false;
 }
 
+/*
+ * An agent that has given up on its seeds calls itself synced, also while it fetches from members that it met later.
+ * Release 0.3 does not say that it has given up, but shows that it has never finished a comparison.
+ */
+static bool check_first_fetch(struct waiter *w)
+{
+    struct br_session *session = &w->cli->session;
+    struct br_reply stat;
+    if (br_session_request(session, "kv-stat", NULL, &stat) != 0) {
+        br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
+        return false;
+    }
+    bool is_first =
+        br_reply_is(stat, "seeds", "silent") || br_reply_type(stat, "synced_seconds_ago") == BR_MP_INVALID;
+    bool is_fetching = is_first && br_store_is_fetching(stat);
+    br_blob_text(&w->seen, is_fetching ? "; the agent is still fetching the keys of its cluster"
+                                       : "; the agent is synced");
+    return !is_fetching;
+}
+
 /* The condition of -synced. Serf and earlier releases end the connection after a command that they do not know. */
 static bool check_synced(struct waiter *w)
 {
     struct br_session *session = &w->cli->session;
     struct br_reply reply;
     int error = br_session_request(session, "readiness", NULL, &reply);
-    bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
+    if (error == 0 && br_reply_bool(reply, "Synced"))
+        return check_first_fetch(w);
     if (error == BRUIT_EREMOTE) {
         br_blob_text(&w->seen, "; the agent cannot tell whether it is synced: that needs bruit 0.3");
         w->deadline = 0;
     } else if (error != 0) {
         br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
     } else {
-        br_blob_text(&w->seen, is_synced ? "; the agent is synced" : "; the agent is not synced yet");
+        br_blob_text(&w->seen, "; the agent is not synced yet");
         struct bruit_bytes why = br_reply_text(reply, "Why");
         if (why.size > 0)
             br_blob_printf(&w->seen, ": %.*s", BR_PRINT_BYTES(why));
     }
-    return is_synced;
+    return false;
 }
 
 /* Whether exactly the alive members acknowledge the ping. After the last of them, it listens until `stable_at`. */

@@ -14,6 +14,7 @@
 static struct {
     const char *members, *later_members; /* before and after `change_at`, which sends a log line */
     const char *acks;
+    bool has_given_up, has_compared; /* the store is behind until `change_at` */
     bruit_time start_at, change_at;
     bool is_stopped;
     int fds[64], fd_count, log_fd, list_count;
@@ -46,6 +47,15 @@ static void pack_members(struct br_blob *out)
     }
 }
 
+static void pack_store(struct br_blob *out)
+{
+    br_pack_map(out, NULL, 4);
+    br_pack_string(out, "sync", now < agent.change_at ? "behind" : "equal");
+    br_pack_string(out, "complete", "yes");
+    br_pack_string(out, agent.has_given_up ? "seeds" : "other", "silent");
+    br_pack_uint(out, agent.has_compared ? "synced_seconds_ago" : "keys", 1);
+}
+
 static void answer_request(int fd)
 {
     uint8_t bytes[4096];
@@ -61,6 +71,12 @@ static void answer_request(int fd)
         agent.log_fd = fd;
     if (br_reply_is(header, "Command", "members"))
         pack_members(&out);
+    if (br_reply_is(header, "Command", "kv-stat"))
+        pack_store(&out);
+    if (br_reply_is(header, "Command", "readiness")) {
+        br_pack_map(&out, NULL, 1);
+        br_pack_bool(&out, "Synced", true);
+    }
     for (const char *from = agent.acks; *from != 0 && br_reply_is(header, "Command", "query"); from++) {
         pack_header(&out, br_reply_uint(header, "Seq"));
         br_pack_map(&out, NULL, 2);
@@ -159,6 +175,22 @@ static void test_timeout_reports_the_last_state(void **state)
     expect(1, WORDS("-node=a", "-status=left", "-timeout=0s"), "Not within 0s: a is alive, not left.\n");
 }
 
+/* A busy store is behind again and again, so only its first fetch counts. */
+static void test_synced_waits_for_the_fetch_of_an_agent_that_gave_up(void **state)
+{
+    const char *fetching = "Not within 0s: the agent is still fetching the keys of its cluster.\n";
+    (void)state;
+    agent.later_members = "a";
+    agent.change_at = 3000 * MS;
+    expect(1, WORDS("-synced", "-timeout=0s"), fetching);
+    agent.has_compared = true;
+    expect(0, WORDS("-synced", "-timeout=0s"), "the agent is synced.\n");
+    agent.has_given_up = true;
+    expect(1, WORDS("-synced", "-timeout=0s"), fetching);
+    expect(0, WORDS("-synced"), "the agent is synced.\n");
+    assert_true(now >= 3000 * MS);
+}
+
 static void test_waits_for_a_status_and_for_all_conditions(void **state)
 {
     (void)state;
@@ -254,6 +286,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_checks_once_a_second_and_after_a_log_line, setup),
         cmocka_unit_test_setup(test_timeout_reports_the_last_state, setup),
+        cmocka_unit_test_setup(test_synced_waits_for_the_fetch_of_an_agent_that_gave_up, setup),
         cmocka_unit_test_setup(test_waits_for_a_status_and_for_all_conditions, setup),
         cmocka_unit_test_setup(test_converged_means_that_exactly_the_alive_answer, setup),
         cmocka_unit_test_setup(test_waits_for_the_agent_itself, setup),
