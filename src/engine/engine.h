@@ -16,7 +16,7 @@
  *      carry.c     datagram or stream for a module's message
  *      hearsay.c   stale news of members that the view has forgotten
  *      search.h    the search for the cluster after a start
- *      verify.c    whole-structure checks               link.c      links, for modules and for watching
+ *      verify/     whole-structure checks               link.c      links, for modules and for watching
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
  */
@@ -456,7 +456,7 @@ void br_hosts_wake(struct bruit_engine *engine, bool fresh);
 bruit_time br_hosts_deadline(const struct bruit_engine *engine);
 void br_hosts_tick(struct bruit_engine *engine);
 
-/* ---- verify.c ---- */
+/* ---- verify/walk.c ---- */
 
 /* Call it after each tick. It counts `*ticks_left` down, and at 0 asserts that all structures agree. */
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left);

@@ -78,6 +78,8 @@ static int take_hello(struct br_links *links, struct br_link *link, const struct
 
 int br_link_greet(struct br_links *links, struct br_link *link)
 {
+    BR_ASSERT(link->is_dialled);
+    BR_ASSERT(link->answer == NULL);
     link->answer = br_alloc_new(&links->core->alloc, sizeof *link->answer);
     if (link->answer == NULL)
         return BRUIT_ENOMEM;
@@ -131,6 +133,7 @@ static void take_answer(struct br_links *links, struct br_link *link, const stru
 
 void br_link_read_answer(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
 {
+    BR_ASSERT(link->stage == BR_LINK_GREETING);
     struct br_frame_message message;
     size_t size;
     if (link->in_size + bytes.size > ANSWER_SIZE_MAX) {

@@ -23,6 +23,7 @@
  *     stream.c    what the driver reports, and is told               greeting.c  the hellos
  *     traffic.c   records, channels and credit                       wire.c      the bytes
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
+ *     verify.c    the whole-structure check
  */
 #ifndef BR_LINK_LINK_H
 #define BR_LINK_LINK_H
@@ -218,7 +219,8 @@ void br_links_tick(struct br_links *links);
 
 /* See bruit_link_get(). */
 bool br_links_describe(const struct br_links *links, size_t index, struct bruit_link *out);
-/* Asserts that links and wants agree. */
+/* ---- verify.c ---- */
+
 void br_links_verify(const struct br_links *links);
 
 /* ---- greeting.c ---- */

@@ -94,6 +94,9 @@ void br_link_offer_resume(struct br_link *link, const struct br_link *older);
 void br_link_move_channels(struct br_links *links, struct br_link *link, struct br_link *older,
                            const struct br_link_resume *theirs);
 
+/* For br_links_verify(): the queues agree with their counts, and what can go is announced to the driver. */
+void br_link_verify_channels(const struct br_links *links, const struct br_link *link);
+
 /* ---- stall.c ---- */
 
 /* Data has come, or they have asked. */

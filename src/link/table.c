@@ -132,6 +132,8 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
 
 struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
 {
+    BR_ASSERT(slot != links->core->self);
+    BR_ASSERT(br_view_is_live(&links->core->view, slot));
     struct br_link *link = br_link_new(links, slot, purpose);
     if (link == NULL)
         return NULL;
@@ -366,23 +368,4 @@ bool br_links_describe(const struct br_links *links, size_t index, struct bruit_
         return true;
     }
     return false;
-}
-
-void br_links_verify(const struct br_links *links)
-{
-    const struct br_view *view = &links->core->view;
-    for (uint32_t i = 0; i < links->count; i++) {
-        const struct br_link *link = links->items[i];
-        BR_ASSERT((link->slot == 0) == (link->stage > BR_LINK_UP));
-        BR_ASSERT(link->slot == 0 || br_view_is_live(view, link->slot));
-        BR_ASSERT(link->stage != BR_LINK_UP ||
-                  br_links_find(links, link->slot, link->purpose, BR_LINK_UP) == link);
-    }
-    for (uint32_t i = 0; i < links->want_count; i++) {
-        const struct br_link_want *want = &links->wants[i];
-        BR_ASSERT(want->users != 0);
-        BR_ASSERT(br_view_is_live(view, want->slot));
-        BR_ASSERT((want->dial_at == BRUIT_NEVER) ==
-                  (br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) != NULL));
-    }
 }

@@ -577,3 +577,33 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
     br_link_heard(links, link);
     br_link_review(links, link);
 }
+
+/* ---- the whole-structure check ---- */
+
+static size_t size_of_runs(const struct br_link_run *run, const struct br_link_run *last)
+{
+    size_t size = 0;
+    BR_ASSERT((run == NULL) == (last == NULL));
+    for (; run != NULL; run = run->next) {
+        BR_ASSERT((run->next == NULL) == (run == last));
+        BR_ASSERT(run->size <= run->capacity);
+        size += run->size;
+    }
+    return size;
+}
+
+void br_link_verify_channels(const struct br_links *links, const struct br_link *link)
+{
+    for (unsigned i = 0; i < links->channel_count; i++) {
+        if (!has_channel(link, i))
+            continue;
+        const struct br_channel *channel = &link->channels[i];
+        BR_ASSERT(channel->queued == size_of_runs(channel->first, channel->last));
+        BR_ASSERT(channel->unreceipted == size_of_runs(channel->sent_first, channel->sent_last));
+        BR_ASSERT(channel->unreceipted <= CREDIT_FIRST);
+        BR_ASSERT(channel->credit <= CREDIT_FIRST);
+        BR_ASSERT(channel->in_size <= channel->in.capacity);
+        BR_ASSERT(channel->in_size > 0 || channel->in.capacity == 0);
+    }
+    BR_ASSERT(links->may_owe || link->is_chunk_out || link->has_failed || owed_size(links, link) == 0);
+}

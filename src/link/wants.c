@@ -40,6 +40,7 @@ static uint32_t count_data_wants(const struct br_links *links)
 
 int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user)
 {
+    BR_ASSERT(user < BR_LINK_CHANNELS_MAX);
     BR_ASSERT(slot != links->core->self);
     BR_ASSERT(br_view_is_live(&links->core->view, slot));
     struct br_link_want *want = br_links_find_want(links, slot, purpose);
@@ -141,6 +142,7 @@ void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpos
 
 static void dial_link(struct br_links *links, struct br_link_want *want)
 {
+    BR_ASSERT_SLOW(br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) == NULL);
     const struct br_core *core = links->core;
     bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
     if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)

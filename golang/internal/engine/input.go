@@ -46,7 +46,7 @@ package engine
 // #include "engine/stream.c"
 // #include "engine/stream_message.c"
 // #include "engine/swim.c"
-// #include "engine/verify.c"
+// #include "engine/verify/walk.c"
 // #include "engine/veto.c"
 // #include "engine/watch.c"
 // #include "abi/aggregate.c"

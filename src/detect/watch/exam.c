@@ -51,6 +51,8 @@ static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
 
 static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
 {
+    BR_ASSERT(bit != 0);
+    BR_ASSERT(bit <= UINT8_MAX);
     if (!(exam->evidence & bit) && exam->is_ours)
         BR_TRACE(&w->core->tracer, evidence, .node = br_core_name(w->core, exam->slot),
                  .what = bruit_evidence_text(bit));
@@ -71,6 +73,8 @@ static enum br_testimony finding_of(const struct br_exam *exam)
 static void send_report(struct br_watch *w, struct br_asker asker, uint32_t subject,
                         enum br_testimony finding, bruit_time silence)
 {
+    BR_ASSERT(finding != BR_FOUND_NO_REPORT);
+    BR_ASSERT(subject != 0);
     br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                       .slot = asker.slot,
                                       .about = subject,
@@ -89,6 +93,7 @@ static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enu
 
 static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony finding)
 {
+    BR_ASSERT(exam->slot != 0);
     if (finding >= BR_FOUND_HELD)
         report_to_askers(w, exam, finding);
     if (exam->is_ours && br_view_is_live(&w->core->view, exam->slot))
@@ -115,6 +120,7 @@ void br_exams_abandon(struct br_watch *w)
 
 static void dial_subject(struct br_watch *w, struct br_exam *exam)
 {
+    BR_ASSERT(exam->slot != 0);
     if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number))
         return;
     exam->is_dialling = exam->has_dialled = true;
@@ -133,6 +139,7 @@ static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
 /* It sends its first ping. Its first connection waits a step, in which most members answer. */
 static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
 {
+    BR_ASSERT_SLOW(find_exam(w, slot) == NULL);
     struct br_exam *exams = w->exam_count == BR_EXAMS_MAX
                                 ? NULL
                                 : br_array_reserve(&w->core->alloc, w->exams, &w->exam_capacity,
@@ -153,6 +160,8 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
 
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
+    BR_ASSERT(since <= w->core->now);
+    BR_ASSERT(evidence == 0 || evidence == BRUIT_EVIDENCE_CLOSED);
     BR_ASSERT(br_watch_takes_part(w, slot));
     struct br_exam *exam = find_exam(w, slot);
     if (exam == NULL && (exam = new_exam(w, slot)) == NULL)
@@ -227,6 +236,7 @@ static void ask_relays(struct br_watch *w, const struct br_exam *exam)
 
 static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
 {
+    BR_ASSERT(exam->is_ours);
     if (exam->asked_at == 0 || (w->roll.stage == BR_ROLL_CALL_MAJORITY && exam->roll != w->roll.number))
         choose_witnesses(w, exam);
     for (unsigned i = 0; i < exam->witness_count; i++)
@@ -308,6 +318,7 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 
 static void judge(struct br_watch *w, struct br_exam *exam)
 {
+    BR_ASSERT(exam->slot != 0);
     bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step; /* see step_exam() */
     if (!exam->is_ours || exam->asked_at == 0 || exam->is_open || were_we_stalled)
         return;
@@ -353,6 +364,7 @@ static void take_refusal(struct br_watch *w, struct br_exam *exam)
 
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
 {
+    BR_ASSERT(number != BR_ROLL_CALL_DIAL);
     struct br_exam *exam = find_exam(w, slot);
     if (exam == NULL || exam->number != number)
         return;
@@ -401,6 +413,7 @@ static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t
 
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
+    BR_ASSERT(note->kind == BR_NOTE_ASK);
     const struct br_core *core = w->core;
     struct br_asker asker = {from, note->number};
     if (!br_watch_takes_part(w, subject)) {
@@ -441,6 +454,7 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
 
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
+    BR_ASSERT(note->kind == BR_NOTE_REPORT);
     struct br_exam *exam = find_exam(w, subject);
     if (exam == NULL || exam->number != note->number || note->flag == BR_FOUND_NO_REPORT ||
         note->flag > BR_FOUND_ALIVE)
@@ -474,6 +488,7 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
 
 static void step_exam(struct br_watch *w, struct br_exam *exam)
 {
+    BR_ASSERT(exam->step_at <= w->core->now);
     bruit_time now = w->core->now;
     bruit_time lateness = br_time_since(exam->step_at, now);
     if (lateness > w->step) /* we were stalled, and could hear no answer */

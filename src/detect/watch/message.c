@@ -49,6 +49,7 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
 
 void br_note_encode(struct br_writer *w, const struct br_note *note)
 {
+    BR_ASSERT(note->kind <= BR_NOTE_RECEIPT);
     br_write_u8(w, BR_WATCH);
     br_write_u8(w, note->kind);
     br_write_u32(w, note->number);

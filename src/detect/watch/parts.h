@@ -21,6 +21,8 @@ static inline bruit_time br_watch_dial_time(const struct br_watch *w)
 
 /* Is this another live member that takes part in watching? */
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
+/* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
+bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* These drop what finds no room: every step repeats it. */
 void br_watch_send(struct br_watch *w, struct br_send send);
 void br_watch_ping(struct br_watch *w, uint32_t slot);

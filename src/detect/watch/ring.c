@@ -97,8 +97,8 @@ static uint64_t ring_place(const struct br_core *core, uint32_t slot)
     return br_roster_name_id(core->roster, br_roster_name_of(core->roster, core->view.record[slot]));
 }
 
-/* Is `slot` ahead of us before `other`, which may be nobody? The subtractions wrap. */
-static bool is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
+/* The subtractions wrap. */
+bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
 {
     uint64_t self = ring_place(core, core->self);
     return other == 0 || ring_place(core, slot) - self < ring_place(core, other) - self;
@@ -115,10 +115,10 @@ static void relink(struct br_watch *w)
     const struct br_view *view = &w->core->view;
     uint32_t next[2] = {0, 0};
     for (uint32_t slot = 1; slot < view->used; slot++) {
-        if (!br_watch_takes_part(w, slot) || !is_nearer(w->core, slot, next[1]))
+        if (!br_watch_takes_part(w, slot) || !br_watch_is_nearer(w->core, slot, next[1]))
             continue;
         next[1] = slot;
-        if (is_nearer(w->core, slot, next[0])) {
+        if (br_watch_is_nearer(w->core, slot, next[0])) {
             next[1] = next[0];
             next[0] = slot;
         }
@@ -149,7 +149,8 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     if (is_successor && !br_watch_takes_part(w, slot))
         br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */
     else if (!is_successor && w->relink_at == BRUIT_NEVER && br_watch_takes_part(w, slot) &&
-             (!br_watch_takes_part(w, w->successors[1]) || is_nearer(w->core, slot, w->successors[1])))
+             (!br_watch_takes_part(w, w->successors[1]) ||
+              br_watch_is_nearer(w->core, slot, w->successors[1])))
         br_watch_set_timer(w, &w->relink_at, RELINK_DELAY);
 }
 
@@ -302,6 +303,8 @@ bool br_watch_act(struct br_watch *w, struct br_watch_act act)
 
 bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
 {
+    BR_ASSERT(slot != 0);
+    BR_ASSERT(slot != w->core->self);
     struct br_watch_act act = {.kind = BR_WATCH_DIAL,
                                .slot = slot,
                                .number = number,
@@ -334,6 +337,8 @@ void br_watch_send(struct br_watch *w, struct br_send send)
 
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
+    BR_ASSERT(slot != 0);
+    BR_ASSERT(slot != w->core->self);
     br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING, .slot = slot, .seq = w->seq + slot});
 }
 

@@ -101,6 +101,7 @@ static bool fits_call(const void *context, uint32_t slot)
 
 static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
 {
+    BR_ASSERT(w->roll.marks != NULL);
     struct br_roll_call *roll = &w->roll;
     roll->stage = (uint8_t)stage;
     roll->started = w->core->now;
@@ -142,6 +143,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
 
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
 {
+    BR_ASSERT(caller != w->core->self);
     struct br_roll_call *roll = &w->roll;
     const struct br_core *core = w->core;
     if (is_calling(w) && !roll->is_follower) {
@@ -167,6 +169,7 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
 static bool ping_batch(struct br_watch *w)
 {
+    BR_ASSERT(is_calling(w));
     struct br_roll_call *roll = &w->roll;
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
         bool is_minority = roll->passes >= PASSES_MIN && roll->passes < 2 * PASSES_MIN;
@@ -186,6 +189,7 @@ static bool ping_batch(struct br_watch *w)
 /* Half of the connections stay free for examinations. Refusals come quickly, so each makes room for the next. */
 static void dial_silent(struct br_watch *w)
 {
+    BR_ASSERT(is_calling(w));
     struct br_roll_call *roll = &w->roll;
     for (; roll->dial_cursor < roll->mark_capacity; roll->dial_cursor++) {
         if (roll->marks[roll->dial_cursor] != CALLED && roll->marks[roll->dial_cursor] != DIALLED)
@@ -316,6 +320,7 @@ static bruit_time absence_time(const struct br_watch *w, uint32_t present, uint3
 
 static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 {
+    BR_ASSERT(w->roll.stage == BR_ROLL_CALL_ALL);
     struct br_roll_call *roll = &w->roll;
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
@@ -330,6 +335,7 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 
 static void become_majority(struct br_watch *w)
 {
+    BR_ASSERT(is_calling(w));
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
     w->roll.fail_at = BRUIT_NEVER;
@@ -359,6 +365,7 @@ static void end_pass(struct br_watch *w)
 /* The absent have been silent since the call began, so all reach their verdicts together, as one list. */
 static void examine_absent(struct br_watch *w)
 {
+    BR_ASSERT(w->roll.stage == BR_ROLL_CALL_MAJORITY);
     struct br_roll_call *roll = &w->roll;
     for (; roll->cursor < roll->mark_capacity; roll->cursor++) {
         uint32_t slot = roll->cursor;
@@ -379,6 +386,7 @@ static void examine_absent(struct br_watch *w)
 
 static void step_call(struct br_watch *w)
 {
+    BR_ASSERT(w->roll.stage != BR_ROLL_CALL_IDLE);
     struct br_roll_call *roll = &w->roll;
     bruit_time lateness = br_time_since(roll->step_at, w->core->now);
     roll->step_at = br_time_add(w->core->now, w->step);

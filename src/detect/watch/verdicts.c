@@ -64,6 +64,8 @@ static bool lacks_verdicts(const struct br_watch *w, const struct br_verdict_tar
 
 static void set_target(struct br_watch *w, unsigned index, uint32_t slot)
 {
+    BR_ASSERT(index < BR_VERDICT_TARGETS);
+    BR_ASSERT(slot != w->core->self);
     if (w->log.targets[index].slot != slot)
         w->log.targets[index] =
             (struct br_verdict_target){.slot = slot, .received = w->log.first, .is_owed = true};
@@ -153,6 +155,7 @@ bool br_verdicts_next_send(struct br_watch *w, struct br_send *out)
 /* The number of the note is that of the first verdict that it leaves out. It skips refuted and expired ones. */
 void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *writer, size_t room)
 {
+    BR_ASSERT(place < br_ring_count(&w->log.entries));
     const struct br_core *core = w->core;
     size_t start = br_writer_size(writer);
     br_note_encode(writer,

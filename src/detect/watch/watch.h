@@ -8,6 +8,7 @@
  *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
  *     exam.c      examinations, as watcher and as witness        roll_call.c  the roll call
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
+ *     verify.c    the whole-structure check
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -192,5 +193,9 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous);
 /* BR_SEND_WATCH_PING, BR_SEND_INDIRECT or BR_SEND_WATCH_NOTE; br_watch_write() writes the last in `room` bytes. */
 bool br_watch_next_send(struct br_watch *w, struct br_send *out);
 void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_writer *writer, size_t room);
+
+/* ---- verify.c ---- */
+
+void br_watch_verify(const struct br_watch *w);
 
 #endif

@@ -123,6 +123,7 @@ static void detach_call(struct br_direct *d, struct br_direct_peer *peer, struct
 
 void br_direct_call_end(struct br_direct *d, struct br_direct_peer *peer, struct br_parcel *call, int error)
 {
+    BR_ASSERT(call->type != BR_DIRECT_REPLY);
     detach_call(d, peer, call);
     call->status = error;
     br_list_push_back(&d->ended, &call->link);

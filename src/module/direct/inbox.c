@@ -1,5 +1,6 @@
 /* The calls of others: the inbox, and our replies; see state.h. */
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/time.h"
 #include "module/direct/state.h"
 
@@ -19,6 +20,8 @@ static struct br_parcel *admit_call(struct br_direct *d, enum br_direct_frame ty
 
 static void release_call(struct br_direct *d, struct br_parcel *call)
 {
+    BR_ASSERT(d->inbox_load.count > 0);
+    BR_ASSERT(d->inbox_load.bytes >= call->size);
     br_list_remove(&call->link);
     d->inbox_load.count--;
     d->inbox_load.bytes -= call->size;
@@ -39,6 +42,7 @@ static void announce_inbox(struct br_direct *d)
 
 static void put_in_inbox(struct br_direct *d, struct br_parcel *call)
 {
+    BR_ASSERT(call->offset == call->size);
     if (br_list_is_empty(&d->inbox))
         announce_inbox(d);
     br_list_push_back(&d->inbox, &call->link);
@@ -63,6 +67,7 @@ void br_direct_call_abandon(struct br_direct *d, struct br_direct_peer *peer)
 void br_direct_call_begin(struct br_direct *d, struct br_direct_peer *peer, enum br_direct_frame type,
                           uint32_t id, uint32_t timeout_ms, uint32_t size)
 {
+    BR_ASSERT(type == BR_DIRECT_MESSAGE || type == BR_DIRECT_REQUEST);
     struct bruit_member member;
     br_direct_call_abandon(d, peer);
     if (!d->is_listening || d->is_stopping ||
@@ -89,6 +94,7 @@ void br_direct_call_begin(struct br_direct *d, struct br_direct_peer *peer, enum
 
 void br_direct_call_complete(struct br_direct *d, struct br_direct_peer *peer)
 {
+    BR_ASSERT(peer->call_in != NULL);
     if (!d->is_listening || d->is_stopping) {
         reply_status(d, peer, peer->call_in->id, BR_DIRECT_NOT_LISTENING);
         br_direct_call_abandon(d, peer);

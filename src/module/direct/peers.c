@@ -40,6 +40,7 @@ static uint32_t next_session(struct br_direct *d)
 
 struct br_direct_peer *br_direct_peer_get(struct br_direct *d, bruit_node node)
 {
+    BR_ASSERT(node != 0);
     struct br_direct_peer *peer = br_direct_peer_find(d, node);
     if (peer != NULL)
         return peer;
@@ -61,6 +62,8 @@ struct br_direct_peer *br_direct_peer_get(struct br_direct *d, bruit_node node)
 
 static void free_reply(struct br_direct *d, struct br_direct_peer *peer, struct br_parcel *reply)
 {
+    BR_ASSERT(peer->reply_load.count > 0);
+    BR_ASSERT(d->reply_load.bytes >= reply->size);
     peer->reply_load.count--;
     peer->reply_load.bytes -= reply->size;
     d->reply_load.bytes -= reply->size;
@@ -115,6 +118,7 @@ static struct br_parcel *next_to_send(const struct br_direct *d, struct br_direc
 static void note_piece_sent(struct br_direct *d, struct br_direct_peer *peer, struct br_parcel *parcel,
                             size_t size)
 {
+    BR_ASSERT(size <= parcel->size - parcel->offset);
     parcel->offset += (uint32_t)size;
     if (parcel->type == BR_DIRECT_REPLY) {
         if (parcel->offset == parcel->size)
@@ -213,6 +217,7 @@ int br_direct_reply(struct br_direct *d, struct br_direct_peer *peer, uint32_t i
 
 void br_direct_end_turn(struct br_direct *d, struct br_direct_peer *peer)
 {
+    BR_ASSERT(peer->turn != BR_DIRECT_RUNS || d->running > 0);
     if (peer->turn == BR_DIRECT_RUNS) {
         bruit_host_link_close(d->host, peer->node);
         d->running--;

@@ -12,7 +12,7 @@
  * One timer covers timeouts, turns and retries. Each expiry visits all calls, so expiries are 10 ms apart.
  *
  *     calls.c  our calls and their ends     inbox.c  their calls     peers.c  turns and sending     module.c  hooks
- *     stop.c   the orderly stop
+ *     stop.c   the orderly stop             verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_DIRECT_STATE_H
 #define BR_MODULE_DIRECT_STATE_H
@@ -193,5 +193,10 @@ void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer);
 void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame);
 /* Sends the echo if one is owed, and the link has room. */
 void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer);
+
+/* ---- verify.c ---- */
+
+/* Asserts, and returns how many items it has visited. */
+size_t br_direct_verify(const struct br_direct *d);
 
 #endif

@@ -12,6 +12,7 @@
  *     presence.c whether the services of a member count: failures, restarts, and cuts
  *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone
+ *     verify.c   the whole-structure check
  */
 #ifndef BR_MODULE_SERVICE_CORE_H
 #define BR_MODULE_SERVICE_CORE_H
@@ -168,5 +169,8 @@ void br_service_prune_absences(struct br_services *services);
 void br_service_absences_fini(struct br_services *services);
 void br_service_own_fini(struct br_services *services);
 void br_service_reader_fini(struct br_services *services);
+
+/* verify.c: asserts, and returns how many items it has visited. */
+size_t br_services_verify(const struct br_services *services);
 
 #endif

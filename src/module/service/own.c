@@ -47,6 +47,7 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
 static int write_service_record(struct br_services *services, struct bruit_bytes key,
                                 struct bruit_bytes value)
 {
+    BR_ASSERT(!services->is_writing);
     services->is_writing = true;
     int error = br_kv_reserved_write(services->kv, key, value);
     services->is_writing = false;
@@ -75,6 +76,7 @@ static void withdraw_own_services(struct br_services *services)
 /* Returns whether the record now has this value and no other. With `repeats` an equal record is written too. */
 static bool publish_own_service(struct br_services *services, struct br_buf *value, bool repeats)
 {
+    BR_ASSERT(!services->is_leaving);
     struct br_service_key place;
     br_service_key_make(&place, br_service_own_name(services), own_id(value));
     struct bruit_bytes key = br_service_key_bytes(&place);

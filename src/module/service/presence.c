@@ -49,6 +49,7 @@ static struct br_absence *find_absence(const struct br_services *services, struc
 /* NULL without memory: the member's status alone then decides, and its records stay. */
 static struct br_absence *add_absence(struct br_services *services, struct bruit_bytes name, uint32_t index)
 {
+    BR_ASSERT(index <= services->absence_count);
     const size_t item = sizeof *services->absences;
     if (services->absence_count == services->absence_capacity) {
         uint32_t capacity = 2 * services->absence_capacity + 4;
@@ -70,6 +71,7 @@ static struct br_absence *add_absence(struct br_services *services, struct bruit
 
 static void remove_absence(struct br_services *services, struct br_absence *absence)
 {
+    BR_ASSERT(absence < services->absences + services->absence_count);
     br_buf_drop(br_host_alloc(services->host), absence->name);
     services->absence_count--;
     memmove(absence, absence + 1,
@@ -324,6 +326,7 @@ static bool may_be_back_from_cut(const struct br_services *services, const struc
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member)
 {
+    BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = find_absence(services, member->name, NULL);
     if (absence != NULL && may_be_back_from_cut(services, absence))
         return BRUIT_OUT_OF_REACH;

@@ -15,6 +15,7 @@ const char *bruit_health_text(enum bruit_health health)
 
 void br_service_key_make(struct br_service_key *key, struct bruit_bytes member, const char *id)
 {
+    BR_ASSERT(member.size <= BRUIT_NAME_MAX);
     struct br_writer w;
     br_writer_init(&w, key->bytes, sizeof key->bytes);
     br_write_bytes(&w, br_bytes_text(BR_KV_RESERVED));

@@ -302,6 +302,7 @@ static bool make_table_room(struct br_topic *t, const struct br_topic_frame *nam
 int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, int64_t born,
                       struct br_topic_feed **out)
 {
+    BR_ASSERT_SLOW(br_topic_feed_find(t, names->feed) == NULL);
     int64_t now = br_topic_now(t);
     uint8_t key[8];
     if (!make_table_room(t, names)) {

@@ -10,18 +10,12 @@
 #define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)
 /* The publisher waits this long for neighbours that take nothing. */
 #define TOPIC_BACKLOG_PATIENCE (900 * BR_TOPIC_MS)
-/* The same on every machine, so that simulations agree: an entry's head, and its places in two rings. */
-#define TOPIC_ENTRY_COST 80
-
-static size_t entry_cost(uint32_t size)
-{
-    return TOPIC_ENTRY_COST + (size_t)size;
-}
 
 /* ---- pending entries ---- */
 
 struct br_topic_entry *br_topic_entry_new(struct br_topic *t, struct br_topic_feed *feed, uint32_t size)
 {
+    BR_ASSERT(size <= BRUIT_TOPIC_MESSAGE_MAX);
     if (br_ring_reserve(&t->log, t->pending + 1) != 0 ||
         (feed != NULL && br_ring_reserve(&feed->kept, feed->waiting.count + 1) != 0))
         return NULL;
@@ -33,7 +27,7 @@ struct br_topic_entry *br_topic_entry_new(struct br_topic *t, struct br_topic_fe
     if (feed != NULL)
         entry->number = feed->head + feed->waiting.count + 1;
     t->pending++;
-    t->pending_bytes += entry_cost(size);
+    t->pending_bytes += br_topic_entry_cost(size);
     return entry;
 }
 
@@ -41,7 +35,7 @@ static void end_pending(struct br_topic *t, const struct br_topic_entry *entry)
 {
     BR_ASSERT(t->pending > 0);
     t->pending--;
-    t->pending_bytes -= entry_cost(entry->size);
+    t->pending_bytes -= br_topic_entry_cost(entry->size);
 }
 
 void br_topic_entry_free(struct br_topic *t, struct br_topic_entry *entry)
@@ -65,7 +59,7 @@ struct br_topic_entry *br_topic_entry_ignore(struct br_topic *t, struct br_topic
 
 bool br_topic_has_room(const struct br_topic *t, uint32_t size)
 {
-    return t->pending == 0 || t->pending_bytes + entry_cost(size) <= t->keep_bytes;
+    return t->pending == 0 || t->pending_bytes + br_topic_entry_cost(size) <= t->keep_bytes;
 }
 
 /* ---- back-pressure ---- */
@@ -80,7 +74,7 @@ static void leave_backlog(struct br_topic *t, struct br_topic_entry *entry)
     if (!entry->is_untaken || entry->cursor <= t->written_off)
         return;
     entry->is_untaken = false;
-    t->stats.backlog_bytes -= entry_cost(entry->size);
+    t->stats.backlog_bytes -= br_topic_entry_cost(entry->size);
     if (t->stats.backlog_bytes <= backlog_limit(t) / 2)
         br_topic_emit(t, BRUIT_EVENT_TOPIC_WRITABLE);
 }
@@ -121,11 +115,12 @@ bool br_topic_holds_back(struct br_topic *t)
 
 static void evict_oldest(struct br_topic *t)
 {
+    BR_ASSERT(t->log.count > 0);
     struct br_topic_entry *entry = br_topic_entry_at(&t->log, 0);
     struct br_topic_feed *feed = entry->feed;
     br_ring_pop(&t->log);
     t->evicted = entry->cursor;
-    t->stats.kept_bytes -= entry_cost(entry->size);
+    t->stats.kept_bytes -= br_topic_entry_cost(entry->size);
     leave_backlog(t, entry);
     if (feed == NULL) {
         t->evicted_blind = entry->cursor;
@@ -156,7 +151,7 @@ static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
     *(struct br_topic_entry **)br_ring_push(&t->log) = entry;
     entry->cursor = t->evicted + t->log.count;
     entry->arrived = br_topic_now(t);
-    t->stats.kept_bytes += entry_cost(entry->size);
+    t->stats.kept_bytes += br_topic_entry_cost(entry->size);
     t->stats.gaps += entry->gap != BRUIT_GAP_NONE;
     t->stats.lost += entry->lost;
     if (entry->feed != NULL) {
@@ -186,7 +181,7 @@ static void count_delivery(struct br_topic *t, struct br_topic_feed *feed, uint3
     t->stats.published_bytes += size;
     if (t->stats.backlog_bytes == 0)
         t->backlog_moved_at = now;
-    t->stats.backlog_bytes += entry_cost(size);
+    t->stats.backlog_bytes += br_topic_entry_cost(size);
 }
 
 void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry)
@@ -205,6 +200,8 @@ void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry)
 bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost,
                       int64_t born)
 {
+    BR_ASSERT(gap != BRUIT_GAP_NONE);
+    BR_ASSERT((feed == NULL) == (lost == 0));
     struct br_topic_entry *entry = br_topic_entry_new(t, feed, 0);
     if (entry == NULL)
         return false;

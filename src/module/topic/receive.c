@@ -53,6 +53,8 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
 /* Makes the partial message. If that is not possible now, the feed is held, or the message is given up. */
 static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const struct br_topic_piece *piece)
 {
+    BR_ASSERT(feed->partial == NULL);
+    BR_ASSERT(!feed->is_own);
     int64_t born = br_topic_now(t) - piece->age;
     bool needs_verdict = feed->subject->is_checked && !piece->is_ignored;
     bool waits = needs_verdict || feed->waiting.count > 0;
@@ -91,6 +93,8 @@ static bool is_next_piece(const struct br_topic_feed *feed, const struct br_topi
 static void add_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
                             const struct br_topic_piece *piece)
 {
+    BR_ASSERT(feed->partial != NULL);
+    BR_ASSERT(feed->partial->number == piece->number);
     struct br_topic_entry *entry = feed->partial;
     feed->progress_at = br_topic_now(t);
     if (piece->bytes.size > 0)

@@ -21,6 +21,7 @@
 
 void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
+    BR_ASSERT(peer < t->peer_end);
     struct br_list *turn = &feed->edges[peer].turn;
     if (t->peers[peer].is_open && br_list_is_empty(turn))
         br_list_push_back(&t->peers[peer].turns, turn);
@@ -126,6 +127,7 @@ int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_fra
 static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
                            struct br_topic_frame *frame)
 {
+    BR_ASSERT(t->peers[peer].is_open);
     frame->feed = feed->id;
     frame->has_names = !feed->edges[peer].is_named;
     frame->life = feed->life;
@@ -179,6 +181,8 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
 /* Sends the piece behind edge->from, which lies between our floor and our offer. */
 static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
+    BR_ASSERT(feed->edges[peer].from < br_topic_offer(feed));
+    BR_ASSERT(feed->edges[peer].from >= br_topic_floor(feed));
     struct br_topic_edge *edge = &feed->edges[peer];
     uint64_t before = br_topic_messages_at(edge->from);
     struct br_topic_entry *entry =

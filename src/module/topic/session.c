@@ -28,6 +28,8 @@ struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node no
 
 struct br_topic_peer *br_topic_peer_new(struct br_topic *t, bruit_node node)
 {
+    BR_ASSERT(node != 0);
+    BR_ASSERT_SLOW(br_topic_peer_find(t, node) == NULL);
     uint8_t i = 0;
     while (i < t->peer_end && t->peers[i].node != 0)
         i++;
@@ -64,6 +66,8 @@ static void close_session(struct br_topic *t, struct br_topic_peer *peer)
 
 static void open_session(struct br_topic *t, struct br_topic_peer *peer)
 {
+    BR_ASSERT(!peer->is_open);
+    BR_ASSERT(peer->is_up);
     uint8_t index = (uint8_t)(peer - t->peers);
     peer->is_open = true;
     peer->greet_at = 0;
@@ -196,6 +200,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
 
 int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
 {
+    BR_ASSERT(peer->is_up);
     int64_t now = br_topic_now(t);
     struct br_topic_frame frame = {.type = BR_TOPIC_HELLO,
                                    .hello = {.is_first = !peer->has_greeted || !peer->is_open,

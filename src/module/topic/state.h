@@ -12,7 +12,7 @@
  *     receive.c  haves and pieces            verdict.c  messages that wait for the program
  *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
  *     module.c   hooks, timers, publishing   report.c   lists and counters
- *     stop.c     the orderly stop
+ *     stop.c     the orderly stop            verify.c   the whole-structure check
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
  */
@@ -302,6 +302,12 @@ static inline struct br_topic_entry *br_topic_entry_at(const struct br_ring *rin
     return slot == NULL ? NULL : *slot;
 }
 
+/* The same on every machine, so that simulations agree: 80 bytes for an entry's head, and its places in two rings. */
+static inline size_t br_topic_entry_cost(uint32_t size)
+{
+    return 80 + (size_t)size;
+}
+
 /* The time from which an entry ages. A gap that we have found ourselves is news, however old its messages are. */
 static inline int64_t br_topic_entry_time(const struct br_topic_entry *entry)
 {
@@ -497,5 +503,10 @@ void br_topic_review_lasts(struct br_topic *t);
 /* ---- report.c ---- */
 
 void br_topic_meter_add(struct br_topic_meter *meter, int64_t now, uint32_t bytes);
+
+/* ---- verify.c ---- */
+
+/* Asserts, and returns how many items it has visited. */
+size_t br_topic_verify(const struct br_topic *t);
 
 #endif

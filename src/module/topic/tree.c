@@ -41,6 +41,7 @@ static void ask_neighbour(struct br_topic *t, struct br_topic_feed *feed, uint8_
 
 void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
+    BR_ASSERT(peer == BR_TOPIC_NO_PARENT || t->peers[peer].is_open);
     BR_ASSERT(!feed->is_own);
     ask_neighbour(t, feed, feed->parent);
     feed->parent = peer;
@@ -70,6 +71,7 @@ void br_topic_hold(struct br_topic *t, struct br_topic_feed *feed, uint32_t size
 bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head, int64_t born,
                    enum bruit_gap gap)
 {
+    BR_ASSERT(gap == BRUIT_GAP_EXPIRED || gap == BRUIT_GAP_REFUSED);
     BR_ASSERT(head > feed->head);
     bool is_owed = feed->has_readers ||
                    !(br_topic_is_before_start(t, born) || br_topic_has_known(t, feed->id, head));
@@ -209,6 +211,7 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
 
 static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
 {
+    BR_ASSERT(feed->parent < t->peer_end);
     int64_t now = br_topic_now(t), factor = INT64_C(1) << feed->switches;
     int64_t heard = br_topic_later(feed->wait_since, t->peers[feed->parent].piece_at);
     int64_t due = heard + TREE_SILENT_PATIENCE * factor;

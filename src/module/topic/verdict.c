@@ -32,6 +32,7 @@ static struct br_topic_entry *entry_of_ticket(const struct br_topic *t, uint64_t
 
 static void issue_ticket(struct br_topic *t, struct br_topic_entry *entry)
 {
+    BR_ASSERT(entry->needs_verdict);
     entry->cursor = t->ticket_first + t->tickets.count;
     entry->arrived = br_topic_now(t);
     *(struct br_topic_entry **)br_ring_push(&t->tickets) = entry;
@@ -124,6 +125,7 @@ void br_topic_complete(struct br_topic *t, struct br_topic_entry *entry)
 
 static void apply_verdict(struct br_topic *t, struct br_topic_entry *entry, enum bruit_topic_verdict verdict)
 {
+    BR_ASSERT(entry->needs_verdict);
     struct br_topic_feed *feed = entry->feed;
     t->stats.ignored += verdict == BRUIT_TOPIC_IGNORE;
     t->stats.rejected += verdict == BRUIT_TOPIC_REJECT;

@@ -211,13 +211,21 @@ void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t f
 }
 
 bool __real_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
-                             uint64_t lost);
+                             uint64_t lost, int64_t born);
 bool __wrap_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
-                             uint64_t lost);
+                             uint64_t lost, int64_t born);
 bool __wrap_br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap,
-                             uint64_t lost)
+                             uint64_t lost, int64_t born)
 {
-    return bug == SKIPS_SILENTLY || __real_br_topic_log_gap(t, feed, gap, lost);
+    return bug == SKIPS_SILENTLY || __real_br_topic_log_gap(t, feed, gap, lost, born);
+}
+
+/* The module's own assertions would find some of these bugs before the checker can show that it does. */
+size_t __wrap_br_topic_verify(const struct br_topic *t);
+size_t __wrap_br_topic_verify(const struct br_topic *t)
+{
+    (void)t;
+    return 0;
 }
 
 void __real_br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);

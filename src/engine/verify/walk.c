@@ -6,6 +6,9 @@
  */
 #include "base/check.h"
 #include "engine/engine.h"
+#include "module/direct/state.h"
+#include "module/service/core.h"
+#include "module/topic/state.h"
 
 /* Pays for the part of a walk that does not depend on the size. */
 #define TICKS_MIN 8
@@ -39,6 +42,18 @@ static void verify_streams(const struct br_streams *streams)
     BR_ASSERT(syncs == streams->syncs);
 }
 
+/* The standard modules are named here, so that a release without these checks does not contain theirs either. */
+static size_t verify_module(const struct bruit_host *host)
+{
+    if (host->module == &bruit_topic_module)
+        return br_topic_verify(host->state);
+    if (host->module == &bruit_direct_module)
+        return br_direct_verify(host->state);
+    if (host->module == &bruit_service_module)
+        return br_services_verify(host->state);
+    return host->verify == NULL ? 0 : host->verify(host->state);
+}
+
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left)
 {
     if (*ticks_left > 0) {
@@ -48,12 +63,12 @@ void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_
     verify_members(&engine->core);
     verify_streams(&engine->streams);
     br_links_verify(&engine->links);
+    br_watch_verify(&engine->watch);
     br_suspicion_verify(&engine->suspicion);
     br_gossip_verify(&engine->gossip);
     *ticks_left =
         TICKS_MIN + (size_t)engine->core.roster->record_count + engine->streams.count + engine->gossip.used;
     *ticks_left += br_broadcast_verify(&engine->broadcast);
     for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].verify != NULL)
-            *ticks_left += engine->hosts[i].verify(engine->hosts[i].state);
+        *ticks_left += verify_module(&engine->hosts[i]);
 }
