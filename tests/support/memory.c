@@ -13,6 +13,17 @@ struct header {
     size_t unused;
 };
 
+/* Behind each block. It shows a write beyond the end, and gives nonsense to a read. A sanitizer does both better. */
+#define GUARD "behind the end of a block, where nobody may read and nobody may write"
+#ifndef __has_feature
+#define __has_feature(feature) 0
+#endif
+#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
+static const size_t guard_size = 0;
+#else
+static const size_t guard_size = 64;
+#endif
+
 void test_memory_init(struct test_memory *memory)
 {
     *memory = (struct test_memory){0};
@@ -27,6 +38,9 @@ struct bruit_env test_memory_env(struct test_memory *memory)
 static bool must_fail(struct test_memory *memory)
 {
     memory->count++;
+    memory->dice = memory->dice * UINT64_C(6364136223846793005) + 1;
+    if (memory->fail_one_in != 0 && (memory->dice >> 33) % memory->fail_one_in == 0)
+        return true;
     if (memory->fail_at == 0 || memory->count < memory->fail_at)
         return false;
     return memory->count == memory->fail_at || memory->fail_after;
@@ -40,15 +54,20 @@ void *test_memory_resize(void *context, void *old, size_t old_size, size_t new_s
         fprintf(stderr, "a block of %zu bytes was called one of %zu\n", before->size, old_size);
         abort();
     }
+    if (before != NULL && memcmp((char *)old + old_size, GUARD, guard_size) != 0) {
+        fprintf(stderr, "something was written behind a block of %zu bytes\n", old_size);
+        abort();
+    }
     struct header *after = NULL;
     if (new_size > 0) {
         if (must_fail(memory))
             return NULL;
-        after = malloc(sizeof *after + new_size);
+        after = malloc(sizeof *after + new_size + guard_size);
         if (after == NULL)
             abort();
         after->size = new_size;
         memset(after + 1, 0xa5, new_size);
+        memcpy((char *)(after + 1) + new_size, GUARD, guard_size);
         memory->in_use += new_size;
     }
     if (before != NULL) {

@@ -12,6 +12,8 @@ struct test_memory {
     uint64_t count;   /* times memory was asked for */
     uint64_t fail_at; /* fail the call that makes count equal to this, counted from 1; 0: none */
     bool fail_after;  /* and all calls after it */
+    uint32_t fail_one_in; /* fail one of so many calls, at random; 0: none */
+    uint64_t dice;        /* for that */
 };
 
 void test_memory_init(struct test_memory *memory);

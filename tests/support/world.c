@@ -12,6 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* In items that the checks visit: what a member may spend at once, and what each further step earns. */
+#define VERIFY_CREDIT 5000
+#define VERIFY_INCOME 4
+
 enum flight_kind { DATAGRAM, CONNECT, OPENED, BYTES, SENT, END, STORED };
 
 struct world_flight {
@@ -398,6 +402,39 @@ bool world_tear(struct world *w, uint32_t node, size_t count)
 
 /* ---- arrivals ---- */
 
+/* Operators size their networks and machines by these numbers. */
+static void check_stats(const struct world *w, uint32_t node, const struct bruit_stats *due)
+{
+    struct bruit_stats stats = world_stats(w, node);
+    if (stats.datagrams_in != due->datagrams_in || stats.bytes_in != due->bytes_in ||
+        stats.datagrams_out != due->datagrams_out || stats.bytes_out != due->bytes_out ||
+        stats.stream_bytes_in != due->stream_bytes_in || stats.stream_bytes_out != due->stream_bytes_out)
+        die(w, "the statistics differ from what the network has carried");
+    if (stats.memory != w->nodes[node].memory.in_use || stats.memory_peak < stats.memory)
+        die(w, "the statistics differ from what is allocated");
+}
+
+static void take_packet(struct world *w, const struct world_flight *f)
+{
+    struct bruit_stats due = world_stats(w, f->to);
+    int status = bruit_recv_datagram(w->nodes[f->to].engine, &f->from, br_bytes(f->bytes, f->size), w->now);
+    due.datagrams_in += status != BRUIT_ECLOSED;
+    due.bytes_in += status != BRUIT_ECLOSED ? f->size : 0;
+    check_stats(w, f->to, &due);
+}
+
+static void take_bytes(struct world *w, uint32_t stream, const struct world_flight *f)
+{
+    for (size_t done = 0, size; done < f->size; done += size) {
+        size_t most = w->shreds ? (size_t)1 << br_rng_below(&w->rng, 17) : f->size;
+        size = f->size - done < most ? f->size - done : most;
+        struct bruit_stats due = world_stats(w, f->to);
+        due.stream_bytes_in += size;
+        if (bruit_recv_stream(w->nodes[f->to].engine, stream, br_bytes(f->bytes + done, size), w->now) == 0)
+            check_stats(w, f->to, &due);
+    }
+}
+
 static void end_line(struct world *w, struct world_line *line, int side, int error)
 {
     struct world_node *node = &w->nodes[line->node[side]];
@@ -436,7 +473,7 @@ static void arrive_on_line(struct world *w, const struct world_flight *f)
     } else if (f->kind == OPENED) {
         (void)bruit_stream_opened(node->engine, line->stream[f->side], w->now);
     } else if (f->kind == BYTES) {
-        (void)bruit_recv_stream(node->engine, line->stream[f->side], br_bytes(f->bytes, f->size), w->now);
+        take_bytes(w, line->stream[f->side], f);
     } else if (f->kind == SENT) {
         (void)bruit_stream_sent(node->engine, line->stream[f->side], w->now);
     } else {
@@ -453,7 +490,7 @@ static void arrive(struct world *w, struct world_flight *f)
     } else if (f->kind != DATAGRAM)
         arrive_on_line(w, f);
     else if (node->engine != NULL)
-        (void)bruit_recv_datagram(node->engine, &f->from, br_bytes(f->bytes, f->size), w->now);
+        take_packet(w, f);
     node->is_touched = true;
     free(f->bytes);
 }
@@ -494,6 +531,18 @@ static void note_event(struct world *w, struct world_node *node, const struct br
              event->join.results[0].text.size == 0 ? "" : (const char *)event->join.results[0].text.data);
 }
 
+/* Small tests get the whole-structure checks after each step. Longer ones pay for them as the engine does. */
+static void verify(struct world_node *node)
+{
+    size_t ticks_left = 0;
+    if (node->verify_debt > VERIFY_CREDIT) {
+        node->verify_debt -= VERIFY_INCOME;
+        return;
+    }
+    br_engine_verify_when_due(node->engine, &ticks_left);
+    node->verify_debt += ticks_left;
+}
+
 static void pull(struct world *w, uint32_t i)
 {
     struct world_node *node = &w->nodes[i];
@@ -503,9 +552,14 @@ static void pull(struct world *w, uint32_t i)
     node->is_touched = false;
     if (node->engine == NULL)
         return;
-    while (bruit_next_datagram(node->engine, node->buffer, node->config.packet_size_max + 8, &out, w->now))
+    struct bruit_stats due = world_stats(w, i);
+    while (bruit_next_datagram(node->engine, node->buffer, node->config.packet_size_max + 8, &out, w->now)) {
+        due.datagrams_out++;
+        due.bytes_out += out.size;
         send_datagram(w, i, &out);
+    }
     while (bruit_next_stream_op(node->engine, &op)) {
+        due.stream_bytes_out += op.type == BRUIT_STREAM_SEND ? op.bytes.size : 0;
         if (op.type == BRUIT_STREAM_OPEN)
             do_open(w, i, &op);
         else if (op.type == BRUIT_STREAM_SEND)
@@ -513,6 +567,8 @@ static void pull(struct world *w, uint32_t i)
         else
             do_close(w, i, &op);
     }
+    check_stats(w, i, &due);
+    verify(node);
     if (w->has_disks)
         take_writes(w, i);
     while (bruit_next_event(node->engine, &event)) {

@@ -4,6 +4,8 @@
  * The network delays, loses and cuts; what is sent to an address that no member of the world has is kept for the
  * test (support/peer.h plays whoever lives there). Everything follows from the seed, which is printed whenever a
  * word here finds something wrong. Words that wait return false when what they wait for did not happen.
+ *
+ * In every test, the world also runs the engine's whole-structure checks, and compares its statistics with the truth.
  */
 #ifndef BR_TEST_SUPPORT_WORLD_H
 #define BR_TEST_SUPPORT_WORLD_H
@@ -49,6 +51,7 @@ struct world_node {
     int dial_error;  /* what others get when they dial it: 0, BRUIT_EREFUSED, or BRUIT_ETIMEOUT for silence */
     bool is_touched; /* has to be pulled */
     uint64_t ticks;
+    size_t verify_debt;
     uint64_t trace_hash; /* over all its records */
     uint8_t nonce[12];
     struct world_event *events;
@@ -93,6 +96,7 @@ struct world {
 
     bruit_time latency;
     uint32_t loss; /* of 1,000 datagrams */
+    bool shreds;   /* connections deliver their bytes in pieces of any size, as TCP may */
     uint8_t cut[WORLD_NODES_MAX][WORLD_NODES_MAX];
     /* Or NULL: may this datagram pass? */
     bool (*passes)(const struct world *world, uint32_t from, uint32_t to, struct bruit_bytes packet);
