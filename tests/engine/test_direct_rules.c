@@ -1,0 +1,437 @@
+/* The rules of docs/internals/wire/direct.md, and the limits of <bruit/direct.h>. The test plays the other member. */
+#include "base/bytes.h"
+#include "support/puppet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define FRAME_MAX 16368
+#define HEAD_SIZE 13
+
+enum { MESSAGE, REQUEST, MORE, REPLY, REPLY_MORE, ABANDON, MARK, ECHO, NOTHING = 255 };
+enum { TAKEN, NOT_LISTENING, FULL, FAILED };
+
+struct frame {
+    uint8_t type;
+    uint32_t id, value, size; /* of a head; `id` is also the number of a mark or an echo */
+    size_t length;
+};
+
+static struct world *w;
+static struct bruit_engine *engine;
+static uint8_t payload[BRUIT_DIRECT_SIZE_MAX + 1];
+static char answer[16];
+
+static void say_head(uint8_t type, uint32_t id, uint32_t value, uint32_t size, const char *first)
+{
+    uint8_t frame[64];
+    struct br_writer writer;
+    br_writer_init(&writer, frame, sizeof frame);
+    br_write_u8(&writer, type);
+    br_write_u32(&writer, id);
+    br_write_u32(&writer, value);
+    br_write_u32(&writer, size);
+    br_write_bytes(&writer, bruit_text(first));
+    puppet_say(w, 1, br_writer_bytes(&writer));
+}
+
+static void say(const char *frame)
+{
+    puppet_say(w, 1, bruit_text(frame));
+}
+
+static void say_number(uint8_t type, uint32_t number)
+{
+    uint8_t frame[5] = {type};
+    br_store_u32(frame + 1, number);
+    puppet_say(w, 1, br_bytes(frame, sizeof frame));
+}
+
+static struct frame hear(void)
+{
+    struct bruit_bytes message;
+    struct br_reader r;
+    world_settle(w, 0);
+    world_run(w, 2 * MS);
+    if (!puppet_hear(w, 1, &message))
+        return (struct frame){.type = NOTHING};
+    br_reader_init(&r, message);
+    struct frame frame = {.type = br_read_u8(&r), .length = message.size};
+    frame.id = br_read_u32(&r);
+    frame.value = br_read_u32(&r);
+    frame.size = br_read_u32(&r);
+    return frame;
+}
+
+static void expect_reply(uint32_t id, uint32_t status)
+{
+    struct frame frame = hear();
+    assert_int_equal(frame.type, REPLY);
+    assert_int_equal(frame.id, id);
+    assert_int_equal(frame.value, status);
+}
+
+static bool takes(const char *text, struct bruit_direct_message *message)
+{
+    return bruit_direct_next(engine, message, w->now) && br_bytes_equal(message->payload, bruit_text(text));
+}
+
+static int try_request(const char *to, size_t size, bruit_time timeout, uint32_t *number)
+{
+    return bruit_direct_request(engine, bruit_text(to), br_bytes(payload, size), timeout, number, w->now);
+}
+
+static uint32_t request(size_t size, bruit_time timeout)
+{
+    uint32_t number;
+    assert_int_equal(try_request("n1", size, timeout, &number), 0);
+    return number;
+}
+
+/* The error of a call, or 1 while it runs. */
+static int result_of(uint32_t number)
+{
+    world_settle(w, 0);
+    const struct world_event *event = world_last_event(w, 0, BRUIT_EVENT_DIRECT_DONE);
+    return event != NULL && event->request == number ? event->error : 1;
+}
+
+static void note_answer(struct world *world, uint32_t node, const struct bruit_event *event)
+{
+    (void)world;
+    (void)node;
+    if (event->type != BRUIT_EVENT_DIRECT_DONE)
+        return;
+    memset(answer, 0, sizeof answer);
+    if (event->data.size > 0)
+        memcpy(answer, event->data.data, event->data.size);
+}
+
+static uint64_t malformed(void)
+{
+    return world_stats(w, 0).drops[BRUIT_DROP_MALFORMED];
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    w = world_new(3);
+    w->trace_level = BRUIT_TRACE_WARN;
+    w->hears = note_answer;
+    puppets_start(w, &bruit_direct_module, 1);
+    engine = w->nodes[0].engine;
+    return bruit_direct_listen(engine, true, w->now);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+/* ---- their calls ---- */
+
+static void test_a_message_is_confirmed_when_the_program_takes_it(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    bruit_time sent = w->now;
+    say_head(MESSAGE, 9, 3000, 5, "he");
+    assert_false(takes("", &message));
+    say("\2ll");
+    say("\2o");
+    say_head(MESSAGE, 10, UINT32_MAX, 0, "");
+    assert_int_equal(hear().type, NOTHING);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_DIRECT, NULL, 0), 1);
+    assert_true(takes("hello", &message));
+    assert_true(br_bytes_equal(message.from, bruit_text("n1")) && message.handle == 0);
+    assert_memory_equal(message.addr.ip, w->nodes[1].addr.ip, 4);
+    assert_in_range(message.deadline - sent, 3000 * MS, 3005 * MS);
+    expect_reply(9, TAKEN);
+    assert_true(takes("", &message));
+    assert_in_range(message.deadline - sent, 86400 * S, 86401 * S);
+    expect_reply(10, TAKEN);
+}
+
+static void test_an_incomplete_call_ends_with_a_new_head_an_abandon_or_its_timeout(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say_head(MESSAGE, 1, 3000, 2, "a");
+    say_head(MESSAGE, 2, 3000, 2, "b");
+    say("\2!");
+    assert_true(takes("b!", &message));
+    say_head(MESSAGE, 3, 3000, 2, "c");
+    say("\5");
+    say("\2!");
+    say_head(MESSAGE, 4, 100, 2, "d");
+    world_run(w, 110 * MS);
+    say("\2!");
+    say_head(MESSAGE, 5, 1, 1, "e"); /* whole, but the sender has given up before the program looks */
+    assert_false(bruit_direct_next(engine, &message, w->now));
+    expect_reply(2, TAKEN);
+    assert_int_equal(hear().type, NOTHING);
+    assert_int_equal(world_drops(w, 0), 0);
+}
+
+static void test_malformed_frames_are_counted_and_unknown_ones_skipped(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say("\10 a frame of a later release");
+    say("\4 more of no reply");
+    assert_int_equal(malformed(), 0);
+    say("\1 short");
+    say_head(REQUEST, 1, 3000, BRUIT_DIRECT_SIZE_MAX + 1, "");
+    say_head(REQUEST, 1, 3000, 2, "abc");
+    say("\6abc");
+    assert_int_equal(malformed(), 4);
+    assert_false(bruit_direct_next(engine, &message, w->now));
+    assert_int_equal(hear().type, NOTHING);
+}
+
+static void test_a_closed_inbox_refuses_at_the_head_at_the_end_and_what_waits(void **state)
+{
+    (void)state;
+    say_head(REQUEST, 1, 3000, 1, "a");
+    say_head(MESSAGE, 2, 3000, 2, "b");
+    assert_int_equal(bruit_direct_listen(engine, false, w->now), 0);
+    expect_reply(1, NOT_LISTENING);
+    say("\2!");
+    expect_reply(2, NOT_LISTENING);
+    say_head(MESSAGE, 3, 3000, 2, "c");
+    expect_reply(3, NOT_LISTENING);
+    say("\2!");
+    assert_int_equal(hear().type, NOTHING);
+}
+
+static void test_a_request_is_answered_or_failed_on_its_own_link(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say_head(REQUEST, 7, 9000, 1, "?");
+    assert_true(takes("?", &message));
+    assert_int_equal(hear().type, NOTHING);
+    uint64_t handle = message.handle;
+    assert_int_equal(bruit_direct_respond(engine, handle, br_bytes(payload, sizeof payload), w->now),
+                     BRUIT_ETOOBIG);
+    assert_int_equal(bruit_direct_respond(engine, 0, bruit_text("!"), w->now), BRUIT_ERESET);
+    assert_int_equal(bruit_direct_fail(engine, handle, bruit_text("no"), w->now), 0);
+    expect_reply(7, FAILED);
+    assert_int_equal(bruit_direct_respond(engine, handle, br_bytes(payload, 20000), w->now), 0);
+    struct frame head = hear(), more = hear();
+    assert_true(head.type == REPLY && head.value == TAKEN && head.size == 20000 && head.length == FRAME_MAX);
+    assert_true(more.type == REPLY_MORE && more.length == 1 + 20000 - (FRAME_MAX - HEAD_SIZE));
+    world_kill(w, 1);
+    world_run(w, 5 * MS);
+    assert_int_equal(bruit_direct_respond(engine, handle, bruit_text("!"), w->now), BRUIT_ERESET);
+}
+
+static void test_answers_that_the_member_does_not_read_are_bounded(void **state)
+{
+    struct bruit_direct_message message;
+    struct bruit_bytes largest = br_bytes(payload, BRUIT_DIRECT_SIZE_MAX);
+    (void)state;
+    say_head(REQUEST, 7, 9000, 1, "?");
+    assert_true(takes("?", &message));
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(bruit_direct_respond(engine, message.handle, largest, w->now), 0);
+    assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text("!"), w->now), BRUIT_EFULL);
+    for (int i = 4; i < BRUIT_DIRECT_COUNT_MAX; i++)
+        assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text(""), w->now), 0);
+    assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text(""), w->now), BRUIT_EFULL);
+}
+
+/* ---- our calls ---- */
+
+static void test_each_status_of_a_reply_has_its_error(void **state)
+{
+    static const int errors[] = {0, BRUIT_EREFUSED, BRUIT_EFULL, BRUIT_EREMOTE, BRUIT_EREMOTE};
+    (void)state;
+    for (uint32_t status = 0; status < 5; status++) {
+        uint32_t number = request(3, 2 * S);
+        assert_true(status > 0 || hear().type == ECHO); /* only before the first call on a link */
+        struct frame head = hear();
+        assert_true(head.type == REQUEST && head.id == number && head.size == 3);
+        assert_in_range(head.value, 2000, 2001);
+        say_head(REPLY, number + 1, TAKEN, 0, "");
+        say_head(REPLY, number, TAKEN, 2, "x"); /* abandoned by the next head */
+        say_head(REPLY, number, status, 2, "o");
+        assert_int_equal(result_of(number), 1);
+        say("\4k");
+        assert_int_equal(result_of(number), errors[status]);
+        assert_string_equal(answer, "ok");
+    }
+}
+
+static void test_a_call_that_ends_amid_its_reply_ends_once(void **state)
+{
+    (void)state;
+    uint32_t number = request(3, S);
+    assert_int_equal(hear().type, ECHO);
+    say_head(REPLY, number, TAKEN, 2, "o");
+    world_run(w, 985 * MS);
+    assert_int_equal(result_of(number), 1);
+    world_run(w, 15 * MS);
+    assert_int_equal(result_of(number), BRUIT_ETIMEOUT);
+    say("\4k");
+    assert_int_equal(bruit_direct_cancel(engine, number, w->now), BRUIT_ENOENT);
+
+    number = request(3, S);
+    assert_int_equal(hear().type, REQUEST);
+    say_head(REPLY, number, TAKEN, 2, "o");
+    say_head(MESSAGE, 1, 3000, 2, "a");
+    world_kill(w, 1);
+    world_run(w, 5 * MS);
+    assert_int_equal(result_of(number), BRUIT_ERESET);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_DIRECT_DONE, NULL, 0), 2);
+}
+
+static void test_a_call_that_is_given_up_half_sent_is_abandoned_once(void **state)
+{
+    (void)state;
+    puppet_pause(w, 1, true);
+    uint32_t large = request(4 << 20, 9 * S), waiting = request(1, 9 * S), small = request(1, 9 * S);
+    while (hear().type != NOTHING)
+        continue;
+    assert_int_equal(bruit_direct_cancel(engine, waiting, w->now), 0);
+    assert_int_equal(result_of(waiting), BRUIT_ETIMEOUT);
+    assert_int_equal(bruit_direct_cancel(engine, large, w->now), 0);
+    puppet_pause(w, 1, false);
+    world_run(w, 50 * MS);
+    struct frame frame;
+    while ((frame = hear()).type == MORE)
+        continue;
+    assert_int_equal(frame.type, ABANDON);
+    assert_int_equal(hear().id, small);
+    (void)request(1, S);
+    assert_int_equal(hear().type, REQUEST);
+}
+
+static void test_one_member_may_have_a_quarter_of_the_unfinished_calls(void **state)
+{
+    uint32_t number;
+    (void)state;
+    assert_int_equal(try_request("n1", BRUIT_DIRECT_SIZE_MAX + 1, S, &number), BRUIT_ETOOBIG);
+    assert_int_equal(try_request("n1", 1, 0, &number), BRUIT_EINVAL);
+    assert_int_equal(try_request("nobody", 1, S, &number), BRUIT_EUNREACHABLE);
+    (void)request(BRUIT_DIRECT_SIZE_MAX, S);
+    (void)request(BRUIT_DIRECT_SIZE_MAX, S);
+    assert_int_equal(try_request("n1", 1, S, &number), BRUIT_EFULL);
+    for (int i = 2; i < BRUIT_DIRECT_COUNT_MAX / 4; i++)
+        (void)request(0, S);
+    assert_int_equal(try_request("n1", 0, S, &number), BRUIT_EFULL);
+    assert_int_equal(try_request("n0", 1, S, &number), 0);
+}
+
+/* ---- stopping ---- */
+
+static bool has_stopped(void)
+{
+    world_run(w, 300 * MS);
+    return world_last_event(w, 0, BRUIT_EVENT_STOP_DONE) != NULL;
+}
+
+static void test_a_mark_is_echoed_once(void **state)
+{
+    (void)state;
+    say_number(MARK, 41);
+    struct frame frame = hear();
+    assert_true(frame.type == ECHO && frame.id == 41 && frame.length == 5);
+    say_number(ECHO, 0);
+    assert_int_equal(hear().type, NOTHING);
+}
+
+static void test_a_stop_waits_for_the_echo_of_its_mark(void **state)
+{
+    struct bruit_direct_message message;
+    uint32_t number;
+    (void)state;
+    say_number(ECHO, 0);
+    say_head(REQUEST, 1, 9000, 1, "?");
+    assert_true(takes("?", &message));
+    say_head(REQUEST, 2, 9000, 1, "?");
+    say_head(REQUEST, 3, 9000, 2, "?");
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    assert_int_equal(try_request("n1", 1, S, &number), BRUIT_ECLOSED);
+    say("\2?");
+    say_head(REQUEST, 4, 9000, 2, "?");
+    for (uint32_t id = 2; id <= 4; id++) {
+        struct frame frame = hear();
+        frame = frame.type == MARK ? hear() : frame;
+        assert_true(frame.type == REPLY && frame.id == id && frame.value == NOT_LISTENING);
+    }
+    assert_false(has_stopped());
+    struct frame early = hear();
+    say_number(ECHO, early.id);
+    assert_false(has_stopped()); /* the program has not answered the first */
+
+    assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text("!"), w->now), 0);
+    expect_reply(1, TAKEN);
+    assert_false(has_stopped());
+    struct frame mark = hear();
+    assert_true(mark.type == MARK && mark.id != early.id);
+    assert_int_equal(hear().type, NOTHING);
+    say_number(ECHO, early.id);
+    assert_false(has_stopped());
+    say_number(ECHO, mark.id);
+    assert_true(has_stopped());
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
+}
+
+static void test_a_stop_waits_for_no_request_that_has_expired(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say_head(REQUEST, 1, 500, 1, "?");
+    assert_true(takes("?", &message));
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    assert_false(has_stopped());
+    world_run(w, 300 * MS);
+    assert_true(has_stopped());
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
+}
+
+static void test_a_stop_reports_the_answer_that_has_ended_with_its_link(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say_number(ECHO, 0);
+    say_head(REQUEST, 1, 9000, 1, "?");
+    assert_true(takes("?", &message));
+    assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text("!"), w->now), 0);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 5 * S, S, w->now), 0);
+    assert_false(has_stopped());
+    world_kill(w, 1);
+    world_run(w, 7 * S);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, BRUIT_EUNSENT);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_message_is_confirmed_when_the_program_takes_it),
+        TEST(test_an_incomplete_call_ends_with_a_new_head_an_abandon_or_its_timeout),
+        TEST(test_malformed_frames_are_counted_and_unknown_ones_skipped),
+        TEST(test_a_closed_inbox_refuses_at_the_head_at_the_end_and_what_waits),
+        TEST(test_a_request_is_answered_or_failed_on_its_own_link),
+        TEST(test_answers_that_the_member_does_not_read_are_bounded),
+        TEST(test_each_status_of_a_reply_has_its_error),
+        TEST(test_a_call_that_ends_amid_its_reply_ends_once),
+        TEST(test_a_call_that_is_given_up_half_sent_is_abandoned_once),
+        TEST(test_one_member_may_have_a_quarter_of_the_unfinished_calls),
+        TEST(test_a_mark_is_echoed_once),
+        TEST(test_a_stop_waits_for_the_echo_of_its_mark),
+        TEST(test_a_stop_waits_for_no_request_that_has_expired),
+        TEST(test_a_stop_reports_the_answer_that_has_ended_with_its_link),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
