@@ -25,14 +25,24 @@ static void puppet_on_message(void *self, bruit_node from, struct bruit_bytes me
         p->heard = realloc(p->heard, p->capacity = 2 * end);
     assert_non_null(p->heard);
     memcpy(p->heard + p->size, &message.size, sizeof message.size);
-    memcpy(p->heard + end - message.size, message.data, message.size);
+    if (message.size > 0)
+        memcpy(p->heard + end - message.size, message.data, message.size);
     p->size = end;
+}
+
+static void puppet_on_datagram(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                               const struct bruit_addr *from)
+{
+    (void)body;
+    (void)from;
+    puppet_on_message(self, 0, message);
 }
 
 static int puppet_init(void *self, struct bruit_host *host)
 {
     ((struct puppet *)self)->host = host;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .link_message_max = BRUIT_LINK_MESSAGE_MAX,
                                                         .on_link_message = puppet_on_message});
 }
 
@@ -43,6 +53,7 @@ static void puppet_fini(void *self)
 
 static struct bruit_module puppet_module = {.struct_size = sizeof puppet_module,
                                             .state_size = sizeof(struct puppet),
+                                            .on_message = puppet_on_datagram,
                                             .init = puppet_init,
                                             .fini = puppet_fini};
 
@@ -62,7 +73,10 @@ void puppets_start(struct world *w, const struct bruit_module *module, uint32_t 
     modules[0] = module;
     modules[1] = &puppet_module;
     puppet_module.name = module->name;
-    for (uint32_t i = 0; i <= count; i++) {
+    puppet_module.capability = module->capability;
+    puppet_module.message_types = module->message_types;
+    puppet_module.message_type_count = module->message_type_count;
+    for (uint32_t i = w->count; i <= count; i++) {
         w->config.modules = modules + (i > 0);
         w->config.module_count = 1;
         assert_int_equal(world_start(w, world_add(w)), 0);

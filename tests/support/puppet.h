@@ -1,13 +1,13 @@
 /*
  * A puppet: a member of a world whose part in one module's protocol is played by the test. Its engine is real, and has
- * a channel of that module's name on its links. It talks with n0 alone.
+ * that module's capability, messages and channel. It talks with n0 alone.
  */
 #ifndef BR_TEST_SUPPORT_PUPPET_H
 #define BR_TEST_SUPPORT_PUPPET_H
 
 #include "support/world.h"
 
-/* Starts n0 with `module`, and `count` puppets that have a link with it. */
+/* Starts n0 with `module`, unless the test has done so, and `count` puppets that have a link with it. */
 void puppets_start(struct world *w, const struct bruit_module *module, uint32_t count);
 /* Sends one message on the link, and lets 5 ms pass, in which the answers come. */
 void puppet_say(struct world *w, uint32_t node, struct bruit_bytes message);
