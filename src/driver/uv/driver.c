@@ -457,6 +457,8 @@ static void drain(struct bruit_uv *uv)
 
 static void tick_if_due(struct bruit_uv *uv)
 {
+    if (uv->armed_ms != 0 && uv->armed_ms <= uv_now(uv->loop))
+        return; /* The timer fires once libuv has read the other streams, whose data may spare us work. */
     bruit_time deadline = bruit_deadline(uv->engine);
     bruit_time now = bruit_uv_now(uv);
     if (deadline > now)
