@@ -176,10 +176,22 @@ bool bruit_host_link_is_up(const struct bruit_host *host, bruit_node node)
     return link_of(host, node) != NULL;
 }
 
-int bruit_host_link_send(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
+static int send_on_link(struct bruit_host *host, bruit_node node, struct bruit_bytes message,
+                        enum br_link_haste haste)
 {
     struct br_link *link = link_of(host, node);
-    return link == NULL ? BRUIT_ENOENT : br_link_send(&host->engine->links, link, channel_of(host), message);
+    return link == NULL ? BRUIT_ENOENT
+                        : br_link_send(&host->engine->links, link, channel_of(host), message, haste);
+}
+
+int bruit_host_link_send(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
+{
+    return send_on_link(host, node, message, BR_LINK_SOON);
+}
+
+int bruit_host_link_send_unhurried(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
+{
+    return send_on_link(host, node, message, BR_LINK_UNHURRIED);
 }
 
 void bruit_host_link_pause(struct bruit_host *host, bruit_node node, bool is_paused)

@@ -243,6 +243,6 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     end_rivals(links, link);
     struct br_link *older = br_links_find_up(links, slot, link->purpose);
     if (older != NULL && older->has_receipts) /* If it still works, this spares both the replacement. */
-        br_link_owe_receipt(links, older, true);
+        br_link_owe_receipt(links, older, BR_LINK_AT_ONCE);
     return 0;
 }

@@ -58,6 +58,14 @@ enum br_link_end {
     BR_LINK_END_ERROR,   /* reset, refused by the kernel, timed out, or broken by what came */
 };
 
+/* When the receipt for a record is due. A record has the greatest haste of its frames. */
+enum br_link_haste {
+    BR_LINK_NO_RECEIPT,
+    BR_LINK_UNHURRIED,
+    BR_LINK_SOON,
+    BR_LINK_AT_ONCE,
+};
+
 struct br_channel {
     struct br_link_run *first; /* the frames to send */
     struct br_link_run *last;
@@ -81,6 +89,7 @@ struct br_link {
     bruit_time stall_at;   /* when silence makes us probe, or dial a replacement */
     bruit_time stalled_since;
     bruit_time invite_at;
+    bruit_time owed_since; /* with `receipt_at`: when the first data came that has no receipt yet */
     uint64_t bytes_in;
     uint64_t bytes_out;
     struct br_link_cipher sending;
@@ -93,6 +102,7 @@ struct br_link {
     uint32_t number;                /* of the stream */
     uint32_t slot;                  /* of the member; 0 from CLOSING on */
     uint32_t awaited;               /* how many of our records they must have read */
+    uint32_t awaited_soon;          /* the same without the unhurried ones at the end */
     uint32_t receipted;             /* how many they have */
     int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
     uint32_t dial_incarnation;      /* the member's, at that time */
@@ -251,7 +261,8 @@ void br_links_take_invitation(struct br_links *links, struct bruit_bytes body);
 /* ---- traffic.c ---- */
 
 /* See bruit_host_link_send() and bruit_host_link_pause(). The link is up and has the channel. */
-int br_link_send(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message);
+int br_link_send(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message,
+                 enum br_link_haste haste);
 void br_link_pause(struct br_links *links, struct br_link *link, unsigned channel, bool is_paused);
 
 #endif

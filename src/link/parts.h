@@ -24,6 +24,8 @@ static inline bool br_link_is_later(uint32_t count, uint32_t other)
 /* ---- table.c ---- */
 
 void br_link_set_timer(struct br_links *links, bruit_time *timer, bruit_time delay);
+/* Also takes the timer out of the table's deadline, so that it wakes nobody. */
+void br_link_cancel_timer(struct br_links *links, bruit_time *timer);
 /* A link with this member in a stage from `first` to UP, or NULL. */
 struct br_link *br_links_find(const struct br_links *links, uint32_t slot, unsigned purpose,
                               enum br_link_stage first);
@@ -100,11 +102,11 @@ void br_link_verify_channels(const struct br_links *links, const struct br_link 
 /* ---- stall.c ---- */
 
 /* Data has come, or they have asked. */
-void br_link_owe_receipt(struct br_links *links, struct br_link *link, bool at_once);
-/* Is a receipt due so soon that it should go with a record that we write anyway? */
-bool br_link_receipt_is_near(const struct br_links *links, const struct br_link *link);
-/* The record that we have just written needs a receipt. `is_urgent`: it asks for one at once. */
-void br_link_await(struct br_links *links, struct br_link *link, bool is_urgent);
+void br_link_owe_receipt(struct br_links *links, struct br_link *link, enum br_link_haste haste);
+/* Has a receipt waited so long that it should go with a record that we write anyway? */
+bool br_link_receipt_has_waited(const struct br_links *links, const struct br_link *link);
+/* The record that we have just written needs a receipt. */
+void br_link_await(struct br_links *links, struct br_link *link, enum br_link_haste haste);
 /* Bytes have come on a link that is up. */
 void br_link_heard(struct br_links *links, struct br_link *link);
 /* Finds out whether a data link that is up still delivers. */

@@ -10,6 +10,8 @@
  *
  * Release 0.3 sends no receipts. There a module *probes* the member with a message that it answers, and any byte counts
  * as the receipt.
+ *
+ * The receipt for an *unhurried* message may wait much longer, and the sender allows for that.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -17,6 +19,13 @@
 
 /* One receipt covers all that comes in this time, so a busy link has about one a second. */
 #define RECEIPT_DELAY BRUIT_SECOND
+/* In this time a link that carries announcements of topics mostly carries one back, and the receipt with it. */
+#define RECEIPT_DELAY_UNHURRIED (10 * BRUIT_SECOND)
+/*
+ * A receipt on its own wakes both sides. So once it has waited this long, it goes with any other record. And receipts
+ * that are due within this time of each other share one tick.
+ */
+#define RECEIPT_SLACK (100 * BRUIT_MILLISECOND)
 /* What the network may add: a round trip, and two retransmissions. With the dial, a replacement takes under 5 s. */
 #define STALL_PATIENCE (1500 * BRUIT_MILLISECOND)
 #define STALL_REDIAL BRUIT_SECOND
@@ -26,18 +35,29 @@
 
 /* ---- what we owe ---- */
 
-void br_link_owe_receipt(struct br_links *links, struct br_link *link, bool at_once)
+static bruit_time receipt_delay(enum br_link_haste haste)
 {
-    BR_ASSERT(link->has_receipts);
-    if (at_once)
-        link->owes_receipt = links->may_owe = true;
-    else if (link->receipt_at == BRUIT_NEVER)
-        br_link_set_timer(links, &link->receipt_at, RECEIPT_DELAY);
+    BR_ASSERT(haste != BR_LINK_NO_RECEIPT);
+    return haste == BR_LINK_AT_ONCE ? 0 : haste == BR_LINK_SOON ? RECEIPT_DELAY : RECEIPT_DELAY_UNHURRIED;
 }
 
-bool br_link_receipt_is_near(const struct br_links *links, const struct br_link *link)
+void br_link_owe_receipt(struct br_links *links, struct br_link *link, enum br_link_haste haste)
 {
-    return link->receipt_at <= br_time_add(links->core->now, RECEIPT_DELAY / 2);
+    BR_ASSERT(link->has_receipts);
+    if (haste == BR_LINK_AT_ONCE) {
+        link->owes_receipt = links->may_owe = true;
+        return;
+    }
+    if (link->receipt_at == BRUIT_NEVER)
+        link->owed_since = links->core->now;
+    if (br_time_add(links->core->now, receipt_delay(haste)) < link->receipt_at)
+        br_link_set_timer(links, &link->receipt_at, receipt_delay(haste));
+}
+
+bool br_link_receipt_has_waited(const struct br_links *links, const struct br_link *link)
+{
+    return link->receipt_at != BRUIT_NEVER &&
+           br_time_since(link->owed_since, links->core->now) >= RECEIPT_SLACK;
 }
 
 /* ---- what we wait for ---- */
@@ -48,16 +68,19 @@ static void wait_at_most(struct br_links *links, struct br_link *link, bruit_tim
         br_link_set_timer(links, &link->stall_at, patience);
 }
 
-static bruit_time usual_patience(const struct br_link *link)
+/* Without receipts, the probe comes after this time, and has a patience of its own. */
+static bruit_time patience_for(const struct br_link *link, enum br_link_haste haste)
 {
-    return link->has_receipts ? RECEIPT_DELAY + STALL_PATIENCE : RECEIPT_DELAY;
+    return receipt_delay(haste) + (link->has_receipts ? STALL_PATIENCE : 0);
 }
 
-void br_link_await(struct br_links *links, struct br_link *link, bool is_urgent)
+void br_link_await(struct br_links *links, struct br_link *link, enum br_link_haste haste)
 {
     link->awaited = (uint32_t)link->sending.count;
+    if (haste != BR_LINK_UNHURRIED)
+        link->awaited_soon = link->awaited;
     if (!link->is_probed)
-        wait_at_most(links, link, is_urgent ? STALL_PATIENCE : usual_patience(link));
+        wait_at_most(links, link, patience_for(link, haste));
 }
 
 static void cancel_replacement(struct br_links *links, const struct br_link *link)
@@ -74,11 +97,14 @@ void br_link_heard(struct br_links *links, struct br_link *link)
         return;
     if (link->stalled_since != BRUIT_NEVER)
         cancel_replacement(links, link);
-    link->stall_at = link->stalled_since = BRUIT_NEVER;
+    br_link_cancel_timer(links, &link->stall_at);
+    link->stalled_since = BRUIT_NEVER;
     link->is_probed = false;
-    if (link->has_receipts ? br_link_is_later(link->awaited, link->receipted)
+    if (link->has_receipts ? br_link_is_later(link->awaited_soon, link->receipted)
                            : link->is_chunk_out || br_link_has_queued(links, link))
-        wait_at_most(links, link, usual_patience(link));
+        wait_at_most(links, link, patience_for(link, BR_LINK_SOON));
+    else if (link->has_receipts && br_link_is_later(link->awaited, link->receipted))
+        wait_at_most(links, link, patience_for(link, BR_LINK_UNHURRIED));
 }
 
 /*
@@ -158,9 +184,9 @@ void br_link_note_replaced(struct br_links *links, struct br_link *link, const s
 void br_link_tick_stall(struct br_links *links, struct br_link *link)
 {
     bruit_time now = links->core->now;
-    if (link->receipt_at <= now) {
+    if (link->receipt_at <= br_time_add(now, RECEIPT_SLACK)) {
         link->receipt_at = BRUIT_NEVER;
-        br_link_owe_receipt(links, link, true);
+        br_link_owe_receipt(links, link, BR_LINK_AT_ONCE);
     }
     if (link->stall_at > now)
         return;

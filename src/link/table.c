@@ -324,6 +324,23 @@ static bruit_time deadline_of_link(const struct br_link *link)
                        br_time_min(link->receipt_at, link->stall_at));
 }
 
+static void find_links_deadline(struct br_links *links)
+{
+    links->deadline = BRUIT_NEVER;
+    for (uint32_t i = 0; i < links->count; i++)
+        links->deadline = br_time_min(links->deadline, deadline_of_link(links->items[i]));
+    for (uint32_t i = 0; i < links->want_count; i++)
+        links->deadline = br_time_min(links->deadline, links->wants[i].dial_at);
+}
+
+void br_link_cancel_timer(struct br_links *links, bruit_time *timer)
+{
+    bool is_first = *timer == links->deadline && *timer != BRUIT_NEVER;
+    *timer = BRUIT_NEVER;
+    if (is_first)
+        find_links_deadline(links);
+}
+
 void br_links_tick(struct br_links *links)
 {
     bruit_time now = links->core->now;
@@ -332,11 +349,7 @@ void br_links_tick(struct br_links *links)
     for (uint32_t i = 0; i < links->count; i++)
         tick_link(links, links->items[i]);
     br_links_dial_wants(links);
-    links->deadline = BRUIT_NEVER;
-    for (uint32_t i = 0; i < links->count; i++)
-        links->deadline = br_time_min(links->deadline, deadline_of_link(links->items[i]));
-    for (uint32_t i = 0; i < links->want_count; i++)
-        links->deadline = br_time_min(links->deadline, links->wants[i].dial_at);
+    find_links_deadline(links);
 }
 
 /* ---- looking ---- */

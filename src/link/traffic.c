@@ -33,6 +33,7 @@ struct br_link_run {
     uint32_t size;
     uint32_t capacity;
     uint32_t record; /* once it is sent: the count of records up to its own */
+    uint8_t haste;   /* enum br_link_haste */
     uint8_t bytes[];
 };
 
@@ -163,9 +164,10 @@ void br_link_move_channels(struct br_links *links, struct br_link *link, struct 
 
 /* ---- sending ---- */
 
-static void append_frame(struct br_link_run *run, const struct br_link_frame *frame)
+static void append_frame(struct br_link_run *run, const struct br_link_frame *frame, enum br_link_haste haste)
 {
     struct br_writer w;
+    run->haste = haste > run->haste ? (uint8_t)haste : run->haste;
     br_writer_init(&w, run->bytes + run->size, run->capacity - run->size);
     br_link_frame_write(&w, frame);
     BR_ASSERT(!w.failed);
@@ -173,13 +175,13 @@ static void append_frame(struct br_link_run *run, const struct br_link_frame *fr
 }
 
 /* Queues a message in new runs, which grow with the queue. Returns 0, or BRUIT_ENOMEM. */
-static int queue_runs(struct br_links *links, struct br_channel *channel, uint8_t number,
-                      struct bruit_bytes message)
+static int queue_runs(struct br_links *links, struct br_channel *channel, const struct br_link_frame *whole,
+                      enum br_link_haste haste)
 {
     struct br_link_run *first = NULL, *last = NULL;
     struct br_reader r;
     size_t size = 0;
-    br_reader_init(&r, message);
+    br_reader_init(&r, whole->payload);
     do {
         struct bruit_bytes piece = br_read_bytes(&r, least_of(br_reader_left(&r), LINK_PIECE_MAX));
         size_t needed = BR_LINK_HEAD_SIZE + piece.size, spare = RUN_SIZE_MIN + 2 * channel->queued;
@@ -190,8 +192,8 @@ static int queue_runs(struct br_links *links, struct br_channel *channel, uint8_
             return BRUIT_ENOMEM;
         }
         *run = (struct br_link_run){.capacity = (uint32_t)capacity};
-        append_frame(run, &(struct br_link_frame){br_reader_left(&r) == 0 ? BR_LINK_LAST : BR_LINK_PIECE,
-                                                  number, piece});
+        uint8_t type = br_reader_left(&r) == 0 ? whole->type : BR_LINK_PIECE;
+        append_frame(run, &(struct br_link_frame){type, whole->channel, piece}, haste);
         *(last == NULL ? &first : &last->next) = run;
         last = run;
         size += needed;
@@ -202,9 +204,11 @@ static int queue_runs(struct br_links *links, struct br_channel *channel, uint8_
     return 0;
 }
 
-int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message)
+int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message,
+                 enum br_link_haste haste)
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
+    BR_ASSERT(haste == BR_LINK_SOON || haste == BR_LINK_UNHURRIED);
     BR_ASSERT(has_channel(link, number));
     struct br_channel *channel = &link->channels[number];
     if (message.size > links->message_max[number])
@@ -213,13 +217,17 @@ int br_link_send(struct br_links *links, struct br_link *link, unsigned number, 
         channel->is_blocked = true;
         return BRUIT_EFULL;
     }
+    if (message.size > LINK_PIECE_MAX)
+        haste = BR_LINK_SOON;
+    bool is_note = haste == BR_LINK_UNHURRIED && link->has_receipts;
+    struct br_link_frame whole = {is_note ? BR_LINK_NOTE : BR_LINK_LAST, (uint8_t)number, message};
     size_t size = BR_LINK_HEAD_SIZE + message.size;
     if (channel->last != NULL && size <= channel->last->capacity - channel->last->size) {
-        append_frame(channel->last, &(struct br_link_frame){BR_LINK_LAST, (uint8_t)number, message});
+        append_frame(channel->last, &whole, haste);
         channel->queued += size;
         return 0;
     }
-    if (queue_runs(links, channel, (uint8_t)number, message) != 0)
+    if (queue_runs(links, channel, &whole, haste) != 0)
         return BRUIT_ENOMEM;
     links->may_owe = true;
     br_link_review(links, link);
@@ -284,12 +292,12 @@ static void write_want(const struct br_links *links, struct br_link *link, struc
     link->owes_want = link->says_resume = false;
 }
 
-static void write_receipt(struct br_link *link, struct br_writer *w)
+static void write_receipt(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
     uint8_t receipt[RECEIPT_SIZE] = {[4] = link->asks_receipt};
     br_store_u32(receipt, (uint32_t)link->receiving.count);
     br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RECEIPT, 0, br_bytes(receipt, sizeof receipt)});
-    link->receipt_at = BRUIT_NEVER;
+    br_link_cancel_timer(links, &link->receipt_at);
     link->owes_receipt = link->asks_receipt = false;
 }
 
@@ -318,8 +326,10 @@ static bool can_send_run(const struct br_link *link, unsigned number)
            channel->unreceipted + channel->first->size <= CREDIT_FIRST;
 }
 
-static void write_runs(struct br_links *links, struct br_link *link, struct br_writer *w)
+/* Returns the greatest haste of the runs that it has written. */
+static enum br_link_haste write_runs(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
+    enum br_link_haste haste = BR_LINK_NO_RECEIPT;
     for (unsigned idle = 0; idle < links->channel_count;
          link->turn = link->turn + 1 == links->channel_count ? 0 : (uint8_t)(link->turn + 1)) {
         idle = can_send_run(link, link->turn) ? 0 : idle + 1;
@@ -328,7 +338,8 @@ static void write_runs(struct br_links *links, struct br_link *link, struct br_w
         struct br_channel *channel = &link->channels[link->turn];
         struct br_link_run *run = channel->first;
         if (run->size > br_writer_room(w))
-            return;
+            break;
+        haste = run->haste > haste ? (enum br_link_haste)run->haste : haste;
         br_write_bytes(w, br_bytes(run->bytes, run->size));
         channel->credit -= run->size;
         channel->queued -= run->size;
@@ -340,19 +351,20 @@ static void write_runs(struct br_links *links, struct br_link *link, struct br_w
         else
             (void)free_run(links, run);
     }
+    return haste;
 }
 
-/* Returns whether the record has a piece or a credit. The loss of anything else holds nobody up. */
-static bool write_frames(struct br_links *links, struct br_link *link, struct br_writer *w)
+/* Returns the haste of the record. Pieces and credits need a receipt; the loss of anything else holds nobody up. */
+static enum br_link_haste write_frames(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
+    bool asks_receipt = link->asks_receipt;
     if (link->owes_want)
         write_want(links, link, w);
     bool has_credit = write_credits(links, link, w);
-    if (link->has_receipts && (has_credit || link->owes_receipt || br_link_receipt_is_near(links, link)))
-        write_receipt(link, w);
-    size_t before = br_writer_size(w);
-    write_runs(links, link, w);
-    return has_credit || br_writer_size(w) > before;
+    if (link->has_receipts && (has_credit || link->owes_receipt || br_link_receipt_has_waited(links, link)))
+        write_receipt(links, link, w);
+    enum br_link_haste haste = write_runs(links, link, w);
+    return asks_receipt ? BR_LINK_AT_ONCE : has_credit ? BR_LINK_SOON : haste;
 }
 
 /* Room for the frames of the next record; 0 if there are none. */
@@ -383,19 +395,19 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
     if (br_buffer_reserve(&link->out.memory, &links->core->alloc, lead + size + BR_SEAL_TAG) != 0)
         return BRUIT_ENOMEM;
     struct br_writer w;
-    bool has_data = false, asks_receipt = link->asks_receipt;
+    enum br_link_haste haste = BR_LINK_NO_RECEIPT;
     br_writer_init(&w, link->out.memory.data + lead, size);
     if (link->stage == BR_LINK_CLOSING) {
         write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
         link->owes_bye = false;
     } else {
-        has_data = write_frames(links, link, &w);
+        haste = write_frames(links, link, &w);
     }
     BR_ASSERT(!w.failed);
     size = br_link_record_finish(links->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
     link->out.bytes = br_bytes(link->out.memory.data, size);
-    if (link->stage == BR_LINK_UP && (has_data || asks_receipt))
-        br_link_await(links, link, asks_receipt);
+    if (link->stage == BR_LINK_UP && haste != BR_LINK_NO_RECEIPT)
+        br_link_await(links, link, haste);
     return size == 0 ? BRUIT_EIO : 0;
 }
 
@@ -474,7 +486,7 @@ static void take_receipt(struct br_links *links, struct br_link *link, struct br
             free_receipted(links, &link->channels[i], link->receipted);
     links->may_owe |= br_link_has_queued(links, link);
     if (payload.data[4] == 1)
-        br_link_owe_receipt(links, link, true);
+        br_link_owe_receipt(links, link, BR_LINK_AT_ONCE);
 }
 
 static void take_resume(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
@@ -505,14 +517,14 @@ static void take_link_frame(struct br_links *links, struct br_link *link, const 
         take_resume(links, link, frame->payload);
     } else if (frame->type == BR_LINK_RECEIPT && link->has_receipts && link->stage == BR_LINK_UP) {
         take_receipt(links, link, frame->payload);
-    } else if (frame->type > BR_LINK_BYE) {
+    } else if (frame->type > BR_LINK_BYE && !(frame->type == BR_LINK_NOTE && link->has_receipts)) {
         return;
     } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX ||
                link->ours[frame->channel] == 0) {
         br_link_drop(links, link, BRUIT_DROP_MALFORMED);
     } else {
         if (link->has_receipts)
-            br_link_owe_receipt(links, link, false);
+            br_link_owe_receipt(links, link, frame->type == BR_LINK_NOTE ? BR_LINK_UNHURRIED : BR_LINK_SOON);
         if (frame->type == BR_LINK_CREDIT)
             take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
         else
@@ -573,7 +585,7 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
     if (link->stage != BR_LINK_UP)
         return;
     if (link->has_receipts && link->in_size > 0) /* On a slow path one record can take seconds. */
-        br_link_owe_receipt(links, link, false);
+        br_link_owe_receipt(links, link, BR_LINK_SOON);
     br_link_heard(links, link);
     br_link_review(links, link);
 }

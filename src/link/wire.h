@@ -84,6 +84,7 @@ enum br_link_frame_type {
     BR_LINK_BYE,     /* u8: 1 before a restart, 2 for an idle link. The sender closes the link on purpose */
     BR_LINK_RECEIPT, /* u32: the records that the sender has read. u8: 1 if it asks for a receipt at once */
     BR_LINK_RESUME,  /* u8 as in a want, and a struct br_link_resume. The first frame, in place of the want */
+    BR_LINK_NOTE,    /* a whole message whose receipt is unhurried. Only for members that send receipts */
 };
 
 /* The link replaces an older one. */

@@ -276,6 +276,52 @@ static void test_a_link_at_rest_carries_nothing(void **state)
     world_free(w);
 }
 
+static void send_unhurried(struct world *w, uint32_t node)
+{
+    struct bruit_host *host = talk_of(w, node)->host;
+    uint8_t number = (uint8_t)talk_of(w, 1 - node)->messages;
+    bruit_host_input(host, w->now);
+    assert_int_equal(
+        bruit_host_link_send_unhurried(host, member(w, node, 1 - node), (struct bruit_bytes){&number, 1}), 0);
+    world_settle(w, node);
+}
+
+static void test_an_unhurried_message_leaves_at_once_and_its_receipt_waits_for_other_data(void **state)
+{
+    struct world *w = cluster(0);
+    (void)state;
+    assert_int_equal(open_link(w, 0, 1), 0);
+    world_run(w, S);
+    for (uint32_t round = 0; round < 6; round++) {
+        send_unhurried(w, round % 2);
+        world_run(w, S / 10);
+        assert_int_equal(talk_of(w, 1 - round % 2)->messages, round / 2 + 1);
+        uint64_t bytes = data_link_bytes(w, 0);
+        world_run(w, 9 * S);
+        assert_int_equal(data_link_bytes(w, 0), bytes);
+    }
+    world_run(w, 60 * S);
+    assert_int_equal(talk_of(w, 0)->ups, 1);
+    world_free(w);
+}
+
+static void test_an_unhurried_message_finds_a_dead_link_too_and_delays_no_other_finding(void **state)
+{
+    struct world *w = cluster(0);
+    (void)state;
+    assert_int_equal(open_link(w, 0, 1), 0);
+    for (uint32_t round = 1; round <= 2; round++) {
+        world_run(w, S);
+        world_forget_lines(w, 0, true, true);
+        send_unhurried(w, 0);
+        if (round == 2)
+            assert_int_equal(send_to_n1(w, 0, 1), 0);
+        world_run(w, round == 2 ? 4 * S : 13 * S);
+        assert_int_equal(talk_of(w, 0)->ups, round + 1);
+    }
+    world_free(w);
+}
+
 static void test_a_second_holder_of_a_name_gets_no_link(void **state)
 {
     struct world *w = cluster(0);
@@ -325,6 +371,8 @@ int main(void)
         cmocka_unit_test(test_a_link_that_delivers_nothing_is_replaced_within_five_seconds),
         cmocka_unit_test(test_a_stalled_link_that_cannot_be_replaced_ends),
         cmocka_unit_test(test_a_link_at_rest_carries_nothing),
+        cmocka_unit_test(test_an_unhurried_message_leaves_at_once_and_its_receipt_waits_for_other_data),
+        cmocka_unit_test(test_an_unhurried_message_finds_a_dead_link_too_and_delays_no_other_finding),
         cmocka_unit_test(test_a_second_holder_of_a_name_gets_no_link),
         cmocka_unit_test(test_a_broadcast_of_order_3_is_finished),
         cmocka_unit_test(test_a_module_with_the_capability_of_services_is_warned),
