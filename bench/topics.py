@@ -124,8 +124,8 @@ def measure_singles(cluster: Cluster, label: str, idle: list[float], figures: Fi
         time.sleep(PAUSE / 2)
         cluster.wait_arrivals(number + 1, 10)
         time.sleep(PAUSE / 2)
-    # Late copies and announcements belong to these messages.
-    time.sleep(2 if cluster.kind == "gossipsub" and size == MIB else 0.3)
+    # Late copies, announcements and receipts belong to these messages.
+    time.sleep(2 if cluster.kind == "gossipsub" and size == MIB else 1.5)
     seconds, cpu, wire = cluster.spent_since(before)
     arrivals = max(1, cluster.arrivals())
     for name, value in (("ms to the last receiver", statistics.median(cluster.last_delays_ms(count) or [float("inf")])),

@@ -199,6 +199,29 @@ static void test_settled_feed_sends_each_byte_once(void **state)
     assert_in_range(w->stream_bytes - before, 20 * 10000 * (NODES - 1), 20 * 10000 * (NODES - 1) * 11 / 10);
 }
 
+/* Returns the records on all links for 100 deliveries. Each one wakes a process, which is most of the CPU. */
+static uint64_t records_for_100_deliveries(struct world *w, bruit_time pause)
+{
+    uint64_t before = w->stream_sends;
+    for (int i = 0; i < 100; i++) {
+        publish(w, 3, "a", 200);
+        world_run(w, pause);
+    }
+    return (w->stream_sends - before) / (NODES - 1);
+}
+
+static void test_small_messages_cause_few_announcements_and_receipts(void **state)
+{
+    struct world *w = *state;
+    w->latency = MS / 10;
+    grow(w, NODES);
+    publish(w, 3, "a", 200);
+    world_run(w, 20 * S);
+    assert_in_range(records_for_100_deliveries(w, 50 * MS), 100, 160);
+    assert_in_range(records_for_100_deliveries(w, 2 * S), 100, 550);
+    expect_all(w, 201);
+}
+
 static void test_members_with_heartbeats_carry_topics(void **state)
 {
     struct world *w = *state;
@@ -272,6 +295,25 @@ static void test_stopped_member_delays_nobody_for_a_second(void **state)
     assert_true(served < NODES - 1);
     world_run(w, 800 * MS);
     expect_all(w, 2);
+}
+
+static void test_member_that_stops_during_a_run_of_messages_delays_none_for_a_second(void **state)
+{
+    struct world *w = *state;
+    uint64_t sent = 0;
+    grow(w, NODES);
+    for (uint32_t stopped = 1; stopped < NODES; stopped++)
+        for (uint32_t step = 0; step < 60 + stopped % 7; step++) {
+            if (step == 10)
+                world_pause(w, stopped);
+            if (step == 35)
+                world_resume(w, stopped);
+            publish(w, 0, "a", 200);
+            sent++;
+            world_run(w, 50 * MS);
+            for (uint32_t i = 0; i < NODES; i++)
+                assert_true(i == stopped || sent - readers[i].messages < S / (50 * MS) - 1);
+        }
 }
 
 static void test_publisher_is_held_back_for_less_than_a_second(void **state)
@@ -690,10 +732,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_all_get_messages_of_every_size_once),
         TEST(test_settled_feed_sends_each_byte_once),
+        TEST(test_small_messages_cause_few_announcements_and_receipts),
         TEST(test_members_with_heartbeats_carry_topics),
         TEST(test_links_exist_only_while_there_are_feeds),
         TEST(test_members_without_the_module_are_stepped_over),
         TEST(test_stopped_member_delays_nobody_for_a_second),
+        TEST(test_member_that_stops_during_a_run_of_messages_delays_none_for_a_second),
         TEST(test_publisher_is_held_back_for_less_than_a_second),
         TEST(test_newcomer_gets_what_is_kept_and_no_gap_for_the_rest),
         TEST(test_reader_on_a_new_member_gets_what_it_has_asked_for),

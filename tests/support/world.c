@@ -302,6 +302,7 @@ static void do_send(struct world *w, uint32_t node, const struct bruit_stream_op
     struct world_line *line = find_line(w, node, op->stream, &side);
     if (line == NULL)
         die(w, "bytes for a stream that does not exist");
+    w->stream_sends++;
     w->stream_bytes += op->bytes.size;
     struct world_flight *f = launch_on(w, line, BYTES, 1 - side);
     if (f != NULL) {

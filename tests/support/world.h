@@ -107,6 +107,7 @@ struct world {
     bruit_time disk_delay;
     uint64_t datagrams;
     uint64_t datagram_bytes;
+    uint64_t stream_sends;
     uint64_t stream_bytes;
     uint64_t connections;
 

@@ -45,6 +45,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     }
     br_topic_note_held(t, feed, peer);
     br_topic_note_last(t, feed, peer, have);
+    br_topic_join_round(t);
     br_topic_review(t, feed);
 }
 

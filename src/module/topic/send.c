@@ -7,8 +7,17 @@
 
 /* A message of this size is its own announcement to a neighbour without a parent, which saves a round trip. */
 #define SEND_UNASKED_MAX 1024
-/* Quiet neighbours hear of our position after half to all of this time. The first of two spares the other. */
-#define SEND_ANNOUNCE_DELAY (250 * BR_TOPIC_MS)
+/*
+ * Quiet neighbours hear of our position within this time. With the patience for a slow parent (tree.c), it stays below
+ * a second. Waking a process costs more than a small message does, so members announce in *rounds*: the one that draws
+ * the shortest delay begins, and a neighbour whose own turn is near joins in. So one wake-up takes several
+ * announcements, and the first of two neighbours spares the other its own.
+ */
+#define SEND_ANNOUNCE_DELAY (350 * BR_TOPIC_MS)
+#define SEND_ANNOUNCE_SPREAD (30 * BR_TOPIC_MS)
+#define SEND_ROUND_NEAR (120 * BR_TOPIC_MS)
+/* A member joins a round within this time, in which the announcements of further neighbours may come. */
+#define SEND_ROUND_STEP (4 * BR_TOPIC_MS)
 /*
  * Each child costs the whole message on our uplink, while each level of the tree costs only a piece. So for a large
  * message a member first takes few children, and the others find their parent further down. The limit rises by one in
@@ -34,7 +43,7 @@ static void plan_announcement(struct br_topic *t, struct br_topic_feed *feed)
     if (t->timers[BR_TOPIC_TIMER_ANNOUNCE] == BR_TOPIC_NEVER)
         br_topic_set_timer(t, BR_TOPIC_TIMER_ANNOUNCE,
                            br_topic_now(t) + SEND_ANNOUNCE_DELAY -
-                               (int64_t)bruit_host_random_below(t->host, SEND_ANNOUNCE_DELAY / 2));
+                               (int64_t)bruit_host_random_below(t->host, SEND_ANNOUNCE_SPREAD));
 }
 
 void br_topic_spread(struct br_topic *t, struct br_topic_feed *feed)
@@ -89,6 +98,14 @@ void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint
 
 /* ---- announcements ---- */
 
+void br_topic_join_round(struct br_topic *t)
+{
+    int64_t now = br_topic_now(t), due = t->timers[BR_TOPIC_TIMER_ANNOUNCE];
+    if (due > now + SEND_ROUND_STEP && due <= now + SEND_ROUND_NEAR)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_ANNOUNCE,
+                           now + 1 + (int64_t)bruit_host_random_below(t->host, SEND_ROUND_STEP));
+}
+
 void br_topic_announce(struct br_topic *t)
 {
     BR_LIST_EACH_SAFE(link, &t->changed)
@@ -112,16 +129,31 @@ void br_topic_announce(struct br_topic *t)
 
 /* ---- frames ---- */
 
-int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame)
+static int send_topic_frame(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame,
+                            bool is_unhurried)
 {
     uint8_t buffer[BR_TOPIC_FRAME_MAX];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
     br_topic_frame_encode(&w, frame);
-    int status = bruit_host_link_send(t->host, node, br_writer_bytes(&w));
+    int status = is_unhurried ? bruit_host_link_send_unhurried(t->host, node, br_writer_bytes(&w))
+                              : bruit_host_link_send(t->host, node, br_writer_bytes(&w));
     if (status == 0)
         t->stats.bytes_out += br_writer_size(&w);
     return status;
+}
+
+int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame)
+{
+    return send_topic_frame(t, node, frame, false);
+}
+
+/* A quiet neighbour needs our position only if its parent fails, so a dead link may take longer to show. */
+static bool is_mere_announcement(const struct br_topic *t, const struct br_topic_edge *edge,
+                                 const struct br_topic_frame *frame)
+{
+    return frame->type == BR_TOPIC_HAVE && edge->mode == BR_TOPIC_QUIET && !frame->have.asks &&
+           !frame->have.declines && !t->stop.is_on;
 }
 
 static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
@@ -133,7 +165,8 @@ static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8
     frame->life = feed->life;
     frame->publisher = feed->publisher->item.key;
     frame->topic = feed->subject->item.key;
-    int status = br_topic_send(t, t->peers[peer].node, frame);
+    bool is_unhurried = is_mere_announcement(t, &feed->edges[peer], frame);
+    int status = send_topic_frame(t, t->peers[peer].node, frame, is_unhurried);
     feed->edges[peer].is_named |= status == 0;
     return status;
 }

@@ -453,6 +453,8 @@ void br_topic_begin_message(struct br_topic *t, struct br_topic_feed *feed, uint
 /* Tells all but `keep` children to find another parent. */
 void br_topic_dismiss(struct br_topic *t, struct br_topic_feed *feed, unsigned keep);
 bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
+/* A neighbour has announced: if our own turn is near, we take it now. */
+void br_topic_join_round(struct br_topic *t);
 void br_topic_announce(struct br_topic *t);
 /* Returns what bruit_host_link_send() does. */
 int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame);
