@@ -3,6 +3,9 @@
 
     bench/topics.py                              all of it, in about four minutes
     bench/topics.py --quick --nodes 10 bruit     one round, fewer nodes, some systems
+    bench/topics.py --singles bruit nats         only single messages, in about half a minute for each system
+
+The system `before` is the topic_node of an older bruit, which the environment's BRUIT_BEFORE names.
 
 Needs the target bench-topic_node, Go, and nats-server (apt). Runs in a network namespace of its own, whose loopback
 counters give the bytes on the wire. Prints Markdown tables: medians, with the range of the rounds in brackets.
@@ -67,6 +70,7 @@ class Cluster:
             self.spawn(stack, ["nats-server", "-c", settings.name], stderr=subprocess.DEVNULL)
             wait_until(lambda: is_listening(FIRST_PORT - 1), 10)
         program = peers_path(options) if kind in ("nats", "gossipsub") else common.tool(options, "topic_node")
+        program = os.environ["BRUIT_BEFORE"] if kind == "before" else program
         # The two sides of a request get a core each, or the scheduler's choice would decide the figure.
         self.nodes = [self.spawn(stack, [program, kind, str(i), str(count), file.name], stdin=subprocess.PIPE,
                                  stdout=subprocess.PIPE, core=common.cores()[i] if count == 2 else None)
@@ -171,12 +175,14 @@ def measure_topics(options: argparse.Namespace, kind: str) -> Figures:
     rounds = 1 if options.quick else 3
     with contextlib.ExitStack() as stack:
         cluster = start_warm(stack, options, kind, 1)
-        time.sleep(2 if kind.startswith("bruit") else 0)  # the gossip of the joins ends
+        time.sleep(0 if kind in ("tree", "nats", "gossipsub") else 2)  # the gossip of the joins ends
         before = cluster.counters()
         time.sleep(1.5)
         idle = cluster.spent_since(before)
         for label in list(SINGLES) * rounds:
             measure_singles(cluster, label, idle, figures)
+        if options.singles:
+            return figures
         for _ in range(rounds):
             if not measure_rate(cluster, 1, options.rate, figures):
                 break  # its backlog would spoil the next round
@@ -217,11 +223,12 @@ def print_table(title: str, results: dict[str, Figures]) -> None:
 def print_ratios(results: dict[str, Figures]) -> None:
     ours = [kind for kind in results if kind.startswith("bruit")]
     pairs = [(f"{size}: ms to the last receiver", "tree" if size != "1 MiB" else "nats") for size in SINGLES]
-    pairs += [(f"{size}: µs of CPU for a delivery", "gossipsub") for size in SINGLES]
+    pairs += [(f"{size}: µs of CPU for a delivery", other) for size in SINGLES
+              for other in ("nats", "gossipsub", "before")]
     pairs += [("200 B each way: µs, median", "tree")]
     median = statistics.median
     ratios = {kind: {f"{row}, to {other}": [median(results[kind][row]) / median(results[other][row])]
-                     for row, other in pairs if other in results} for kind in ours}
+                     for row, other in pairs if row in results.get(other, {})} for kind in ours}
     if ours and ratios[ours[0]]:
         print_table("ratio of medians", ratios)
 
@@ -245,9 +252,12 @@ def main() -> None:
     parser.add_argument("kinds", nargs="*", default=KINDS, metavar="SYSTEM", help=", ".join(KINDS))
     parser.add_argument("--nodes", type=int, default=50)
     parser.add_argument("--rate", type=int, default=RATE, help="messages a second in all, at most 30,000")
+    parser.add_argument("--singles", action="store_true", help="leave out the rates and the requests")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if set(options.kinds) - set(KINDS) or not 3 <= options.nodes <= options.rate <= 30_000:
+    if "before" in options.kinds and not os.access(os.environ.get("BRUIT_BEFORE", ""), os.X_OK):
+        parser.error("the system before needs BRUIT_BEFORE=PROGRAM in the environment: an older topic_node")
+    if set(options.kinds) - {*KINDS, "before"} or not 3 <= options.nodes <= options.rate <= 30_000:
         parser.error(f"give systems of {', '.join(KINDS)}; at least 3 nodes; and a rate of at most 30,000")
     if not os.path.exists(common.tool(options, "topic_node")):
         parser.error(f"build first: cmake --preset release && ninja -C {options.build} bench-topic_node")
@@ -257,7 +267,8 @@ def main() -> None:
     for kind in options.kinds:
         common.progress(kind)
         topics[kind] = measure_topics(options, kind)
-    requests = measure_requests(options, [kind for kind in options.kinds if kind not in ("nats", "gossipsub")])
+    askers = [kind for kind in options.kinds if kind not in ("nats", "gossipsub") and not options.singles]
+    requests = measure_requests(options, askers)
     results = {kind: figures | requests.get(kind, {}) for kind, figures in topics.items()}
     print_table(f"{options.nodes} nodes", topics)
     if requests:
@@ -265,7 +276,8 @@ def main() -> None:
     print_ratios(results)
     print(f"\nOther load: {common.neighbours():.2f} cores.")
     rows = list(dict.fromkeys(row for figures in results.values() for row in figures))
-    common.save(options.out, "topics", {"systems": results, "rows": rows}, "bench/topics.py")
+    common.save(options.out, "topics", {"systems": results, "rows": rows},
+                "bench/topics.py" + " --singles" * options.singles)
 
 
 if __name__ == "__main__":
