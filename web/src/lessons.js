@@ -342,7 +342,7 @@ export const LESSONS = [
     steps: [
       { label: "The first message", scenario: feed(), until: 0.95, speed: 0.1,
         note: "It opens the connections, and travels on all of them. The fastest ways become the tree." },
-      { label: "The second message", scenario: feed(), from: 0.98, until: 1.4, speed: 0.05,
+      { label: "The second message", scenario: feed(), from: 0.98, until: 1.5, speed: 0.05,
         note: "One copy for each member. The squares that follow are announcements of some 20 bytes." },
       { label: "Stop a parent", scenario: feed("at 1.9s pause n13"), from: 1.88, until: 2.9, speed: 0.1,
         note: "Its children hear of #3 from others, wait a quarter of a second, and change their parent." },

@@ -8,7 +8,7 @@
 
 #define PATIENCE (600 * BRUIT_SECOND)
 /* After each message: long enough for its announcements. */
-#define REST (300 * BRUIT_MILLISECOND)
+#define REST (400 * BRUIT_MILLISECOND)
 /* The members together keep at most this much; beyond it, the experiment waits until messages have expired. */
 #define KEPT_MAX (UINT64_C(64) << 20)
 #define KEEP_TIME (30 * BRUIT_SECOND)
