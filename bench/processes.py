@@ -7,7 +7,7 @@
     balancer   failed requests through HAProxy and Traefik when one of three instances is killed
     rolling    failed requests while 20 instances under `bruit service run` are replaced one by one
 
-Each takes about two minutes. It needs haproxy, and Consul and Traefik from `tools/clients consul traefik`.
+Each takes about two minutes. It needs haproxy, openssl, and Consul and Traefik from `tools/clients consul traefik`.
 """
 import argparse
 import asyncio
@@ -66,10 +66,13 @@ listen web
   server-template web 30 _web._tcp.service.consul resolvers agent resolve-prefer ipv4 init-addr none
 """
 
+# Without a default certificate, Traefik makes an RSA key at each update. On a busy machine that takes seconds.
+TRAEFIK_TLS = "tls: {{stores: {{default: {{defaultCertificate: {{certFile: {0}, keyFile: {0}}}}}}}}}"
 TRAEFIK = """
 global: {{checkNewVersion: false, sendAnonymousUsage: false}}
 entryPoints: {{web: {{address: "{ip}:{port}"}}}}
 providers:
+  file: {{filename: {folder}/tls.yml}}
   consulCatalog: {{watch: true, endpoint: {{address: "{ip}:{http_port}"}}}}
 """
 
@@ -152,10 +155,15 @@ def balancers(part: Part, agent: Agent) -> Iterator[dict[str, Load]]:
     commands = {"HAProxy": (HAPROXY, ["haproxy", "-f"]), "Traefik": (TRAEFIK, [part.options.traefik, "--configFile"])}
     with tempfile.TemporaryDirectory(prefix="bruit-bench-") as folder, contextlib.ExitStack() as stack:
         loads = {}
+        pem = os.path.join(folder, "web.pem")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", "/CN=web", "-keyout", pem, "-out", pem], check=True, stderr=subprocess.DEVNULL)
+        with open(os.path.join(folder, "tls.yml"), "w", encoding="utf-8") as file:
+            file.write(TRAEFIK_TLS.format(pem))
         for name, (text, argv) in commands.items():
             path, port = os.path.join(folder, name + ".yml"), BALANCER_PORTS[name]
             with open(path, "w", encoding="utf-8") as file:
-                file.write(text.format(ip=agent.ip, port=port, dns_port=DNS_PORT, http_port=HTTP_PORT))
+                file.write(text.format(ip=agent.ip, port=port, dns_port=DNS_PORT, http_port=HTTP_PORT, folder=folder))
             stack.callback(common.end, common.spawn([*argv, path], stdout=subprocess.DEVNULL,
                                                     stderr=subprocess.DEVNULL))
             loads[name] = Load(agent.ip, port)
@@ -239,7 +247,7 @@ def main() -> None:
     os.environ["PATH"] += ":/usr/sbin"
     for name in set(options.parts) - set(PARTS):
         parser.error("there is no part '%s': use %s" % (name, ", ".join(PARTS)))
-    for program in (os.path.join(options.build, "bruit"), options.consul, options.traefik, "haproxy"):
+    for program in (os.path.join(options.build, "bruit"), options.consul, options.traefik, "haproxy", "openssl"):
         if shutil.which(program) is None:
             parser.error("%s is missing: `bench/run processes` builds and installs all that is needed" % program)
     common.allow_files(8192)
