@@ -1,0 +1,1061 @@
+/*
+ * The rules of docs/internals/wire/links.md, one by one. The test plays the other end of n0's links, byte by byte.
+ * Among whole engines a new dial repairs whatever a rule has missed, so only the time or the traffic would show it.
+ */
+#include "engine/engine.h"
+#include "link/parts.h"
+#include "support/peer.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define LIFE (7u << 8 | BR_TRAIT_LINKS)
+#define MESSAGE_MAX 100000
+#define CREDIT 1048576
+#define PIECE 16380 /* with its head, a 64th of the credit */
+#define THEIR_CHANNEL 5
+#define FRAME_TYPES (BR_LINK_RESUME + 1)
+
+/* What n0's module was told. */
+static struct told {
+    struct bruit_host *host;
+    unsigned ups, downs, writables, messages, probes;
+    size_t size;
+    int error;
+} told;
+
+/* Our end of one connection. */
+struct end {
+    size_t line;
+    size_t read;
+    uint32_t records_read, records_sent, id;
+    struct br_link_hello hello; /* of n0, without its bytes */
+    unsigned counts[FRAME_TYPES];
+    uint8_t payloads[FRAME_TYPES][16];
+    size_t cost; /* of the pieces that came */
+};
+
+static struct world *w;
+static struct bruit_engine *engine;
+static struct peer *peer;
+static struct br_link_hello hello;
+static uint8_t filler[MESSAGE_MAX + 1], buffer[BR_LINK_RECORD_MAX + 1], nonce[BR_LINK_NONCE_SIZE];
+
+/* ---- n0 ---- */
+
+static void on_message(void *self, bruit_node from, struct bruit_bytes message)
+{
+    (void)self, (void)from;
+    told.messages++;
+    told.size = message.size;
+}
+
+static void on_up(void *self, bruit_node node)
+{
+    (void)self, (void)node;
+    told.ups++;
+}
+
+static void on_down(void *self, bruit_node node, int error)
+{
+    (void)self, (void)node;
+    told.downs++;
+    told.error = error;
+}
+
+static void on_writable(void *self, bruit_node node)
+{
+    (void)self, (void)node;
+    told.writables++;
+}
+
+static void on_probe(void *self, bruit_node node)
+{
+    (void)self, (void)node;
+    told.probes++;
+}
+
+static int init(void *self, struct bruit_host *host)
+{
+    (void)self;
+    told = (struct told){.host = host};
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .link_message_max = MESSAGE_MAX,
+                                                        .on_link_message = on_message,
+                                                        .on_link_up = on_up,
+                                                        .on_link_down = on_down,
+                                                        .on_link_writable = on_writable,
+                                                        .probe_link = on_probe,
+                                                        .link_resumes = true});
+}
+
+static void pass(bruit_time duration)
+{
+    world_settle(w, 0);
+    world_run(w, duration);
+}
+
+static struct bruit_host *host_now(void)
+{
+    bruit_host_input(told.host, w->now);
+    return told.host;
+}
+
+static bruit_node them(void)
+{
+    return bruit_member_find(engine, hello.from);
+}
+
+static int send_message(size_t size)
+{
+    int status = bruit_host_link_send(host_now(), them(), br_bytes(filler, size));
+    pass(0);
+    return status;
+}
+
+static void want_link(void)
+{
+    assert_int_equal(bruit_host_link_open(host_now(), them()), 0);
+    pass(0);
+}
+
+static uint64_t drops(enum bruit_drop reason)
+{
+    return world_stats(w, 0).drops[reason];
+}
+
+/* From now on the test speaks as this live member. */
+static void become(const char *name)
+{
+    struct br_alive alive = peer_other(peer, name, 1, 1);
+    alive.addr = br_bytes(peer->addr.ip, 4);
+    alive.life = LIFE;
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+    hello.from = bruit_text(name);
+}
+
+static int set_up(void **state)
+{
+    static const struct bruit_module module = {
+        .struct_size = sizeof module, .name = "talk", .state_size = 1, .init = init};
+    static const struct bruit_module *const modules[] = {&module};
+    (void)state;
+    w = world_new(8);
+    w->latency = 0;
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    w->config.probe_interval = w->config.push_pull_interval = w->config.gossip_interval = 0;
+    w->config.early_sync_delay = 3600 * S;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "z", 1);
+    hello = (struct br_link_hello){.to = bruit_text("n0"),
+                                   .nonce = {nonce, sizeof nonce},
+                                   .channels = bruit_text("\5\4talk"),
+                                   .life = LIFE,
+                                   .purpose = BR_LINK_DATA,
+                                   .receipts = 1};
+    become("z");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    peer_free(peer);
+    world_free(w);
+    return 0;
+}
+
+/* ---- our end ---- */
+
+static bool is_open(const struct end *e)
+{
+    const struct world_line *line = &w->lines[e->line];
+    return line->is_open[line->node[0] == WORLD_OUTSIDE];
+}
+
+static void write_bytes(const struct end *e, const uint8_t *bytes, size_t size)
+{
+    world_line_write(w, &w->lines[e->line], br_bytes(bytes, size));
+}
+
+static size_t encode_hello(void)
+{
+    struct br_writer out;
+    nonce[0]++;
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_link_hello_encode(&out, &hello);
+    return br_writer_size(&out);
+}
+
+static void read_hello(struct end *e)
+{
+    const struct world_line *line = &w->lines[e->line];
+    assert_true(line->size > 0 && line->bytes[0] == BR_LINK);
+    assert_int_equal(br_link_hello_decode(&e->hello, br_bytes(line->bytes + 1, line->size - 1)), 0);
+    e->read = line->size;
+    e->id = br_load_u32(e->hello.nonce.data);
+}
+
+static void say_hello(struct end *e)
+{
+    write_bytes(e, buffer, encode_hello());
+}
+
+static void say(struct end *e, uint8_t type, uint8_t channel, const void *payload, size_t size)
+{
+    struct br_writer out;
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u32(&out, (uint32_t)(BR_LINK_HEAD_SIZE + size));
+    br_link_frame_write(&out, &(struct br_link_frame){type, channel, br_bytes(payload, size)});
+    e->records_sent++;
+    write_bytes(e, buffer, br_writer_size(&out));
+}
+
+static void say_flag(struct end *e, uint8_t type, uint8_t flag)
+{
+    say(e, type, 0, &flag, 1);
+}
+
+static void say_number(struct end *e, uint8_t type, uint32_t number, uint8_t flag)
+{
+    uint8_t payload[5] = {[4] = flag};
+    br_store_u32(payload, number);
+    say(e, type, THEIR_CHANNEL, payload, type == BR_LINK_CREDIT ? 4 : 5);
+}
+
+static void say_resume(struct end *e, uint32_t older, uint32_t read, uint16_t channels)
+{
+    uint8_t payload[11] = {1};
+    br_store_u32(payload + 1, older);
+    br_store_u32(payload + 5, read);
+    br_store_u16(payload + 9, channels);
+    say(e, BR_LINK_RESUME, 0, payload, sizeof payload);
+}
+
+static void say_message(struct end *e, size_t size)
+{
+    say(e, BR_LINK_LAST, THEIR_CHANNEL, filler, size);
+}
+
+/* How many frames of this type have come since the last call. */
+static unsigned count_of(struct end *e, enum br_link_frame_type type)
+{
+    const struct world_line *line = &w->lines[e->line];
+    for (size_t size; e->read < line->size; e->read += size, e->records_read++) {
+        struct br_link_frame frame;
+        struct br_reader r;
+        size = br_link_record_size(line->bytes + e->read);
+        assert_in_range(size, BR_LINK_HEAD_SIZE + 1, line->size - e->read);
+        br_reader_init(&r, br_bytes(line->bytes + e->read + BR_LINK_HEAD_SIZE, size - BR_LINK_HEAD_SIZE));
+        while (br_link_frame_read(&r, &frame)) {
+            assert_true(frame.type < FRAME_TYPES);
+            e->counts[frame.type]++;
+            if (frame.type <= BR_LINK_LAST)
+                e->cost += BR_LINK_HEAD_SIZE + frame.payload.size;
+            else
+                memcpy(e->payloads[frame.type], frame.payload.data, frame.payload.size);
+        }
+        assert_false(r.failed);
+    }
+    unsigned count = e->counts[type];
+    e->counts[type] = 0;
+    return count;
+}
+
+#define EXPECT(e, type, count) assert_int_equal(count_of(e, type), count)
+#define EXPECT_FLAG(e, type, flag) (EXPECT(e, type, 1), assert_int_equal((e)->payloads[type][0], flag))
+#define EXPECT_NUMBER(e, type, number) \
+    (EXPECT(e, type, 1), assert_int_equal(br_load_u32((e)->payloads[type]), number))
+
+static struct end connection(void)
+{
+    int line = world_dial(w, 0, &peer->addr);
+    assert_true(line >= 0);
+    return (struct end){.line = (size_t)line};
+}
+
+static struct end greeted(void)
+{
+    struct end e = connection();
+    say_hello(&e);
+    read_hello(&e);
+    e.id = (e.id ^ br_load_u32(nonce)) | 1;
+    return e;
+}
+
+static struct end linked(void)
+{
+    struct end e = greeted();
+    say_flag(&e, BR_LINK_WANT, 1);
+    assert_true(bruit_host_link_is_up(told.host, them()));
+    EXPECT(&e, BR_LINK_WANT, 1);
+    return e;
+}
+
+/* Runs until n0 dials, and returns how long that took; BRUIT_NEVER after `most`. */
+static bruit_time time_until_dial(bruit_time most)
+{
+    bruit_time start = w->now;
+    for (uint64_t before = w->connections; w->connections == before; pass(10 * MS))
+        if (w->now - start >= most)
+            return BRUIT_NEVER;
+    return w->now - start;
+}
+
+/* Accepts n0's newest dial, and reads its hello. */
+static struct end accepted(void)
+{
+    struct world_line *line = world_line_to(w, &peer->addr);
+    assert_non_null(line);
+    struct end e = {.line = (size_t)(line - w->lines)};
+    world_line_opened(w, line);
+    read_hello(&e);
+    return e;
+}
+
+static struct end answered(void)
+{
+    struct end e = accepted();
+    say_hello(&e);
+    e.id = (e.id ^ br_load_u32(nonce)) | 1;
+    return e;
+}
+
+static struct end dialled(void)
+{
+    want_link();
+    struct end e = answered();
+    EXPECT_FLAG(&e, BR_LINK_WANT, 1);
+    say_flag(&e, BR_LINK_WANT, 0);
+    return e;
+}
+
+static void expect_down(const struct end *e, int error)
+{
+    assert_int_equal(told.downs, 1);
+    assert_int_equal(told.error, error);
+    assert_false(is_open(e));
+    told.downs = 0;
+}
+
+static void invite(const char *from, const char *to, uint32_t stalled)
+{
+    struct br_writer out;
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_link_invitation_encode(&out, &(struct br_link_invitation){bruit_text(from), bruit_text(to), stalled});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    pass(0);
+}
+
+static size_t invitations_in(bruit_time duration)
+{
+    pass(duration);
+    peer_hear(peer);
+    return peer_heard(peer, BR_LINK);
+}
+
+/* ---- hellos ---- */
+
+static void expect_refusal(enum br_link_refusal refusal)
+{
+    struct end e = greeted();
+    assert_int_equal(e.hello.refusal, refusal);
+    assert_int_equal(is_open(&e), refusal == BR_LINK_WELCOME);
+    assert_int_equal(e.hello.to.size > 0, refusal == BR_LINK_WELCOME);
+    assert_int_equal(e.hello.channels.size, refusal == BR_LINK_WELCOME ? 6 : 0);
+}
+
+static void test_a_hello_is_refused_with_its_reason(void **state)
+{
+    (void)state;
+    become("gone");
+    peer_dead(peer, "gone", 1, "z");
+    assert_int_equal(peer_send(peer), 0);
+    static const char *const strangers[] = {"gone", "nobody", "n0"};
+    for (size_t i = 0; i < 3; i++) {
+        hello.from = bruit_text(strangers[i]);
+        expect_refusal(BR_LINK_UNKNOWN);
+    }
+    hello.from = bruit_text("z");
+    hello.addr = br_bytes(peer->addr.ip, 4);
+    hello.port = peer->addr.port + 1;
+    expect_refusal(BR_LINK_UNKNOWN);
+    hello.port--;
+    hello.addr = bruit_text("\1\2\3\4");
+    expect_refusal(BR_LINK_UNKNOWN);
+    hello.addr = br_bytes(peer->addr.ip, 4);
+    hello.purpose = BR_LINK_WATCH;
+    expect_refusal(BR_LINK_UNWANTED);
+    hello.purpose = BR_LINK_DATA + 1;
+    expect_refusal(BR_LINK_UNWANTED);
+    hello.purpose = BR_LINK_DATA;
+    expect_refusal(BR_LINK_WELCOME);
+    assert_int_equal(world_drops(w, 0), 0);
+    hello.to = bruit_text("n1");
+    expect_refusal(BR_LINK_NOT_ME);
+    assert_true(drops(BRUIT_DROP_LINK_REFUSED) == 1 && told.ups == 0 && told.downs == 0);
+}
+
+static bool is_good_hello(void)
+{
+    struct br_link_hello decoded;
+    return br_link_hello_decode(&decoded, br_bytes(buffer + 1, encode_hello() - 1)) == 0;
+}
+
+static void test_the_limits_of_a_hello(void **state)
+{
+    (void)state;
+    hello.from = hello.to = br_bytes(filler, BRUIT_NAME_MAX);
+    hello.channels = br_bytes(filler, BR_LINK_CHANNELS_SIZE_MAX);
+    assert_true(is_good_hello());
+    size_t *sizes[] = {&hello.from.size, &hello.to.size, &hello.channels.size};
+    for (size_t i = 0; i < 3; i++) {
+        *sizes[i] += 1 + i / 2;
+        assert_false(is_good_hello());
+        *sizes[i] -= 1 + i / 2;
+    }
+    hello.channels = bruit_text("\17\1a");
+    assert_true(is_good_hello());
+    hello.channels = bruit_text("\20\1a");
+    assert_false(is_good_hello());
+    hello.channels = bruit_text("\1\2a");
+    assert_false(is_good_hello());
+    hello.channels.size = hello.from.size = 0;
+    struct end e = connection();
+    say_hello(&e);
+    assert_true(!is_open(&e) && drops(BRUIT_DROP_MALFORMED) == 1);
+}
+
+static void test_our_hello_says_who_we_are_and_what_we_know(void **state)
+{
+    (void)state;
+    want_link();
+    struct end e = accepted();
+    assert_true(br_bytes_equal(e.hello.from, bruit_text("n0")) && br_bytes_equal(e.hello.to, hello.from));
+    assert_true(br_bytes_equal(e.hello.addr, br_bytes(w->nodes[0].addr.ip, 4)) && e.hello.port == 7946);
+    assert_true(e.hello.known_life == LIFE && e.hello.known_incarnation == 1 && e.hello.receipts == 1);
+    size_t size = encode_hello();
+    for (size_t i = 0; i < size; i++) {
+        EXPECT(&e, BR_LINK_WANT, 0);
+        write_bytes(&e, buffer + i, 1);
+    }
+    EXPECT_FLAG(&e, BR_LINK_WANT, 1);
+    assert_int_equal(told.ups, 0);
+    say_flag(&e, BR_LINK_WANT, 0);
+    assert_true(told.ups == 1 && !bruit_host_must_dial(told.host));
+}
+
+static void test_a_bad_answer_ends_the_dial_with_its_reason(void **state)
+{
+    (void)state;
+    want_link();
+    hello.refusal = BR_LINK_FULL;
+    struct end e = answered();
+    expect_down(&e, BRUIT_EFULL);
+    (void)time_until_dial(S);
+    hello.refusal = BR_LINK_UNWANTED;
+    e = answered();
+    expect_down(&e, BRUIT_EREMOTE);
+    (void)time_until_dial(S);
+    hello.from = bruit_text("y");
+    e = answered();
+    expect_down(&e, BRUIT_ENOENT);
+    (void)time_until_dial(S);
+    hello.from.size = 0;
+    e = answered();
+    expect_down(&e, BRUIT_EFORMAT);
+    (void)time_until_dial(2 * S);
+    e = accepted();
+    write_bytes(&e, (const uint8_t[]){BR_ERR, 0x80}, 2);
+    expect_down(&e, BRUIT_EREMOTE);
+    (void)time_until_dial(3 * S);
+    e = accepted();
+    memcpy(buffer, (const uint8_t[]){BR_LINK, 0x81, 0xda, 0x20, 0}, 5);
+    write_bytes(&e, buffer, 4096);
+    assert_true(is_open(&e));
+    write_bytes(&e, buffer, 1);
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_true(drops(BRUIT_DROP_MALFORMED) == 1 && drops(BRUIT_DROP_STREAM_TOO_BIG) == 1);
+    struct bruit_link link;
+    assert_true(bruit_link_get(engine, 0, &link) && !bruit_link_get(engine, 1, &link));
+    assert_true(!link.is_up && !link.is_watch && link.failures == 6 && link.error == BRUIT_EFORMAT);
+}
+
+static void test_the_pause_between_dials_doubles_until_a_link_lasts(void **state)
+{
+    (void)state;
+    want_link();
+    hello.refusal = BR_LINK_CROSSED;
+    for (unsigned i = 0; i < 12; i++) {
+        bruit_time pause = 100 * MS << (i < 7 ? i : 7);
+        (void)answered();
+        assert_in_range(time_until_dial(30 * S), pause / 2, pause * 3 / 2 + 10 * MS);
+    }
+    hello.refusal = BR_LINK_WELCOME;
+    for (bruit_time age = 30 * S - 1; age <= 30 * S; age++) {
+        struct end e = answered();
+        say_flag(&e, BR_LINK_WANT, 0);
+        pass(age);
+        world_line_close(w, &w->lines[e.line], 0);
+        expect_down((told.downs = 1, &e), BRUIT_ERESET);
+        assert_int_equal(time_until_dial(30 * S) < 200 * MS, age == 30 * S);
+    }
+}
+
+static void test_a_member_of_0_3_that_dials_too_is_tried_again_soon(void **state)
+{
+    (void)state;
+    want_link();
+    hello.refusal = BR_LINK_CROSSED;
+    hello.receipts = 0;
+    for (unsigned i = 0; i < 5; i++) {
+        (void)answered();
+        assert_true(time_until_dial(S) < 200 * MS);
+    }
+    assert_true(bruit_host_must_dial(told.host));
+    (void)greeted();
+    assert_false(bruit_host_must_dial(told.host));
+}
+
+static void test_of_two_dials_that_of_the_smaller_name_wins_unless_it_hangs(void **state)
+{
+    (void)state;
+    want_link();
+    struct end ours = accepted();
+    pass(890 * MS);
+    expect_refusal(BR_LINK_CROSSED);
+    pass(20 * MS);
+    (void)linked();
+    assert_true(!is_open(&ours) && told.downs == 0);
+    become("a");
+    want_link();
+    ours = accepted();
+    (void)linked();
+    assert_true(!is_open(&ours) && told.downs == 0);
+}
+
+static void test_a_link_that_is_never_confirmed_ends_unseen(void **state)
+{
+    (void)state;
+    struct end e = greeted();
+    pass(w->config.stream_timeout - 1);
+    assert_true(is_open(&e));
+    pass(1);
+    assert_true(!is_open(&e) && told.ups == 0 && told.downs == 0);
+    EXPECT(&e, BR_LINK_BYE, 0);
+    EXPECT(&e, BR_LINK_WANT, 0);
+}
+
+static void test_a_full_table_gives_up_its_oldest_idle_link(void **state)
+{
+    static char names[BRUIT_LINKS_MAX + 1][8];
+    static struct end ends[BRUIT_LINKS_MAX];
+    (void)state;
+    for (unsigned i = 0; i <= BRUIT_LINKS_MAX; i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%u", i);
+        become(names[i]);
+        if (i < BRUIT_LINKS_MAX)
+            ends[i] = linked();
+    }
+    expect_refusal(BR_LINK_FULL);
+    assert_int_equal(drops(BRUIT_DROP_LINK_REFUSED), 1);
+    hello.from = bruit_text("m3"); /* it replaces its own */
+    ends[3] = linked();
+    for (unsigned i = 10; i <= 30; i += 10) {
+        say_flag(&ends[i == 10 ? 20 : i == 20 ? 10 : 30], BR_LINK_WANT, 0);
+        pass(MS);
+    }
+    hello.from = bruit_text(names[BRUIT_LINKS_MAX]);
+    (void)linked();
+    EXPECT_FLAG(&ends[20], BR_LINK_BYE, 2);
+    assert_true(is_open(&ends[10]) && is_open(&ends[30]));
+}
+
+static void test_idle_links_make_room_for_dials(void **state)
+{
+    static char names[BRUIT_LINKS_MAX + 2][8];
+    static struct end ends[BRUIT_LINKS_MAX];
+    (void)state;
+    for (unsigned i = 0; i < BRUIT_LINKS_MAX + 2; i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%u", i);
+        become(names[i]);
+        if (i < BRUIT_LINKS_MAX)
+            ends[i] = dialled();
+    }
+    assert_int_equal(bruit_host_link_open(host_now(), them()), BRUIT_EFULL);
+    uint64_t connections = w->connections;
+    invite("m64", "n0", 0);
+    assert_int_equal(w->connections, connections);
+    for (unsigned i = 0; i < 3; i++) {
+        bruit_host_link_close(host_now(), bruit_member_find(engine, bruit_text(names[i])));
+        pass(MS);
+    }
+    want_link();
+    assert_true(!is_open(&ends[0]) && is_open(&ends[1]));
+    invite("m64", "n0", 0);
+    assert_true(!is_open(&ends[1]) && is_open(&ends[2]) && w->connections == connections + 2);
+}
+
+/* ---- wanting and ending ---- */
+
+static void test_a_link_ends_ten_seconds_after_the_last_want(void **state)
+{
+    struct bruit_link link;
+    (void)state;
+    struct end e = linked();
+    bruit_time since = w->now;
+    pass(60 * S);
+    want_link();
+    EXPECT_FLAG(&e, BR_LINK_WANT, 1);
+    say_flag(&e, BR_LINK_WANT, 0);
+    pass(60 * S);
+    assert_true(bruit_link_get(engine, 0, &link) && !bruit_link_get(engine, 1, &link));
+    assert_true(link.is_up && !link.is_watch && link.node == them() && link.since == since);
+    assert_true(link.bytes_in == 18 && link.bytes_out == w->lines[e.line].size && link.failures == 0);
+    bruit_host_link_close(host_now(), them());
+    pass(10 * S - 1);
+    EXPECT_FLAG(&e, BR_LINK_WANT, 0);
+    assert_true(is_open(&e));
+    pass(1);
+    EXPECT_FLAG(&e, BR_LINK_BYE, 2);
+    expect_down(&e, BRUIT_ECLOSED);
+    assert_true(time_until_dial(5 * S) == BRUIT_NEVER);
+}
+
+static void test_a_bye_is_not_answered_and_says_whether_all_was_unread(void **state)
+{
+    (void)state;
+    for (uint8_t reason = 0; reason <= 2; reason++) {
+        struct end e = linked();
+        say_flag(&e, BR_LINK_BYE, reason);
+        expect_down(&e, reason == 2 ? 0 : BRUIT_ECLOSED);
+        EXPECT(&e, BR_LINK_BYE, 0);
+    }
+}
+
+static void test_a_want_ends_with_the_member_or_without_its_module(void **state)
+{
+    struct bruit_link link;
+    (void)state;
+    struct end e = dialled();
+    peer_dead(peer, "z", 1, "z");
+    assert_int_equal(peer_send(peer), 0);
+    pass(0);
+    EXPECT_FLAG(&e, BR_LINK_BYE, 0);
+    expect_down(&e, BRUIT_ECLOSED);
+    assert_false(bruit_host_can_link(told.host, them()) || bruit_link_get(engine, 0, &link));
+    become("y");
+    hello.channels = bruit_text("\5\5other");
+    e = dialled();
+    assert_true(told.downs == 1 && told.error == BRUIT_ENOENT && told.ups == 1);
+    EXPECT_FLAG(&e, BR_LINK_WANT, 0);
+    assert_int_equal(bruit_host_link_open(host_now(), them()), BRUIT_ENOENT);
+    assert_int_equal(send_message(1), BRUIT_ENOENT);
+}
+
+/* ---- records ---- */
+
+static void test_bad_records_end_the_link(void **state)
+{
+    static const struct {
+        size_t size;
+        uint8_t bytes[16];
+    } records[] = {
+        {4, {0, 0, 0, 0}},
+        {4, {0, 0, 0xff, 0xfd}},
+        {4, {2, 0, 0, 1}},
+        {7, {0, 0, 0, 3, BR_LINK_LAST, THEIR_CHANNEL, 0}},
+        {8, {0, 0, 0, 4, BR_LINK_LAST, THEIR_CHANNEL + 1, 0, 0}},
+        {8, {0, 0, 0, 4, BR_LINK_LAST, BR_LINK_CHANNELS_MAX, 0, 0}},
+        {11, {0, 0, 0, 7, BR_LINK_CREDIT, THEIR_CHANNEL, 0, 3}},
+        {12, {0, 0, 0, 8, BR_LINK_CREDIT, THEIR_CHANNEL, 0, 4, 0, 0, 0, 1}},
+        {12, {0, 0, 0, 8, BR_LINK_RECEIPT, 0, 0, 4}},
+        {13, {0, 0, 0, 9, BR_LINK_RECEIPT, 0, 0, 5, 0, 0, 0, 2}},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
+        struct end e = linked();
+        write_bytes(&e, records[i].bytes, records[i].size);
+        expect_down(&e, BRUIT_EFORMAT);
+        assert_int_equal(drops(BRUIT_DROP_MALFORMED), i + 1);
+    }
+    struct end e = linked();
+    write_bytes(&e, (const uint8_t[]){1, 0, 0, 4, BR_LINK_LAST, THEIR_CHANNEL, 0, 0}, 8);
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_int_equal(drops(BRUIT_DROP_SEALED_WITHOUT_KEYS), 1);
+    e = greeted();
+    say_message(&e, 1);
+    assert_false(is_open(&e));
+    e = greeted();
+    say(&e, BR_LINK_RESUME, 0, filler, 10);
+    assert_true(!is_open(&e) && drops(BRUIT_DROP_MALFORMED) == 12 && told.messages == 0);
+}
+
+static void test_frames_that_do_not_apply_are_skipped(void **state)
+{
+    (void)state;
+    struct end e = greeted();
+    say_number(&e, BR_LINK_RECEIPT, 9, 1);
+    say_flag(&e, BR_LINK_WANT, 1);
+    say(&e, FRAME_TYPES, 99, filler, BR_LINK_RECORD_MAX - 2 * BR_LINK_HEAD_SIZE);
+    say_resume(&e, e.id, 0, 1 << THEIR_CHANNEL);
+    become("y");
+    hello.receipts = 0;
+    struct end older = greeted();
+    say_resume(&older, e.id, 0, 0);
+    assert_int_equal(told.ups, 1);
+    say_flag(&older, BR_LINK_WANT, 1);
+    say_number(&older, BR_LINK_RECEIPT, 9, 1);
+    say_message(&older, 3);
+    pass(5 * S);
+    EXPECT(&older, BR_LINK_RECEIPT, 0);
+    EXPECT(&e, BR_LINK_RECEIPT, 0);
+    assert_true(told.ups == 2 && told.downs == 0 && world_drops(w, 0) == 0);
+}
+
+static void test_nothing_behind_a_bye_is_read(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    write_bytes(
+        &e,
+        (const uint8_t[]){0, 0, 0, 8, BR_LINK_BYE, 0, 0, 0, BR_LINK_LAST, THEIR_CHANNEL, 0, 0, 0, 0, 0, 0},
+        16);
+    expect_down(&e, BRUIT_ECLOSED);
+    assert_true(told.messages == 0 && world_drops(w, 0) == 0);
+}
+
+static void test_a_message_has_at_most_the_size_of_its_channel(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    assert_int_equal(send_message(MESSAGE_MAX + 1), BRUIT_ETOOBIG);
+    assert_int_equal(send_message(MESSAGE_MAX), 0);
+    EXPECT(&e, BR_LINK_PIECE, MESSAGE_MAX / 16384);
+    for (size_t more = 0; more <= 1; more++) {
+        say(&e, BR_LINK_PIECE, THEIR_CHANNEL, filler, 0);
+        say(&e, BR_LINK_PIECE, THEIR_CHANNEL, filler, MESSAGE_MAX / 2);
+        say_message(&e, MESSAGE_MAX / 2 + more);
+        assert_true(told.messages == 1 && told.size == MESSAGE_MAX);
+    }
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_int_equal(drops(BRUIT_DROP_LINK_OVERRUN), 1);
+    assert_true(engine->core.counters.user_in == 1 && engine->core.counters.user_bytes_in == MESSAGE_MAX);
+}
+
+/* ---- credit ---- */
+
+static void test_credit_is_renewed_by_quarters_unless_the_module_pauses(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    for (unsigned i = 0; i < 16; i++) {
+        EXPECT(&e, BR_LINK_CREDIT, 0);
+        say_message(&e, PIECE);
+    }
+    EXPECT_NUMBER(&e, BR_LINK_CREDIT, CREDIT / 4);
+    EXPECT_NUMBER(&e, BR_LINK_RECEIPT, e.records_sent);
+    for (unsigned round = 0; round < 2; round++) {
+        bruit_host_link_pause(host_now(), them(), true);
+        for (unsigned i = 0; i < 64; i++)
+            say_message(&e, PIECE);
+        EXPECT(&e, BR_LINK_CREDIT, 0);
+        if (round > 0)
+            break;
+        bruit_host_link_pause(host_now(), them(), false);
+        pass(0);
+        EXPECT_NUMBER(&e, BR_LINK_CREDIT, CREDIT);
+    }
+    assert_true(is_open(&e));
+    say_message(&e, 0);
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_int_equal(drops(BRUIT_DROP_LINK_OVERRUN), 1);
+}
+
+static void test_a_sender_needs_credit_and_receipts(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    unsigned sent = 0;
+    while (send_message(PIECE) == 0)
+        sent++;
+    assert_int_equal(sent, (CREDIT + BRUIT_LINK_QUEUE_MAX) / 16384);
+    EXPECT(&e, BR_LINK_LAST, 64);
+    say_number(&e, BR_LINK_CREDIT, 7 * 16384, 0);
+    EXPECT(&e, BR_LINK_LAST, 0);
+    say_number(&e, BR_LINK_RECEIPT, 2, 0);
+    EXPECT(&e, BR_LINK_LAST, 1);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    EXPECT(&e, BR_LINK_LAST, 6);
+    say_number(&e, BR_LINK_CREDIT, 16383, 0);
+    EXPECT(&e, BR_LINK_LAST, 0);
+    assert_int_equal(told.writables, 0);
+    say_number(&e, BR_LINK_CREDIT, 1, 0);
+    EXPECT(&e, BR_LINK_LAST, 1);
+    assert_int_equal(told.writables, 1);
+    say_number(&e, BR_LINK_CREDIT, CREDIT, 0);
+    EXPECT(&e, BR_LINK_LAST, 8);
+    assert_true(told.writables == 1 && is_open(&e));
+}
+
+/* ---- receipts and stalls ---- */
+
+static void test_one_receipt_covers_a_second(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    say_message(&e, 1);
+    pass(S / 2 - 1);
+    say_message(&e, 1);
+    assert_int_equal(send_message(1), 0);
+    pass(S / 2);
+    EXPECT(&e, BR_LINK_RECEIPT, 0);
+    pass(1);
+    EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 3);
+    assert_int_equal(e.payloads[BR_LINK_RECEIPT][4], 0);
+    say_message(&e, 1);
+    pass(S / 2);
+    assert_int_equal(send_message(1), 0); /* a receipt that is nearly due goes along */
+    EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 4);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    assert_true(time_until_dial(10 * S) == BRUIT_NEVER);
+    EXPECT(&e, BR_LINK_RECEIPT, 0);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 1);
+    EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 6);
+    write_bytes(&e, (const uint8_t[]){0, 0, 1, 0, 0}, 5); /* a record on a slow path */
+    pass(S);
+    EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 6);
+}
+
+static void test_a_link_stalls_in_silence_and_recovers_with_any_byte(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    assert_int_equal(send_message(1), 0);
+    pass(S);
+    assert_int_equal(send_message(1), 0);
+    assert_int_equal(time_until_dial(5 * S), 1500 * MS);
+    struct end replacement = accepted();
+    assert_true(time_until_dial(3 * S) == BRUIT_NEVER);
+    say_number(&e, BR_LINK_RECEIPT, 2, 0);
+    assert_false(is_open(&replacement));
+    assert_int_equal(time_until_dial(5 * S), 2500 * MS);
+    assert_int_equal(invitations_in(0) > 0, true);
+    pass(10 * S - 1);
+    assert_true(told.downs == 0 && world_traced(w, 0, "z") > 0);
+    pass(1);
+    expect_down(&e, BRUIT_ETIMEOUT);
+}
+
+static void test_a_new_hello_makes_us_show_that_the_old_link_works(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    struct end newer = greeted();
+    EXPECT(&e, BR_LINK_RECEIPT, 1);
+    assert_true(is_open(&e));
+    say_flag(&newer, BR_LINK_WANT, 1);
+    expect_down(&e, BRUIT_ERESET);
+    assert_int_equal(told.ups, 2);
+}
+
+/* n0 has sent three messages, and has read half of one. */
+static struct end interrupted(void)
+{
+    struct end e = linked();
+    say(&e, BR_LINK_PIECE, THEIR_CHANNEL, filler, 40);
+    for (size_t size = 100; size <= 300; size += 100)
+        assert_int_equal(send_message(size), 0);
+    return e;
+}
+
+static void expect_resumed(struct end *e, const struct end *older)
+{
+    EXPECT(e, BR_LINK_RESUME, 1);
+    const uint8_t *resume = e->payloads[BR_LINK_RESUME];
+    assert_true(br_load_u32(resume + 1) == older->id && br_load_u32(resume + 5) == 2 && resume[10] == 1);
+    assert_int_equal(e->cost, 204 + 304);
+    say_message(e, 2);
+    assert_true(told.size == 42 && told.ups == 1 && told.downs == 0 && !is_open(older));
+}
+
+static void test_a_channel_resumes_when_they_dial(void **state)
+{
+    (void)state;
+    struct end older = interrupted();
+    struct end e = greeted();
+    say_resume(&e, older.id, 2, 1 << THEIR_CHANNEL);
+    expect_resumed(&e, &older);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    pass(20 * S);
+    assert_true(is_open(&e));
+}
+
+static void test_a_channel_resumes_when_we_dial(void **state)
+{
+    (void)state;
+    struct end older = interrupted();
+    (void)time_until_dial(5 * S);
+    struct end e = answered();
+    say_message(&older, 7); /* too late: n0 has said what it has read */
+    world_line_close(w, &w->lines[older.line], BRUIT_ERESET);
+    say_resume(&e, older.id, 2, 1 << THEIR_CHANNEL);
+    expect_resumed(&e, &older);
+    assert_int_equal(told.messages, 1);
+}
+
+static void test_a_channel_begins_anew_unless_both_continue_the_same_link(void **state)
+{
+    (void)state;
+    struct end older = interrupted();
+    for (unsigned i = 0; i < 2; i++) {
+        struct end e = greeted();
+        say_resume(&e, older.id + 2 * i, 2, i == 0 ? 1 : 1 << THEIR_CHANNEL);
+        expect_down(&older, BRUIT_ERESET);
+        EXPECT(&e, BR_LINK_LAST, 0);
+        assert_int_equal(told.ups, 2 + i);
+        older = e;
+    }
+    assert_int_equal(send_message(1), 0);
+    (void)time_until_dial(5 * S);
+    struct end e = answered();
+    say_resume(&e, older.id + 2, 0, 1 << THEIR_CHANNEL);
+    assert_true(!is_open(&e) && told.ups == 3);
+}
+
+static void test_a_member_of_0_3_is_probed_with_time_for_the_load(void **state)
+{
+    (void)state;
+    hello.receipts = 0;
+    struct end e = linked();
+    assert_int_equal(send_message(1), 0);
+    pass(S - 1);
+    assert_int_equal(told.probes, 0);
+    pass(1);
+    assert_int_equal(told.probes, 1);
+    say_message(&e, 0);
+    assert_true(time_until_dial(10 * S) == BRUIT_NEVER && told.probes == 1);
+    for (unsigned i = 0; i < 8; i++) {
+        for (unsigned piece = 0; piece < 8; piece++)
+            assert_int_equal(send_message(PIECE), 0);
+        bruit_time expected = 2500 * MS + (750 * MS << (i < 5 ? i : 5));
+        assert_in_range(time_until_dial(60 * S), expected - 10 * MS, expected + 10 * MS);
+        struct end newer = answered();
+        EXPECT(&newer, BR_LINK_RESUME, 0);
+        say_flag(&newer, BR_LINK_WANT, 1);
+        expect_down(&e, BRUIT_ERESET);
+        e = newer;
+    }
+}
+
+/* ---- invitations ---- */
+
+static void test_a_dial_that_hangs_invites_with_doubling_pauses(void **state)
+{
+    (void)state;
+    want_link();
+    for (bruit_time pause = 300 * MS; pause <= 4800 * MS; pause *= 2) {
+        assert_int_equal(invitations_in(pause - 1), 0);
+        assert_int_equal(invitations_in(1), 1);
+    }
+    pass(700 * MS);
+    assert_true(told.downs == 1 && told.error == BRUIT_ETIMEOUT);
+}
+
+static void test_a_refused_dial_waits_for_the_guest(void **state)
+{
+    (void)state;
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        want_link();
+        world_line_close(w, world_line_to(w, &peer->addr), BRUIT_EREFUSED);
+        assert_int_equal(invitations_in(0), 1);
+        assert_int_equal(invitations_in(200 * MS), 1);
+        peer_alive(peer, 1 + restarts);
+        assert_int_equal(restarts == 0 ? 0 : peer_send(peer), 0);
+        pass(400 * MS - 1);
+        assert_int_equal(told.downs, restarts);
+        pass(1);
+        assert_int_equal(told.error, restarts == 0 ? BRUIT_EREFUSED : BRUIT_ETIMEOUT);
+        bruit_host_link_close(host_now(), them());
+        (void)invitations_in(0);
+    }
+}
+
+static void test_an_invitation_makes_us_dial_a_live_member_once(void **state)
+{
+    (void)state;
+    become("gone");
+    peer_dead(peer, "gone", 1, "z");
+    hello.from = bruit_text("z");
+    invite("gone", "n0", 0);
+    invite("nobody", "n0", 0);
+    invite("n0", "n0", 0);
+    invite("z", "n1", 0);
+    invite("", "n0", 0);
+    assert_true(w->connections == 0 && drops(BRUIT_DROP_MALFORMED) == 1);
+    invite("z", "n0", 0);
+    invite("z", "n0", 0);
+    assert_true(invitations_in(2 * S) == 0 && w->connections == 1);
+    struct end e = answered();
+    say_flag(&e, BR_LINK_WANT, 1);
+    invite("z", "n0", e.id + 2); /* perhaps it has lost this link */
+    EXPECT(&e, BR_LINK_RECEIPT, 1);
+    assert_int_equal(e.payloads[BR_LINK_RECEIPT][4], 1);
+    assert_int_equal(time_until_dial(5 * S), 1500 * MS);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    invite("z", "n0", e.id);
+    assert_int_equal(w->connections, 3);
+    struct br_link_invitation invitation;
+    size_t at = 0;
+    assert_int_equal(invitations_in(300 * MS), 1);
+    assert_int_equal(br_link_invitation_decode(&invitation, peer_next(peer, BR_LINK, &at)->body), 0);
+    assert_int_equal(invitation.stalled, e.id);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_hello_is_refused_with_its_reason),
+        TEST(test_the_limits_of_a_hello),
+        TEST(test_our_hello_says_who_we_are_and_what_we_know),
+        TEST(test_a_bad_answer_ends_the_dial_with_its_reason),
+        TEST(test_the_pause_between_dials_doubles_until_a_link_lasts),
+        TEST(test_a_member_of_0_3_that_dials_too_is_tried_again_soon),
+        TEST(test_of_two_dials_that_of_the_smaller_name_wins_unless_it_hangs),
+        TEST(test_a_link_that_is_never_confirmed_ends_unseen),
+        TEST(test_a_full_table_gives_up_its_oldest_idle_link),
+        TEST(test_idle_links_make_room_for_dials),
+        TEST(test_a_link_ends_ten_seconds_after_the_last_want),
+        TEST(test_a_bye_is_not_answered_and_says_whether_all_was_unread),
+        TEST(test_a_want_ends_with_the_member_or_without_its_module),
+        TEST(test_bad_records_end_the_link),
+        TEST(test_frames_that_do_not_apply_are_skipped),
+        TEST(test_nothing_behind_a_bye_is_read),
+        TEST(test_a_message_has_at_most_the_size_of_its_channel),
+        TEST(test_credit_is_renewed_by_quarters_unless_the_module_pauses),
+        TEST(test_a_sender_needs_credit_and_receipts),
+        TEST(test_one_receipt_covers_a_second),
+        TEST(test_a_link_stalls_in_silence_and_recovers_with_any_byte),
+        TEST(test_a_new_hello_makes_us_show_that_the_old_link_works),
+        TEST(test_a_channel_resumes_when_they_dial),
+        TEST(test_a_channel_resumes_when_we_dial),
+        TEST(test_a_channel_begins_anew_unless_both_continue_the_same_link),
+        TEST(test_a_member_of_0_3_is_probed_with_time_for_the_load),
+        TEST(test_a_dial_that_hangs_invites_with_doubling_pauses),
+        TEST(test_a_refused_dial_waits_for_the_guest),
+        TEST(test_an_invitation_makes_us_dial_a_live_member_once),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

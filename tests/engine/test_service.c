@@ -1,0 +1,302 @@
+/* What <bruit/service.h> promises to a program that reads: changes, presence and health, at their exact times. */
+#include "module/service/core.h"
+#include "support/peer.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define PASSING BRUIT_HEALTH_PASSING
+#define WARNING BRUIT_HEALTH_WARNING
+#define CRITICAL BRUIT_HEALTH_CRITICAL
+
+static struct world *w;
+static struct bruit_engine *engine;
+
+static int set_up(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module,
+                                                         &bruit_service_module};
+    (void)state;
+    w = world_new(9);
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 4);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    world_run(w, 20 * S);
+    engine = w->nodes[0].engine;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static void put_service(uint32_t node, struct bruit_service service)
+{
+    service.struct_size = sizeof service;
+    service.name = service.id[0] == 0 ? NULL : "web";
+    assert_int_equal(bruit_service_put(w->nodes[node].engine, &service, w->now), 0);
+    world_settle(w, node);
+}
+
+static void put(uint32_t node, const char *id, enum bruit_health health)
+{
+    put_service(node, (struct bruit_service){
+                          .id = id, .checks = &(struct bruit_check){.health = health}, .check_count = 1});
+}
+
+/* All changes, as "member:ID,ID, ". */
+static const char *changes(void)
+{
+    static char text[4096];
+    size_t size = 0;
+    for (struct bruit_bytes member; bruit_service_next_change(engine, &member); text[size++] = ' ') {
+        struct bruit_bytes ids = bruit_service_changed_ids(engine);
+        for (size_t i = 0; i < member.size; i++)
+            text[size++] = (char)member.data[i];
+        text[size++] = ':';
+        for (size_t i = 0; i < ids.size; i++)
+            text[size++] = ids.data[i] == 0 ? ',' : (char)ids.data[i];
+    }
+    assert_int_equal(bruit_service_changed_ids(engine).size, 0);
+    text[size] = 0;
+    return text;
+}
+
+static size_t notices(void)
+{
+    world_settle(w, 0);
+    return world_events(w, 0, BRUIT_EVENT_SERVICE_CHANGED, NULL, 0);
+}
+
+static enum bruit_presence presence(const char *member)
+{
+    return bruit_service_presence(engine, bruit_text(member));
+}
+
+static const struct bruit_instance *find(const char *member, const char *id)
+{
+    return bruit_service_find(engine, bruit_text(member), id);
+}
+
+/* n0 hears the verdict at once. */
+static void crash(uint32_t node)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    world_kill(w, node);
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out,
+                   &(struct br_dead){.incarnation = world_incarnation_of(w, 0, w->nodes[node].name),
+                                     .node = bruit_text(w->nodes[node].name),
+                                     .from = bruit_text("n3"),
+                                     .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_CLOSED)});
+    struct peer *peer = peer_new(w, 0, "peer", 1);
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    peer_free(peer);
+}
+
+static void restart(uint32_t node)
+{
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_service_hold(w->nodes[node].engine, 60 * S, w->now), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    assert_true(world_wait_state(w, 0, node, BRUIT_ALIVE, 5 * S));
+    world_run(w, 2 * S);
+}
+
+static void test_changes_name_their_members_and_ids_with_one_event(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    assert_string_equal(changes(), ": ");
+    size_t before = notices();
+    put(0, "a", PASSING);
+    put(0, "bc", PASSING);
+    assert_int_equal(bruit_service_remove(w->nodes[1].engine, "a", w->now), 0);
+    world_settle(w, 1);
+    world_run(w, S);
+    assert_int_equal(notices(), before + 1);
+    assert_string_equal(changes(), "n1:a, n0:a,bc, ");
+    put(0, "a", PASSING);
+    assert_string_equal(changes(), "");
+    put(0, "a", WARNING);
+    put(0, "", PASSING);
+    put(0, "d", PASSING);
+    assert_string_equal(changes(), "n0: ");
+    assert_int_equal(notices(), before + 2);
+    world_leave(w, 2, S);
+    world_run(w, 3 * S);
+    assert_string_equal(changes(), "n2: ");
+}
+
+static void test_too_many_ids_stand_for_all_of_the_member(void **state)
+{
+    char id[BRUIT_SERVICE_ID_MAX + 1] = {0};
+    (void)state;
+    (void)changes();
+    for (size_t more = 0; more <= 1; more++) {
+        for (size_t i = 0; i < 9; i++) {
+            memset(id, 0, sizeof id);
+            memset(id, (int)('a' + i), i < 8 ? BRUIT_SERVICE_ID_MAX : 119 + more);
+            put(0, id, more == 0 ? PASSING : WARNING);
+        }
+        assert_int_equal(strlen(changes()), more == 0 ? 4 + 2048 : 4);
+    }
+}
+
+static void test_too_many_members_stand_for_all(void **state)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    (void)state;
+    (void)changes();
+    for (unsigned more = 0; more <= 1; more++) {
+        for (unsigned i = 0; i < BR_SERVICE_CHANGES_MAX + more; i++)
+            br_service_note_record(services, br_bytes(&(uint8_t){(uint8_t)('0' + i)}, 1), bruit_text("a"));
+        assert_int_equal(strlen(changes()), more == 0 ? 5 * BR_SERVICE_CHANGES_MAX : 2);
+    }
+}
+
+static void test_the_checks_of_a_member_count_for_its_services_alone(void **state)
+{
+    (void)state;
+    put(1, "", WARNING);
+    put(1, "a", PASSING);
+    put(1, "b", CRITICAL);
+    put(2, "a", PASSING);
+    world_run(w, S);
+    for (unsigned worst = PASSING; worst <= CRITICAL; worst++)
+        assert_int_equal(bruit_service_count(engine, "web", (enum bruit_health)worst), 1 + worst);
+    assert_int_equal(bruit_service_count(engine, "", CRITICAL), 0);
+    assert_true(find("n1", "a")->health == WARNING && find("n1", "a")->last_health == WARNING);
+    assert_true(find("n2", "a")->health == PASSING && find("n2", "b") == NULL && find("", "a") == NULL);
+    assert_int_equal(bruit_service_remove(w->nodes[1].engine, NULL, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, S);
+    assert_int_equal(find("n1", "a")->health, PASSING);
+    assert_string_equal(bruit_health_text(WARNING), "warning");
+}
+
+static void test_services_of_a_crashed_member_keep_their_state_for_the_grace(void **state)
+{
+    (void)state;
+    assert_int_equal(bruit_service_set_grace(engine, 10 * S), 0);
+    put(1, "a", PASSING);
+    world_run(w, S);
+    crash(1);
+    (void)changes();
+    world_run(w, 9900 * MS);
+    assert_true(presence("n1") == BRUIT_PRESENT && find("n1", "a")->health == PASSING);
+    assert_string_equal(changes(), "");
+    world_run(w, 100 * MS);
+    assert_true(presence("n1") == BRUIT_ABSENT && find("n1", "a")->last_health == CRITICAL);
+    assert_string_equal(changes(), "n1: ");
+    restart(1);
+    assert_int_equal(presence("n1"), BRUIT_ABSENT);
+    crash(1); /* no second grace for what was critical */
+    assert_int_equal(presence("n1"), BRUIT_ABSENT);
+    restart(1);
+    world_run(w, 40 * S);
+    assert_int_equal(bruit_service_count(w->nodes[1].engine, "web", CRITICAL), BRUIT_EBUSY);
+    assert_int_equal(presence("n1"), BRUIT_ABSENT);
+    (void)changes();
+    put(1, "a", PASSING);
+    world_run(w, S);
+    assert_int_equal(presence("n1"), BRUIT_PRESENT);
+    assert_string_equal(changes(), "n1: ");
+    assert_int_equal(bruit_service_set_grace(engine, 0), 0);
+    crash(1);
+    assert_true(presence("n1") == BRUIT_ABSENT && presence("nobody") == BRUIT_ABSENT);
+}
+
+static void test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    crash(1);
+    bruit_time until = w->now + 60 * S;
+    restart(1);
+    world_run_until(w, until - 1);
+    assert_true(find("n1", "a")->health == PASSING && !bruit_service_is_synced(w->nodes[1].engine));
+    world_run(w, 500 * MS);
+    assert_true(find("n1", "a") == NULL && bruit_service_is_synced(w->nodes[1].engine));
+}
+
+static void test_a_tied_service_says_why_it_is_critical(void **state)
+{
+    static const struct bruit_check checks[BRUIT_SERVICE_ITEMS_MAX];
+    (void)state;
+    put_service(1, (struct bruit_service){.id = "a", .flags = BRUIT_SERVICE_TIED});
+    put_service(1, (struct bruit_service){.id = "b",
+                                          .flags = BRUIT_SERVICE_TIED,
+                                          .checks = checks,
+                                          .check_count = BRUIT_SERVICE_ITEMS_MAX});
+    world_run(w, S);
+    assert_int_equal(find("n1", "a")->service->check_count, 0);
+    crash(1);
+    const struct bruit_service *service = find("n1", "a")->service;
+    assert_true(service->check_count == 1 && service->checks[0].health == CRITICAL);
+    assert_string_equal(service->checks[0].id, BR_SERVICE_ENDED_PREFIX "a");
+    service = find("n1", "b")->service;
+    assert_int_equal(service->check_count, BRUIT_SERVICE_ITEMS_MAX);
+    assert_string_equal(service->checks[BRUIT_SERVICE_ITEMS_MAX - 1].type, "process");
+}
+
+static bool is_not_cut_off(const struct world *world)
+{
+    return !bruit_is_cut_off(world->nodes[0].engine);
+}
+
+static void test_a_cut_changes_all_and_ends_some_seconds_after_the_healing(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    (void)changes();
+    assert_true(bruit_service_cut_since(engine) == BRUIT_NEVER);
+    bruit_time start = w->now;
+    world_partition(w, 1, true);
+    world_run(w, 60 * S);
+    assert_in_range(bruit_service_cut_since(engine), start, start + 20 * S);
+    assert_true(presence("n1") == BRUIT_OUT_OF_REACH && presence("n0") == BRUIT_PRESENT);
+    assert_true(find("n1", "a")->health == CRITICAL && find("n1", "a")->last_health == PASSING);
+    assert_string_equal(changes(), ": ");
+    world_partition(w, 1, false);
+    assert_true(world_wait(w, is_not_cut_off, 60 * S));
+    world_run(w, 4900 * MS);
+    (void)changes();
+    assert_in_range(bruit_service_cut_since(engine), start, start + 20 * S);
+    world_run(w, 2 * S);
+    assert_true(bruit_service_cut_since(engine) == BRUIT_NEVER && presence("n1") == BRUIT_PRESENT);
+    assert_string_equal(changes(), ": ");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_changes_name_their_members_and_ids_with_one_event),
+        TEST(test_too_many_ids_stand_for_all_of_the_member),
+        TEST(test_too_many_members_stand_for_all),
+        TEST(test_the_checks_of_a_member_count_for_its_services_alone),
+        TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),
+        TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
+        TEST(test_a_tied_service_says_why_it_is_critical),
+        TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
