@@ -28,21 +28,24 @@ CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/topics": "swarm --from 1000M --seeds 200",
              "campaign/state": "state --nodes 10 --keys 20 --seeds 24"}
 
-MEMBERSHIP = (r"member/|detect/|spread/|engine/(?!kv/|aggregate|coord|owner|topic|direct|requests)|scenario/(?!topic)"
-              r"|sim/world/(watch|life|faults|forming|hosts)|fuzz/(engine|watch|heartbeat)|campaign/(stories|swarm)")
-TOPICS = r"engine/(topic|stop|links)|scenario/(topic|stop|message)|fuzz/topic|campaign/(topics|stories)"
+ALL_MODULES = r"engine/(limits|shortage|memory|stop|misuse)|sim/world/(stop|verify)|"
+MEMBERSHIP = (r"member/|detect/|spread/|engine/(?!kv/(?!synced)|aggregate|owner|topic|direct)|scenario/(?!topic)"
+              r"|sim/world/(watch|life|faults|forming|hosts|stop|path|delivery|heartbeat|verify|service)"
+              r"|fuzz/(engine|watch|heartbeat|remembered|snapshot)|campaign/(stories|swarm)")
+TOPICS = ALL_MODULES + r"engine/(topic|links)|scenario/(topic|stop|message)|fuzz/topic|campaign/(topics|stories)"
 # The folders of src/ that get bugs, and the names of their trials.
 ROOMS = {
     "member": MEMBERSHIP,
     "detect": MEMBERSHIP,
-    "link": TOPICS + r"|engine/(direct|hostile|kv/burst)|sim/world/watch|fuzz/(watch|direct)",
-    "spread": MEMBERSHIP,
-    "engine": MEMBERSHIP + r"|engine/",
-    "module/kv": r"module/kv/|engine/(kv/|stop)|sim/world/(store|service)|scenario/.*(key|stop|leave)|fuzz/kv"
-                 r"|campaign/(state|stories|swarm)",
+    "link": TOPICS + r"|engine/(direct|hostile|watch|kv/(burst|rules))|sim/world/watch|fuzz/(watch|direct|link)",
+    "spread": MEMBERSHIP + r"|engine/kv/rules",
+    "engine": MEMBERSHIP + r"|engine/|fuzz/(direct|topic|kv_module)",
+    "module/kv": ALL_MODULES + r"module/kv/|engine/(kv/|service)|sim/world/(store|service)|scenario/.*(key|stop|leave)"
+                 r"|fuzz/kv|campaign/(state|stories|swarm)",
     "module/topic": TOPICS,
-    "module/direct": r"engine/(direct|requests|stop|links)|fuzz/direct",
-    "module/service": r"engine/service|sim/world/service|scenario/(?!topic)|fuzz/service|campaign/(.*stories|swarm)",
+    "module/direct": ALL_MODULES + r"engine/(direct|requests|links)|fuzz/direct|campaign/stories",
+    "module/service": ALL_MODULES + r"engine/service|sim/world/service|scenario/(?!topic)|fuzz/service"
+                      r"|campaign/(.*stories|swarm)",
     "module/serf/status": MEMBERSHIP,
 }
 
