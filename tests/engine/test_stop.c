@@ -347,6 +347,26 @@ static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
         assert_int_equal(await_end(w, node, 300 * MS), 0);
 }
 
+/* The others announce their restarts just after n2 has begun to stop, and are gone before they can say more. */
+static void test_stop_waits_for_no_neighbour_that_restarts(void **state)
+{
+    struct world *w = world_new(12);
+    w->config = ((struct world *)*state)->config;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->latency = 10 * MS;
+    world_cluster(w, 3);
+    world_run(w, 5 * S);
+    assert_int_equal(publish(w, 2, 1), 0);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    for (uint32_t node = 0; node < 2; node++) {
+        assert_int_equal(bruit_announce_restart(ENGINE(node), w->now), 0);
+        world_settle(w, node);
+        world_pause(w, node);
+    }
+    assert_int_equal(await_end(w, 2, S), 0);
+    world_free(w);
+}
+
 static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
 {
     struct world *w = *state;
@@ -389,6 +409,7 @@ int main(void)
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
+        TEST(test_stop_waits_for_no_neighbour_that_restarts),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -162,6 +162,16 @@ static void share_uplink(struct br_topic *t, uint64_t progress)
     }
 }
 
+/* No hook tells of an announced restart, and the hello in which that member said that it stops may never come. */
+static void step_over_restarts(struct br_topic *t)
+{
+    for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {
+        bruit_node node = t->near[side][0].node;
+        if (node != 0 && !bruit_host_is_staying(t->host, node))
+            br_topic_set_lacks(t, node, true);
+    }
+}
+
 /* Is there a member left that may become an heir? Those that stop have left the rings. */
 static bool may_find_heir(const struct br_topic *t)
 {
@@ -215,6 +225,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
     BR_ASSERT(t->stop.is_on);
+    step_over_restarts(t);
     bool has_hope = may_find_heir(t), may_anybody_stay = has_hope || out->has_unreached;
     t->stop.had_heir |= has_heir(t);
     out->what = "messages on topics";
