@@ -3,6 +3,7 @@
  *
  *     search/attempts.c   joins that the program has not asked for: of remembered members, and of one that pings us
  *     search/obstacles.c  seeds that refuse us, and lookups without an answer
+ *     search/unheard.c    seeds that have not answered
  *     search/census.c     finds the bruit members among those that a Serf agent has listed
  */
 #ifndef BR_ENGINE_SEARCH_H
@@ -21,6 +22,15 @@ struct br_noted_obstacle {
     bruit_time until;
     struct br_buf *why; /* owned; NULL without memory */
     bool is_certain;
+};
+
+/* As with obstacles, the next round finds those again that have no room. */
+#define BR_UNHEARD_SEEDS_MAX 8
+
+struct br_unheard_seed {
+    struct bruit_addr addr;
+    bruit_time until;
+    bool is_down;
 };
 
 struct br_census {
@@ -45,6 +55,8 @@ struct br_search {
     struct br_noted_obstacle *obstacles; /* owned; BR_OBSTACLES_MAX of them, or NULL before the first */
     bool has_looked_up;                  /* some lookup has ended */
 
+    struct br_unheard_seed *unheard; /* owned; BR_UNHEARD_SEEDS_MAX of them, or NULL before the first */
+
     struct br_census census;
 };
 
@@ -64,6 +76,14 @@ void br_attempts_joined(struct bruit_engine *engine, uint32_t number, int error)
 void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error,
                                struct bruit_bytes text);
 void br_obstacles_fini(struct bruit_engine *engine);
+
+/* ---- search/unheard.c ---- */
+
+/* A join or a look has ended. */
+void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error);
+/* A member has become live. */
+void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot);
+void br_unheard_fini(struct bruit_engine *engine);
 
 /* ---- search/census.c ---- */
 

@@ -118,8 +118,10 @@ void br_stream_enter(struct bruit_engine *engine, struct br_stream *stream, enum
 static void report(struct bruit_engine *engine, const struct br_stream *stream, int error,
                    struct bruit_bytes text)
 {
-    if (stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK)
+    if (stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK) {
         br_obstacles_note_contact(engine, stream, error, text);
+        br_unheard_note_contact(engine, stream, error);
+    }
     if (stream->purpose == BR_STREAM_JOIN)
         br_requests_joined(engine, stream->request, stream->index, error, text);
     if (stream->purpose == BR_STREAM_LOOK)

@@ -49,6 +49,16 @@ struct br_obstacle {
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine);
 struct br_obstacle br_host_obstacle(const struct bruit_host *host);
 
+/* ---- seeds without an answer ---- */
+
+enum br_unheard {
+    BR_UNHEARD_NONE,   /* every seed has answered, or is a member */
+    BR_UNHEARD_DOWN,   /* no process listens at some of them */
+    BR_UNHEARD_SILENT, /* a process may run at one of them: it is silent, is an obstacle, or is being asked */
+};
+/* Cost: a pass over the seeds. */
+enum br_unheard br_host_unheard(const struct bruit_host *host);
+
 /* ---- the census ---- */
 
 /*

@@ -37,6 +37,7 @@ package engine
 // #include "engine/search/attempts.c"
 // #include "engine/search/census.c"
 // #include "engine/search/obstacles.c"
+// #include "engine/search/unheard.c"
 // #include "engine/seeds.c"
 // #include "engine/shared.c"
 // #include "engine/standard.c"

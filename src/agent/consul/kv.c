@@ -166,8 +166,8 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
     if (stat.has_given_up && br_http_param(request, "stale") == NULL) {
         br_http_fail(
             request, 500,
-            "No other member has answered this agent since its start, so it may lack keys: ask another agent, "
-            "or export what it has with -stale");
+            "No member with the whole state has synced this agent since its start, so it may lack keys: ask "
+            "another agent, or export what it has with -stale");
         return;
     }
     br_json_array(&request->json, NULL);

@@ -18,7 +18,7 @@ struct options {
 
 static const struct br_flag flags[] = {
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
-     "Accept an agent that no other member has answered since its start, such as the last one of a cluster."},
+     "Accept an agent that has waited in vain for the state of its cluster, such as the last one."},
 };
 
 struct saving {
@@ -117,7 +117,7 @@ static int check_agent(struct saving *saving)
         return error;
     return br_why(
         saving->source.why, BRUIT_EBUSY,
-        "no other member has answered the agent since its start, so it may lack keys: ask another agent with "
+        "no member with the whole state has synced the agent, so it may lack keys: ask another agent with "
         "-rpc-addr, or save what it has with -stale");
 }
 

@@ -485,7 +485,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .syncs = kv->sync.count,
                                   .resets = kv->resets,
                                   .forks = kv->forks,
-                                  .has_given_up = kv->catchup.has_given_up && !kv->catchup.is_done,
+                                  .has_given_up = kv->catchup.has_given_up,
                                   .archived = s->context.archive.count,
                                   .clock_ahead = kv->clock_ahead,
                                   .bytes_out = kv->bytes_out,

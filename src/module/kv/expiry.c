@@ -177,11 +177,13 @@ static void set_owner_alarm(struct br_kv *kv, uint32_t sibling, bruit_time since
     set_alarm(kv, sibling, br_time_add(since, place < PEERS_IN_TURN ? delay : last_resort_delay(kv, grace)));
 }
 
-/* Have we known a peer for a grace period? Before that, an unknown owner may well be alive. */
+/* Is our store complete, and have we known a peer for a grace period? Otherwise an unknown owner may well be alive. */
 static bool knows_cluster(const struct br_kv *kv)
 {
     struct bruit_member member;
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    if (kv->catchup.is_active)
+        return false;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
         if (bruit_member_get(engine, node, &member) == 0 &&
             br_time_since(member.since, br_kv_now(kv)) >= kv->options.owner_grace)

@@ -49,6 +49,8 @@ enum {
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
     BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
+    BR_KV_IN_DOUBT =
+        16, /* only in the answer to a ping: it knows of a store that it could not compare with */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -368,10 +370,11 @@ struct br_kv_catchup {
     bool is_active;
     bool is_awaited;      /* the program is told that the store is not synced */
     bool is_done;         /* we have caught up in this life */
-    bool has_given_up;    /* the program was told that the store is synced, because nobody answered */
+    bool has_given_up;    /* the program was told that the store is synced, although it is not complete */
     bool is_expected;     /* the program still has seeds to ask */
     bool is_searching;    /* the engine still has members to ask (module/search.h) */
     bool is_unanswered;   /* and has asked each of them once */
+    bool has_members;     /* it has had some to ask */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
@@ -384,7 +387,8 @@ struct br_kv_catchup {
     size_t contact_count;
     bruit_time round_at;
     bruit_time give_up_at;
-    bruit_time released_at; /* when we began, or is_expected became false */
+    bruit_time begun_at;
+    struct br_buf *lost_peer; /* held; the name of a peer that failed before we had its keys, or NULL */
     bruit_node held_peer;   /* the last one that said that it is held back, */
     bruit_time held_until;  /* and until when that holds us back too */
     bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
@@ -403,6 +407,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
+/* The same with BR_KV_IN_DOUBT. */
+uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
 

@@ -1,6 +1,9 @@
 /* A member that has just started must not take its empty store for the state of the cluster. */
 #include "support/kv.h"
 
+#include <bruit/seeds.h>
+#include <bruit/status.h>
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -113,6 +116,82 @@ static void test_store_says_that_it_gave_up_until_a_member_syncs_it(void **state
     assert_int_equal(world_join(w, 0, node), 0);
     world_run(w, 5 * S);
     assert_false(kv_stat(w, node).has_given_up);
+    world_free(w);
+}
+
+static void keep_seed_n0_and(struct world *w, uint32_t node, uint32_t other)
+{
+    struct bruit_seed seeds[] = {{w->nodes[0].addr, true}, {w->nodes[other].addr, true}};
+    assert_int_equal(bruit_seeds_set(w->nodes[node].engine, seeds, 2, 0, w->now), 0);
+    world_settle(w, node);
+}
+
+static void assert_all_wait_and_give_up(struct world *w, uint32_t first, bruit_time wait, bruit_time rest)
+{
+    world_run(w, wait);
+    for (uint32_t i = first; i < w->count; i++)
+        assert_false(is_synced(w, i));
+    world_run(w, rest);
+    for (uint32_t i = first; i < w->count; i++)
+        assert_true(is_synced(w, i) && kv_stat(w, i).has_given_up);
+}
+
+/* Two newcomers meet while the seed with the keys is silent. A third knows only them. */
+static void test_newcomers_stay_incomplete_while_a_seed_is_silent(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 1);
+    kv_put(w, 0, "db", "up");
+    world_pause(w, 0);
+    uint32_t a = start_expecting(w), b = start_expecting(w);
+    keep_seed_n0_and(w, a, b);
+    keep_seed_n0_and(w, b, a);
+    assert_all_wait_and_give_up(w, a, 29 * S, 200 * S);
+    uint32_t third = start_expecting(w);
+    assert_int_equal(world_join(w, third, a), 0);
+    assert_all_wait_and_give_up(w, third, 29 * S, 5 * S);
+    world_resume(w, 0);
+    world_run(w, 60 * S);
+    for (uint32_t i = a; i < w->count; i++)
+        assert_true(kv_has(w, i, "db", "up") && !kv_stat(w, i).has_given_up);
+    world_free(w);
+}
+
+/* At a first start, the seed that is still down makes nobody wait. */
+static void test_newcomers_found_a_cluster_while_a_seed_is_down(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 1);
+    world_kill(w, 0);
+    uint32_t a = start_expecting(w), b = start_expecting(w);
+    keep_seed_n0_and(w, a, b);
+    keep_seed_n0_and(w, b, a);
+    world_run(w, 2 * S);
+    assert_true(is_synced(w, a) && !kv_stat(w, a).has_given_up);
+    assert_true(is_synced(w, b) && !kv_stat(w, b).has_given_up);
+    world_free(w);
+}
+
+/* Both have a part of the keys when their source is cut off. They are complete once an operator gives it up. */
+static void test_newcomers_that_lose_their_source_stay_incomplete(void **state)
+{
+    (void)state;
+    uint32_t request;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 20000;
+    struct world *w = kv_cluster_with(10, 1, &options, false);
+    kv_put_many(w, 0, 0, 1200, 1000);
+    for (uint32_t i = 1; i <= 2; i++)
+        assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    world_run(w, 4 * S);
+    world_cut(w, 0, 1, true);
+    world_cut(w, 0, 2, true);
+    assert_all_wait_and_give_up(w, 1, 25 * S, 200 * S);
+    assert_int_equal(bruit_force_leave(w->nodes[1].engine, world_bytes("n0"), false, &request, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, 20 * S);
+    assert_false(kv_stat(w, 1).has_given_up || kv_stat(w, 2).has_given_up);
     world_free(w);
 }
 
@@ -493,6 +572,9 @@ int main(void)
         cmocka_unit_test(test_newcomers_sync_among_dead_members),
         cmocka_unit_test(test_older_value_does_not_return_after_an_early_one),
         cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
+        cmocka_unit_test(test_newcomers_stay_incomplete_while_a_seed_is_silent),
+        cmocka_unit_test(test_newcomers_found_a_cluster_while_a_seed_is_down),
+        cmocka_unit_test(test_newcomers_that_lose_their_source_stay_incomplete),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
         cmocka_unit_test(test_members_that_start_together_compare_with_each_other),
         cmocka_unit_test(test_silent_seeds_end_the_wait_with_a_warning),

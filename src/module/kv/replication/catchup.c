@@ -1,13 +1,20 @@
 /*
  * Catching up after a start, and when a store is *synced*: when an empty answer means that there is nothing.
  *
- * A store catches up from the moment at which it joins somebody, or expects to, until one of these:
+ * A store catches up from the moment at which it joins somebody, or expects to, until it is *complete*. That takes a
+ * finished comparison with a complete store; members of 0.1 and 0.2 never say that they are not. Or the store founds
+ * the cluster, because no other can be complete:
  *
- *     it has compared with a peer that was not catching up itself; members of 0.1 and 0.2 never say that they are
- *     it has compared with every peer that answers, and all of them are catching up, and know of no better peer
+ *     it has compared with every peer that answers, all of them are catching up, and there is no doubt
  *     it has joined members, and each has answered that it lacks the module
- *     it is alone, and neither the program nor the engine has anybody left to ask
- *     GIVE_UP has passed without progress, not counting the time for which its name was held at another address
+ *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
+ *
+ * A *doubt* is a sign of a store that we could not compare with: a peer that has failed too early, or a seed that has
+ * not answered. A store with its own keys and members on its disk doubts only after a complete peer has failed. The
+ * others also share the doubts of their peers. No doubt lasts longer than reconnect_timeout.
+ *
+ * The program waits until the store is complete, or until GIVE_UP has passed without progress, not counting the time
+ * for which our name was held at another address. A store that has given up still catches up, and tells its peers so.
  *
  * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
  * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
@@ -26,6 +33,8 @@
 #include "module/kv/core.h"
 #include "module/search.h"
 
+#include <bruit/status.h>
+
 #define GIVE_UP (30 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
 /* A store may be held back for hours. */
@@ -33,8 +42,8 @@
 /* A peer that is held back says so in each round. It may be restarting if it does not. */
 #define HELD_PEER_TIME (30 * BRUIT_SECOND)
 #define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
-/* The first answer to a list of seeds is often our own. A seed that answers at all does so within this time. */
-#define LAST_JOINS_TIME (3 * BRUIT_SECOND)
+/* A store that has given up may stay incomplete for a day. */
+#define GIVEN_UP_ROUND (5 * BRUIT_SECOND)
 #define PINGS_A_ROUND 64
 /* A peer counts as out of reach after so many pings. Gossip needs about that long to tell it that we exist. */
 #define PINGS_MAX 5
@@ -49,6 +58,7 @@ struct br_kv_contact {
     bool has_answered;
     bool is_synced;
     bool has_source; /* it is catching up, and has found a synced peer */
+    bool has_doubt;
     bool is_compared;
     bool has_failed;  /* a comparison with it has ended incomplete */
     bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
@@ -77,6 +87,8 @@ void br_kv_catchup_fini(struct br_kv *kv)
     br_alloc_free(kv->alloc, c->contacts, c->contact_count * sizeof *c->contacts);
     c->contacts = NULL;
     c->contact_count = 0;
+    br_buf_drop(kv->alloc, c->lost_peer);
+    c->lost_peer = NULL;
 }
 
 /* Members write their services at each start, and newcomers exchange them. So they show no state of a cluster. */
@@ -92,13 +104,13 @@ static void begin_catchup(struct br_kv *kv)
     struct br_kv_catchup *c = &kv->catchup;
     if (c->is_active || c->is_done || kv->options.sync_interval == 0)
         return;
-    *c = (struct br_kv_catchup){.has_met_current = c->has_met_current,
-                                .has_given_up = c->has_given_up,
-                                .is_active = true,
-                                .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
-                                .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
-                                .released_at = br_kv_now(kv),
-                                .round_at = BRUIT_NEVER};
+    *c =
+        (struct br_kv_catchup){.has_met_current = c->has_met_current,
+                               .is_active = true,
+                               .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
+                               .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
+                               .begun_at = br_kv_now(kv),
+                               .round_at = BRUIT_NEVER};
 }
 
 static bool knows_others(const struct br_kv *kv)
@@ -111,19 +123,35 @@ static void await_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     begin_catchup(kv);
+    if (c->has_given_up && !c->is_awaited)
+        br_kv_catchup_on_progress(kv);
     c->is_awaited = c->is_active;
     if (knows_others(kv) || kv->has_joined)
         c->round_at = br_kv_now(kv);
 }
 
+static void end_wait(struct br_kv *kv)
+{
+    br_host_census_end(kv->host);
+    if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
+        (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
+    kv->catchup.is_awaited = false;
+}
+
 static void end_catchup(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
     br_kv_catchup_fini(kv);
-    br_host_census_end(kv->host);
-    if (c->is_awaited) /* without memory the program finds it when it reads */
-        (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
-    c->is_active = c->is_awaited = false;
+    end_wait(kv);
+    kv->catchup.is_active = kv->catchup.has_given_up = false;
+}
+
+/* Having nobody left to ask does not make a store complete that has given up. */
+static void end_as_only_store(struct br_kv *kv)
+{
+    if (kv->catchup.has_given_up && !knows_others(kv))
+        end_wait(kv);
+    else
+        end_catchup(kv);
 }
 
 static void complete_catchup(struct br_kv *kv)
@@ -141,7 +169,7 @@ static void on_search_news(void *self, enum br_search_news news)
     switch (news) {
     case BR_SEARCH_BEGUN:
         await_catchup(kv);
-        c->is_searching = true;
+        c->is_searching = c->has_members = true;
         break;
     case BR_SEARCH_SILENT: c->is_unanswered = true; break;
     case BR_SEARCH_FUTILE: c->is_searching = false; break;
@@ -154,9 +182,23 @@ void br_kv_catchup_init(struct br_kv *kv)
     br_host_follow_search(kv->host, on_search_news);
 }
 
+/* One name is enough to doubt, and that of a complete peer is the best. */
+static void note_lost_peer(struct br_kv *kv, bruit_node node)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_contact *contact = &c->contacts[node];
+    bool is_unheard = c->is_ignorant && contact->pings > 0 && !contact->has_answered && c->lost_peer == NULL;
+    if (!contact->is_synced && !is_unheard)
+        return;
+    br_buf_drop(kv->alloc, c->lost_peer);
+    c->lost_peer = br_buf_new(kv->alloc, bruit_member_name(bruit_host_engine(kv->host), node));
+}
+
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     struct br_kv_catchup *c = &kv->catchup;
+    if (changes & BRUIT_CHANGE_FAILED && node < c->contact_count)
+        note_lost_peer(kv, node);
     if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
         c->round_at = br_kv_now(kv); /* for the census */
     if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
@@ -213,6 +255,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     contact->has_answered = true;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
+    contact->has_doubt = !contact->is_synced && (flags & BR_KV_IN_DOUBT);
     bool is_held = !contact->is_synced && (flags & BR_KV_HELD_BACK);
     if (is_held || kv->catchup.held_peer == from) {
         kv->catchup.held_peer = is_held ? from : 0;
@@ -268,13 +311,52 @@ void br_kv_catchup_on_hidden(struct br_kv *kv)
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_active)
-        return 0;
+    if (!c->is_active) /* a store that has refused keys must end nobody's wait either */
+        return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
     if (c->source != 0 && bruit_host_is_peer(kv->host, c->source))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     /* Only our own obstacle counts, or two peers would hold each other back for ever. */
     bool is_held = c->is_ignorant && br_host_obstacle(kv->host).until > br_kv_now(kv);
     return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
+}
+
+/* ------------------------------------------------------------------ doubts */
+
+/* A store that the program has never waited for has founded a cluster of its own before. */
+static bool can_doubt(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return (c->is_awaited || c->has_given_up) &&
+           br_time_since(c->begun_at, br_kv_now(kv)) <
+               bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
+}
+
+/* It is empty, or its disk has keys and no members: after a leave, or as a copy. */
+static bool is_newcomer(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_ignorant || (kv->is_loaded && !c->has_members && !bruit_host_config(kv->host)->start_empty);
+}
+
+/* Seeds are down at every first start. But keys on the disk prove that this is none. */
+static bool has_own_doubt(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    struct bruit_status_member lost;
+    if (!can_doubt(kv))
+        return false;
+    if (c->lost_peer != NULL &&
+        bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(c->lost_peer), &lost) == 0 &&
+        lost.status == BRUIT_STATUS_FAILED)
+        return true;
+    return is_newcomer(kv) &&
+           br_host_unheard(kv->host) >= (c->is_ignorant ? BR_UNHEARD_SILENT : BR_UNHEARD_DOWN);
+}
+
+/* As with obstacles, only our own doubt counts. */
+uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv)
+{
+    return br_kv_catchup_flags(kv) | (has_own_doubt(kv) ? BR_KV_IN_DOUBT : 0);
 }
 
 /* ------------------------------------------------------------------ obstacles */
@@ -346,15 +428,15 @@ static bool has_nobody_to_ask(const struct br_kv *kv)
 /* When a store counts as synced that has nobody to ask, and no peer that knows more. */
 static bruit_time alone_synced_at(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    bool awaits_joins = c->is_ignorant && br_host_is_asking(kv->host);
-    return br_time_max(obstacle_of(kv).until, awaits_joins ? br_time_add(c->released_at, LAST_JOINS_TIME) : 0);
+    return has_own_doubt(kv) ? BRUIT_NEVER : obstacle_of(kv).until;
 }
 
 /* The seeds get their whole time after an obstacle, because they could not answer before. */
 static bruit_time given_up_at(const struct br_kv *kv)
 {
     bruit_time until = obstacle_of(kv).until;
+    if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
+        return BRUIT_NEVER;
     return br_time_max(kv->catchup.give_up_at, until == 0 ? 0 : br_time_add(until, GIVE_UP));
 }
 
@@ -374,11 +456,13 @@ static bool is_only_store(const struct br_kv *kv)
 
 /* ------------------------------------------------------------------ rounds */
 
-static bool is_settled_contact(const struct br_kv_contact *contact)
+static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
 {
+    bool heeds_doubts = is_newcomer(kv) && can_doubt(kv);
     if (contact->has_answered)
-        return contact->is_compared && !contact->is_synced && !contact->has_source;
-    return !contact->is_seed && contact->pings > PINGS_MAX;
+        return contact->is_compared && !contact->is_synced && !contact->has_source &&
+               !(heeds_doubts && contact->has_doubt);
+    return !heeds_doubts && !contact->is_seed && contact->pings > PINGS_MAX;
 }
 
 /* Compares with the next peer that has answered. Returns whether all peers are compared or out of reach. */
@@ -391,7 +475,7 @@ static bool compare_with_next(struct br_kv *kv)
         const struct br_kv_contact *contact = contact_of(kv, node);
         if (contact == NULL)
             continue;
-        is_settled = is_settled && is_settled_contact(contact);
+        is_settled = is_settled && is_settled_contact(kv, contact);
         has_compared = has_compared || contact->is_compared;
         if (contact->has_answered && !contact->is_compared && !contact->is_synced && !contact->has_source &&
             bruit_host_random_below(kv->host, ++count) == 0)
@@ -446,6 +530,27 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
     return c->wants_next || end <= br_kv_now(kv) ? 0 : br_time_min(c->round_at, end);
 }
 
+static void give_up(struct br_kv *kv)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    kv->has_joined = false;
+    if (!c->is_awaited) {
+        end_catchup(kv);
+        return;
+    }
+    BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
+    c->has_given_up = true;
+    c->source = 0;
+    end_wait(kv);
+}
+
+static bruit_time time_of_round(const struct br_kv *kv)
+{
+    if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
+        return GIVEN_UP_ROUND;
+    return obstacle_told_from(kv) <= br_kv_now(kv) ? HELD_ROUND : ROUND;
+}
+
 void br_kv_catchup_tick(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -457,31 +562,20 @@ void br_kv_catchup_tick(struct br_kv *kv)
         c->give_up_at = br_time_add(now, GIVE_UP);
     warn_of_obstacle(kv);
     if (is_only_store(kv)) {
-        c->has_given_up &= !knows_others(kv);
-        end_catchup(kv);
+        end_as_only_store(kv);
     } else if (given_up_at(kv) <= now) {
-        if (c->is_awaited)
-            BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
-        c->has_given_up |= c->is_awaited;
-        kv->has_joined = false;
-        end_catchup(kv);
+        give_up(kv);
     } else if (!knows_others(kv)) {
         c->round_at = BRUIT_NEVER;
     } else if (compare_with_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
     } else if (c->round_at <= now) {
-        c->round_at = br_time_add(now, obstacle_told_from(kv) <= now ? HELD_ROUND : ROUND);
+        c->round_at = br_time_add(now, time_of_round(kv));
         ping_round(kv);
     }
 }
 
 /* ------------------------------------------------------------------ the program */
-
-static void release_catchup(struct br_kv *kv)
-{
-    kv->catchup.is_expected = false;
-    kv->catchup.released_at = br_kv_now(kv);
-}
 
 int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_time now)
 {
@@ -494,9 +588,9 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
         kv->catchup.is_expected = true;
         return 0;
     }
-    release_catchup(kv);
+    kv->catchup.is_expected = false;
     if (kv->catchup.is_active && is_only_store(kv))
-        end_catchup(kv);
+        end_as_only_store(kv);
     return 0;
 }
 
@@ -508,11 +602,11 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
     bruit_host_input(kv->host, now);
     bool was_awaited = kv->catchup.is_awaited;
     await_catchup(kv);
-    release_catchup(kv);
+    kv->catchup.is_expected = false;
     if (!kv->catchup.is_active || !is_only_store(kv))
         return;
     kv->catchup.is_awaited = was_awaited; /* else the program has not seen it unsynced, and needs no event */
-    end_catchup(kv);
+    end_as_only_store(kv);
 }
 
 bool bruit_kv_is_synced(const struct bruit_engine *engine)
