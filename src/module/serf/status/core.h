@@ -39,6 +39,9 @@ struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we became a minority */
     bruit_time tally_since; /* when the present tally began */
+    bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
+    bruit_time
+        strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
@@ -127,7 +130,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* The value of the key "Unreached" in a sync; nothing unless we are in a minority. Returns 0 or BRUIT_ENOMEM. */
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records);
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join);
 
 /* ---- rejoin.c ---- */
 

@@ -373,12 +373,10 @@ static int load_left(struct br_status *s, struct br_mp_list left)
 void br_status_merge_sections(void *self, const struct bruit_document *document, bool join, bool active)
 {
     struct br_status *s = self;
-    (void)join;
-    (void)active; /* old events are the event module's concern */
     (void)br_lamport_merge(&s->clock, document, "LTime");
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
-    br_status_merge_unreached(s, list_of(document, "Unreached", false));
+    br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
     br_rejoin_note_sync(s);
 }

@@ -227,6 +227,8 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     }
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
     s->roll.entries[entry].leave_time = 0;
+    if (!member.is_self)
+        s->reach.company_since = br_time_min(s->reach.company_since, bruit_host_now(s->host));
     set_prune(s, entry, BRUIT_NEVER);
     if (is_new)
         apply_recent_intent(s, entry);
@@ -636,7 +638,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_intents_init(&s->intents, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
-    s->stored.save_at = BRUIT_NEVER;
+    s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(

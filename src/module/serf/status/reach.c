@@ -227,7 +227,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return s->reach.is_minority;
+        return s->reach.is_minority || (name.size > 0 && bruit_host_now(s->host) < s->reach.strangers_until);
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     /* A sole survivor infers the crash of members that refuse it, but has not seen it. */

@@ -4,12 +4,17 @@
  * A sync brings a newcomer only the live members. In a minority it would take those for the whole cluster, deny the
  * services of the others, and delete the keys that they own. So the syncs of a minority also carry the failed members
  * that count as out of reach, as the records of module/remembered.h. The receiver lists those that it does not know,
- * but only if that leaves it without a majority: what a minority believes must not reach the other side.
+ * but only if it has come into the cluster through the sender, and if that leaves it without a majority. What a minority
+ * believes must not reach the other side, and a host that returns after long may miss members that were removed since.
  */
 #include "base/check.h"
+#include "base/time.h"
 #include "codec/serf.h"
 #include "member/reach.h"
 #include "module/serf/status/core.h"
+
+/* The first sync brings its members at once. The joins of the other seeds end within stream_timeout. */
+#define FIRST_SYNC_TIME BRUIT_SECOND
 
 static bool describe_unreached(const struct br_status *s, uint32_t entry, struct br_remembered *out)
 {
@@ -36,7 +41,7 @@ static int write_record(struct bruit_document *document, const struct br_remembe
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document)
 {
     struct br_remembered member;
-    uint8_t header[5];
+    uint8_t header[BRUIT_NAME_MAX + 8];
     struct br_writer w;
     uint32_t count = 0;
     /* An engine that carries only Serf's modules has nothing to delete, and writes what Serf does. */
@@ -45,7 +50,9 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
         count += describe_unreached(s, entry, &member);
     br_writer_init(&w, header, sizeof header);
-    br_mp_write_array(&w, 2 * count);
+    br_mp_write_array(&w, 1 + 2 * count);
+    br_mp_write_str(&w, br_host_self(s->host).name);
+    BR_ASSERT(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (uint32_t entry = 0; entry < s->roll.used && status == 0; entry++)
         if (describe_unreached(s, entry, &member))
@@ -64,11 +71,24 @@ static bool next_unknown(const struct br_status *s, struct br_mp_list *records, 
     return false;
 }
 
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records)
+static bool have_we_come_through(const struct br_status *s, struct bruit_bytes sender, bool is_our_join)
 {
+    struct bruit_member member;
+    if (is_our_join && br_time_since(s->reach.company_since, bruit_host_now(s->host)) <=
+                           bruit_host_config(s->host)->stream_timeout)
+        return true;
+    return bruit_member_get(s->roll.engine, bruit_member_find(s->roll.engine, sender), &member) == 0 &&
+           br_time_since(s->reach.company_since, member.since) <= FIRST_SYNC_TIME;
+}
+
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join)
+{
+    struct bruit_bytes sender;
     struct br_remembered member;
     struct bruit_reach reach;
     uint32_t unknown = 0;
+    if (!br_serf_next_name(&records, &sender))
+        return;
     for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
         unknown++;
     if (unknown == 0)
@@ -76,6 +96,11 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records)
     bruit_reach_get(s->roll.engine, &reach);
     if (br_is_majority(reach.reached, reach.total + unknown))
         return;
+    if (!have_we_come_through(s, sender,
+                              is_our_join)) { /* it may be right, so the values of those must stay */
+        s->reach.strangers_until = br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout);
+        return;
+    }
     while (next_unknown(s, &records, &member))
         if (br_status_list_failed(s, &member) == 0) /* else the next sync brings it again */
             br_stored_note(s, br_roll_find(&s->roll, member.name));
