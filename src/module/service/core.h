@@ -74,6 +74,8 @@ struct br_absence {
     uint64_t horizon;    /* records that name no life are old up to this stamp, until `until` */
     uint32_t life;       /* then; 0: unknown */
     uint8_t phase;       /* enum br_absence_phase */
+    bool
+        is_back_from_cut; /* while RENEWING: it returned during a cut, so we have not seen its services end */
 };
 
 struct br_services {

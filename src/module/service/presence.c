@@ -182,6 +182,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     struct br_absence *absence = find_absence(services, member->name, NULL);
     if (absence == NULL)
         return;
+    absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
         has_old_records(services, absence))
         enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
@@ -305,22 +306,19 @@ void br_service_prune_absences(struct br_services *services)
 
 /* ------------------------------------------------------------------ reading */
 
-/* A member that witnesses had found dead before the cut is not merely out of reach. */
+/*
+ * A member that witnesses had found dead before the cut is not merely out of reach. One that restarts or refuses during
+ * the cut does not count for a majority, but may well run on the other side.
+ */
 static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
 {
-    bool was_dead = member->status == BRUIT_STATUS_FAILED && (member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
-                    br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
-    return services->cut_since != BRUIT_NEVER && !was_dead &&
-           bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
-}
-
-/* It has returned during a cut, and we do not know yet in which life. */
-static bool may_be_back_from_cut(const struct br_services *services, const struct br_absence *absence)
-{
-    if (absence->phase != BR_ABSENCE_RENEWING || services->cut_since == BRUIT_NEVER)
+    if (services->cut_since == BRUIT_NEVER)
         return false;
-    bruit_node node = bruit_member_find(bruit_host_engine(services->host), br_buf_bytes(absence->name));
-    return node != 0 && !bruit_member_has_trait(bruit_host_engine(services->host), node, BRUIT_TRAIT_LINKS);
+    bool has_failed = member->status == BRUIT_STATUS_FAILED;
+    bool is_old = has_failed && br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
+    if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name))
+        return !(is_old && member->evidence & BRUIT_EVIDENCE_WITNESSED);
+    return has_failed && !is_old && member->cause != BRUIT_CAUSE_CRASHED;
 }
 
 enum bruit_presence br_service_presence(const struct br_services *services,
@@ -328,7 +326,7 @@ enum bruit_presence br_service_presence(const struct br_services *services,
 {
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = find_absence(services, member->name, NULL);
-    if (absence != NULL && may_be_back_from_cut(services, absence))
+    if (absence != NULL && absence->phase == BR_ABSENCE_RENEWING && absence->is_back_from_cut)
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
