@@ -82,6 +82,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     if (e->status == BRUIT_STATUS_LEAVING) {
         e->is_unconfirmed = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
+        br_reach_review_soon(s);
     }
     return true;
 }
