@@ -130,6 +130,14 @@ static struct br_kv_gone_owner *doubt_owner(struct br_kv *kv, struct bruit_bytes
     return owner;
 }
 
+/* The grace period of such an owner begins when we return to a majority, which only a review notices. */
+static bool follow_if_behind_cut(struct br_kv *kv, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return br_kv_is_in_minority(kv) && bruit_status_is_out_of_reach(engine, name) &&
+           doubt_owner(kv, name) != NULL;
+}
+
 static void drop_gone_owner(struct br_kv *kv, uint32_t index)
 {
     struct br_kv_expiry *e = &kv->expiry;
@@ -263,7 +271,8 @@ void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key)
     for (uint32_t i = br_kv_store_first(s, slot); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         if (br_kv_store_sibling(s, i)->life != BR_KV_OWNED)
             continue;
-        if (gone_since(kv, br_kv_store_owner(s, i)) != BRUIT_NEVER)
+        struct bruit_bytes owner = br_kv_store_owner(s, i);
+        if (gone_since(kv, owner) != BRUIT_NEVER && !follow_if_behind_cut(kv, owner))
             set_owner_alarm(kv, i, br_kv_now(kv));
     }
 }
@@ -294,6 +303,17 @@ void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     struct br_kv_gone_owner *owner = doubt_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node));
     if (owner != NULL) /* without memory another member removes its values */
         owner->since = br_kv_now(kv);
+}
+
+/* After a restart, or as a newcomer, we list the lost members without having seen them fail. */
+void br_kv_expiry_on_reach(struct br_kv *kv)
+{
+    struct bruit_status_member member;
+    if (kv->store.owned_count == 0)
+        return;
+    for (size_t position = 0; bruit_status_next(bruit_host_engine(kv->host), &position, &member);)
+        if (member.status == BRUIT_STATUS_FAILED)
+            (void)follow_if_behind_cut(kv, member.name); /* without memory its alarms find the doubt */
 }
 
 /* Returns whether the owner stays on the list. */

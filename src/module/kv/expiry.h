@@ -17,6 +17,8 @@ struct br_kv_expiry {
 void br_kv_expiry_fini(struct br_kv *kv);
 /* A value that we own belongs to an earlier life. The next tick removes it. */
 void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling);
+/* A cut has begun or ended, or the remembered members have been listed. */
+void br_kv_expiry_on_reach(struct br_kv *kv);
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* The key has a new sibling. Sets an alarm if its owner is gone already. */
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key);

@@ -69,8 +69,11 @@ void br_kv_start(struct br_kv *kv)
 static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
-    if (node == bruit_member_self(bruit_host_engine(kv->host)))
+    if (node == bruit_member_self(bruit_host_engine(kv->host))) {
+        if (changes & BRUIT_CHANGE_EVIDENCE)
+            br_kv_expiry_on_reach(kv);
         return;
+    }
     br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
     br_kv_expiry_on_member(kv, node, changes);
