@@ -195,24 +195,35 @@ static void tick_probe(struct bruit_engine *engine)
     }
 }
 
+/* A roll call shows that lines are down. We may be the minority, or refutations may have a long way. */
+static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
+{
+    return br_watch_awaits_roll_call(&engine->watch, slot) &&
+           br_suspicion_extend(&engine->suspicion, slot, br_time_add(engine->core.now, engine->watch.step));
+}
+
 /*
  * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
- * refutation, so the verdict is quiet.
+ * refutation, so the verdict is quiet. With watching it is also quiet if nobody has confirmed the suspicion: our
+ * gossip of it may have been lost in a short cut.
  */
 static void tick_suspicion(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     uint32_t slot;
     uint32_t confirmations;
-    while (br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations)) {
+    while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
+        if (is_suspicion_extended(engine, slot) ||
+            !br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations))
+            continue;
         if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */
             br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
             return;
         }
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
                  .confirmations = confirmations);
-        enum br_telling telling = engine->awareness.score > 0 ? BR_TELL_SUSPECT : BR_TELL_DEAD;
-        if (br_claim_verdict(engine, slot, 0, telling) == 0)
+        bool is_quiet = engine->awareness.score > 0 || (confirmations == 0 && br_watch_is_on(&engine->watch));
+        if (br_claim_verdict(engine, slot, 0, is_quiet ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
             continue;
         /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
         br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);

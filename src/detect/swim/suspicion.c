@@ -198,6 +198,21 @@ bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot
     return false;
 }
 
+uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now)
+{
+    return br_heap_min_time(&s->deadlines) > now ? 0 : s->entries[br_heap_min(&s->deadlines)].slot;
+}
+
+bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until)
+{
+    uint32_t index = s->core->view.suspicion[slot];
+    BR_ASSERT(index != 0);
+    if (br_time_since(s->entries[index].start, until) > s->entries[index].max)
+        return false;
+    br_heap_set(&s->deadlines, index, until);
+    return true;
+}
+
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap)
 {
     br_heap_delay(&s->deadlines, gap);

@@ -68,6 +68,12 @@ bruit_time br_suspicion_deadline(const struct br_suspicion *s);
  */
 bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot, uint32_t *confirmations);
 
+/* The member whose suspicion is the first to have ended by `now`, or 0. */
+uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);
+
+/* Lets the suspicion of `slot` run until `until`. False, without a change, if that is beyond its longest timeout. */
+bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until);
+
 /* We were stalled for `gap`: every suspect has that much more time. */
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap);
 

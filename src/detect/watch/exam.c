@@ -24,6 +24,8 @@
 #define REDIALS_MAX 4
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
+/* Within the default window, this asks some fifty members. */
+#define RELAYS_A_STEP 3
 
 static const char *finding_text(unsigned finding)
 {
@@ -180,6 +182,14 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     return true;
 }
 
+static bool is_witness(const struct br_exam *exam, uint32_t slot)
+{
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (exam->witnesses[i].slot == slot)
+            return true;
+    return false;
+}
+
 struct witness_choice {
     const struct br_watch *watch;
     const struct br_exam *exam;
@@ -189,10 +199,7 @@ static bool fits_witness(const void *context, uint32_t slot)
 {
     const struct witness_choice *choice = context;
     const struct br_watch *w = choice->watch;
-    for (unsigned i = 0; i < choice->exam->witness_count; i++)
-        if (choice->exam->witnesses[i].slot == slot)
-            return false;
-    return slot != choice->exam->slot && br_watch_takes_part(w, slot) &&
+    return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
            w->core->view.state[slot] == BRUIT_ALIVE && br_roll_call_admits_witness(w, slot);
 }
 
@@ -214,24 +221,23 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
     exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
 }
 
-static bool fits_stand_in(const void *context, uint32_t slot)
+/*
+ * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also those
+ * that take no part in watching: they cannot testify to silence, but they can show that a member lives.
+ */
+static void ask_relays(struct br_watch *w, struct br_exam *exam)
 {
-    const struct witness_choice *choice = context;
-    const struct br_core *core = choice->watch->core;
-    return slot != choice->exam->slot && slot != core->self && core->view.state[slot] == BRUIT_ALIVE;
-}
-
-/* Members that take no part cannot testify to silence. But they relay pings, so they can show that a member lives. */
-static void ask_relays(struct br_watch *w, const struct br_exam *exam)
-{
-    uint32_t slots[3];
-    uint32_t count =
-        br_pick(&w->core->view, &w->rng, 3, fits_stand_in, &(struct witness_choice){w, exam}, slots);
-    for (uint32_t i = 0; i < count; i++)
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT,
-                                          .slot = slots[i],
-                                          .about = exam->slot,
-                                          .seq = w->seq + exam->slot});
+    const struct br_view *view = &w->core->view;
+    for (uint32_t seen = 0, asked = 0; seen < view->count && asked < RELAYS_A_STEP; seen++) {
+        uint32_t slot = view->order[exam->relay_place++ % view->count];
+        if (slot == w->core->self || view->state[slot] != BRUIT_ALIVE || slot == exam->slot ||
+            is_witness(exam, slot) || !br_roll_call_admits_witness(w, slot))
+            continue;
+        br_watch_send(
+            w, (struct br_send){
+                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = w->seq + exam->slot});
+        asked++;
+    }
 }
 
 static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
@@ -246,8 +252,6 @@ static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
                                               .about = exam->slot,
                                               .seq = exam->number,
                                               .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
-    if (exam->witness_count == 0 && exam->steps % 5 == 1)
-        ask_relays(w, exam);
 }
 
 /* ---- judging ---- */
@@ -301,8 +305,9 @@ static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
 {
     if (br_roll_call_is_cut_off(w))
         return false;
+    /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
     if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
-        return exam->roll == w->roll.number;
+        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step;
     return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam);
 }
 
@@ -505,6 +510,8 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
     ask_witnesses(w, exam);
+    if (exam->steps > 1)
+        ask_relays(w, exam);
     /* A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)

@@ -91,6 +91,12 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
            br_time_since(w->roll.started, w->core->now) < w->window;
 }
 
+bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
+{
+    return br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_roll_call_is_cut_off(w) &&
+           (is_calling(w) || w->core->now < w->roll.deferred_until);
+}
+
 /* ---- calling ---- */
 
 static bool fits_call(const void *context, uint32_t slot)
@@ -172,13 +178,12 @@ static bool ping_batch(struct br_watch *w)
     BR_ASSERT(is_calling(w));
     struct br_roll_call *roll = &w->roll;
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
-        bool is_minority = roll->passes >= PASSES_MIN && roll->passes < 2 * PASSES_MIN;
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
             if (roll->passes < PASSES_MIN)
                 tell_call(w, roll->cursor, false);
             sent++;
-        } else if (is_minority && mark_of(w, roll->cursor) == PRESENT) {
+        } else if (roll->passes >= PASSES_MIN && mark_of(w, roll->cursor) == PRESENT) {
             tell_call(w, roll->cursor, true);
             sent++;
         }

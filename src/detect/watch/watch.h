@@ -39,6 +39,7 @@ struct br_exam {
     uint32_t slot;         /* 0: the examination is over */
     uint32_t number;
     uint32_t steps;
+    uint32_t relay_place; /* of the next relay, in the order of the view */
     uint32_t roll; /* the number of the roll call after which the witnesses were chosen */
     struct br_witness {
         bruit_time silence;
@@ -168,6 +169,9 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot);
 void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
 /* Has this member answered us so lately that "unreachable" must come from the other side of a partition? */
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
+
+/* Is a roll call under way, ours or another's, that will decide about this member? */
+bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
 
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
