@@ -43,7 +43,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     struct br_run_node *entry = &run->nodes[node];
     entry->started = run->changed = br_run_now(run);
     entry->stopped = BRUIT_NEVER;
-    entry->has_left = entry->has_announced = entry->has_ended_in_order = false;
+    entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
 }
 
 void br_run_note_stop(struct br_run *run, uint32_t node)
@@ -219,13 +219,22 @@ static void restart(struct br_run_statement *st, uint32_t node)
     }
     note_join(st, node);
     take_settings(st, node);
-    int status = bruit_sim_restart(run->sim, node, s->with_state);
+    int status = bruit_sim_restart(run->sim, node, s->with_state && !run->nodes[node].is_wiped);
     if (status == 0)
         begin_program(run, node);
     else if (status == BRUIT_EINVAL && run->scenario->node_setting_count > 0 &&
              bruit_sim_addr(run->sim, node).size != 0)
         br_run_find_line(run, s, BR_OUTCOME_REFUSED, "n%u cannot start: its own settings do not go together",
                          (unsigned)node);
+}
+
+/* A running process keeps its open files, as after rm(1), so only its successor finds the disk empty. */
+static void wipe(struct br_run *run, uint32_t node)
+{
+    if (bruit_sim_engine(run->sim, node) == NULL)
+        bruit_sim_lose_disk(run->sim, node);
+    else
+        run->nodes[node].is_wiped = true;
 }
 
 static void leave(struct br_run *run, uint32_t node)
@@ -242,6 +251,7 @@ static void announce_restart(struct br_run *run, uint32_t node)
 {
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
+    run->nodes[node].has_announced = true; /* a lone member is done within the call */
     run->nodes[node].has_announced = bruit_sim_stop(run->sim, node, BRUIT_STOP_RESTART) == 0;
     run->changed = br_run_now(run);
 }
@@ -427,7 +437,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_RESUME: resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
     case BR_ACT_CLONE: clone(run, node); break;
-    case BR_ACT_WIPE: bruit_sim_lose_disk(run->sim, node); break;
+    case BR_ACT_WIPE: wipe(run, node); break;
     default: br_run_ask(st, node); break;
     }
 }

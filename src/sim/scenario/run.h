@@ -51,6 +51,7 @@ struct br_run_node {
     bool has_left;         /* it said goodbye */
     bool has_announced;    /* it has announced a restart */
     bool has_ended_in_order; /* after one of these two it ended by itself, and was not killed */
+    bool is_wiped;           /* its disk was lost while it ran */
     bool has_moved;        /* came back at another address */
     bool is_odd;           /* a clone, or has had another's name or address: nobody knows what is right */
     enum br_join_how join;

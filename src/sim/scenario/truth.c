@@ -199,8 +199,9 @@ static void update_witness(const struct br_run *run, uint32_t observer, uint32_t
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     if (br_run_is_member(run, subject))
-        pair->is_witness = br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), BR_TRUTH_STEADY) &&
-                           !br_truth_is_exposed(run, subject);
+        pair->is_witness =
+            br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), BR_TRUTH_STEADY) &&
+            br_truth_known_since(run, subject, observer) != BRUIT_NEVER && !br_truth_is_exposed(run, subject);
     else if (br_truth_runs(run, subject))
         pair->is_witness &= is_in_touch(run, observer, subject);
     else if (!br_truth_has_lasted(run, run->nodes[subject].stopped, EXAMINATION))
@@ -224,6 +225,8 @@ static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t
 static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, heir, subject);
+    if (heir == subject || pair->lists || pair->lists_since != run->nodes[heir].started)
+        return;
     for (uint32_t i = 0; i < run->count && !pair->may_count; i++)
         pair->may_count = i != subject && br_truth_pair(run, heir, i)->lists && br_truth_runs(run, i) &&
                           run->truth->nodes[i].standing != BR_STANDING_MAJORITY &&
@@ -236,10 +239,9 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     update_witness(run, observer, subject);
     if (pair->lists && !br_truth_saw_end(run, observer, subject))
         pair->may_count = true;
-    if (!pair->lists && pair->lists_since == run->nodes[observer].started)
-        inherit_count(run, observer, subject);
     if (is_written_off(run, observer, subject))
         pair->may_count = false;
+    inherit_count(run, observer, subject);
     if (!br_run_is_member(run, subject)) {
         pair->must_count = pair->must_count && !is_machine_in_reach(run, observer, subject);
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
@@ -282,7 +284,17 @@ static void update_standing(const struct br_run *run, uint32_t node)
 
 /* ------------------------------------------------------------------ who may be declared failed */
 
-/* A minority that watches accuses nobody. A paused node keeps what it was about to say. */
+/* "Timers that leave gossip no time for that fail healthy members." */
+static bool has_time_to_refute(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    return config->detector != BRUIT_DETECTOR_SWIM ||
+           (config->gossip_interval > 0 &&
+            br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) >=
+                5 * config->gossip_interval);
+}
+
+/* A minority that watches accuses nobody, but may have gossiped suspicions before it knew. A paused node keeps what it was about to say. */
 static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
     const struct br_truth_node *truth = &run->truth->nodes[accuser];
@@ -295,7 +307,7 @@ static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subj
         return true;
     if (pair->path == BRUIT_SIM_PATH_CLEAR)
         return false;
-    return !truth->watches || truth->standing != BR_STANDING_MINORITY ||
+    return !truth->watches || truth->standing != BR_STANDING_MINORITY || !has_time_to_refute(run) ||
            is_machine_in_reach(run, accuser, subject);
 }
 
@@ -375,6 +387,8 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
+    for (uint32_t subject = 0; subject < run->count; subject++)
+        inherit_count(run, node, subject);
     update_standing(run, node);
 }
 
@@ -442,7 +456,8 @@ static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
 /* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one verdict. */
 bool br_truth_is_fair(const struct br_run *run)
 {
-    uint32_t loss_max = run->scenario->config.engine.retransmit_mult > 1 ? FAIR_LOSS : 0;
+    uint32_t loss_max =
+        run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run) ? FAIR_LOSS : 0;
     return run->has_fair_network && !run->is_forgeable && loses_at_most(run->scenario, loss_max);
 }
 

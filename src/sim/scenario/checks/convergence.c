@@ -88,12 +88,19 @@ bool br_run_agrees(const struct br_run *run)
     return !find_dissent(run, &observer, &about) && !knows_strangers(run);
 }
 
+/* Nobody contacts a member that has left. */
+static bool looks_for(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) ==
+               0 &&
+           member.status != BRUIT_STATUS_LEFT;
+}
+
 /* Whether one of two remembers the other, if only as one who failed. */
 static bool remembers(const struct br_run *run, uint32_t a, uint32_t b)
 {
-    struct bruit_status_member member;
-    return bruit_status_find(bruit_sim_engine(run->sim, a), bruit_sim_name(run->sim, b), &member) == 0 ||
-           bruit_status_find(bruit_sim_engine(run->sim, b), bruit_sim_name(run->sim, a), &member) == 0;
+    return looks_for(run, a, b) || looks_for(run, b, a);
 }
 
 /* Whether everybody can be reached from the first one who runs, over those who remember. */

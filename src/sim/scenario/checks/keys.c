@@ -17,6 +17,7 @@
 #include "sim/scenario/truth.h"
 
 #include <bruit/kv.h>
+#include <bruit/status.h>
 
 #include <stdlib.h>
 
@@ -266,6 +267,26 @@ static bruit_time knows_of_end_since(const struct br_run *run, uint32_t node, ui
     return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
 }
 
+/*
+ * The values of an owner that the node does not list at all end "only when its own store is complete and it has had
+ * another member for 30 s, which it checks every 30 s".
+ */
+static bruit_time may_end_since(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    struct bruit_status_member owner;
+    struct bruit_kv_stat stat;
+    bruit_time company_since = BRUIT_NEVER;
+    if (bruit_status_find(engine, bruit_sim_name(run->sim, value->owner), &owner) == 0)
+        return 0;
+    if (!bruit_kv_is_synced(engine) || bruit_kv_stat(engine, &stat) != 0 || stat.has_given_up)
+        return BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && has_store(run, i))
+            company_since = br_time_min(company_since, br_truth_known_since(run, node, i));
+    return br_time_add(company_since, OWNER_GRACE_MIN);
+}
+
 /* NULL if the node may still show the value, otherwise why it must not. */
 static const char *find_overstay(const struct br_run *run, const struct value *value, uint32_t node)
 {
@@ -274,7 +295,9 @@ static const char *find_overstay(const struct br_run *run, const struct value *v
     if (lifetime_of(value) == BRUIT_KV_EXPIRES)
         return br_truth_has_lasted(run, shown_since, value->put->time + IN_FLIGHT) ? "shows a value after its time"
                                                                                    : NULL;
-    bruit_time known_since = br_time_max(shown_since, knows_of_end_since(run, node, value->owner));
+    bruit_time known_since =
+        br_time_max(br_time_max(shown_since, knows_of_end_since(run, node, value->owner)),
+                    may_end_since(run, value, node));
     bruit_time grace = peace_since <= known_since ? OWNER_GRACE_MAX : LAST_RESORT + OWNER_GRACE_MAX;
     if (br_truth_has_lasted(run, known_since, grace) && br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))
         return "shows a value long after its owner has ended";
