@@ -8,7 +8,7 @@ import socket
 import tempfile
 from pathlib import Path
 
-from support import Failure, interop, random_key, step, until
+from support import GOSSIP_PORT, Failure, interop, random_key, step, until
 
 
 def bruit(lab, agent, command, *words):
@@ -46,6 +46,17 @@ def test_failing_join(lab):
     lab.agent("ours", address=address)
     follow(lab, lonely, finding, "ADDRESS", address)
     await_findings(lab, lonely)
+
+
+# The seed accepts connections and never answers, so the two agents cannot know whether it has keys.
+@interop(ours_only=True, needs_serf=False, long=True)
+def test_silent_seed(lab):
+    address = lab.block.address(9)
+    with socket.create_server((address, GOSSIP_PORT)):
+        first = lab.agent("ours", flags=["-retry-join=" + address])
+        lab.agent("ours", flags=["-retry-join=" + address, "-retry-join=" + first.gossip_address])
+        await_findings(lab, first, "seeds-silent")
+    await_findings(lab, first)
 
 
 @interop(ours_only=True, needs_serf=False)

@@ -49,6 +49,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "keys that this writer had written may have been lost, or may return after a delete.",
          "Check those keys. Stop an agent before you copy its machine or take a snapshot with memory. This finding "
          "ends when this agent restarts."},
+    [BR_FAULT_UNSYNCED] =
+        {"seeds-silent", "no member with the whole state has synced it",
+         "It serves since its wait was over, and may lack keys. A seed is silent, or a member failed during the sync.",
+         "Bring that member back. If it is gone for good, remove it from the seeds, and run `bruit force-leave` for it."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",

@@ -47,6 +47,8 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_FORK, diagnosis->self);
     if (br_reply_is(stat, "seeds", "silent") && br_store_is_fetching(stat))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_BEHIND, diagnosis->self);
+    else if (br_reply_is(stat, "seeds", "silent") && br_reply_uint(stat, "peers") > 0) /* else it is `alone` */
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_UNSYNCED, diagnosis->self);
     find_full_stores(diagnosis, stat);
     find_wrong_clock(diagnosis, stat);
 }
