@@ -26,22 +26,21 @@ static bool recall_former(const struct bruit_engine *engine, struct bruit_bytes 
     return false;
 }
 
-static void ask_for_refutation(struct bruit_engine *engine, const struct br_alive *alive, uint32_t incarnation)
+void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
+                              const struct bruit_addr *to, uint32_t incarnation)
 {
     uint8_t buffer[SUSPECT_SIZE_MAX];
-    struct bruit_addr to;
     struct br_writer w;
-    int status = br_addr_make(&to, alive->addr, alive->port);
-    BR_ASSERT(status == 0);
     br_writer_init(&w, buffer, sizeof buffer);
-    br_suspect_encode(&w, &(struct br_suspect){incarnation, alive->node, engine->core.config.name, 0});
+    br_suspect_encode(&w, &(struct br_suspect){incarnation, name, engine->core.config.name, 0});
     BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, &to, br_writer_bytes(&w));
+    br_engine_send_raw(engine, to, br_writer_bytes(&w));
 }
 
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
 {
     struct br_former former;
+    struct bruit_addr addr;
     BR_ASSERT_SLOW(br_view_find_text(&engine->core.view, alive->node) == 0);
     /* Nobody can refute the highest incarnation. */
     if (!recall_former(engine, alive->node, &former) || alive->incarnation > former.incarnation ||
@@ -50,7 +49,7 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
     /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
     if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))
         return false;
-    if (br_claim_is_fit(engine, alive))
-        ask_for_refutation(engine, alive, former.incarnation);
+    if (br_claim_is_fit(engine, alive) && br_addr_make(&addr, alive->addr, alive->port) == 0)
+        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
     return true;
 }

@@ -77,6 +77,18 @@ static bool take_census_ack(struct bruit_engine *engine, const struct br_ack *ac
     return true;
 }
 
+/* A suspect that answers has not heard of the suspicion, whose gossip may have been lost in a short cut. */
+static bool take_watch_ack(struct bruit_engine *engine, uint32_t seq)
+{
+    const struct br_core *core = &engine->core;
+    uint32_t slot = br_watch_ack(&engine->watch, seq);
+    if (slot != 0 && core->view.state[slot] == BRUIT_SUSPECT) {
+        struct bruit_addr addr = br_core_addr(core, slot);
+        br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    }
+    return slot != 0;
+}
+
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_ack ack;
@@ -85,9 +97,8 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ack_decode(&ack, body) != 0)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) &&
-            !br_watch_ack(&engine->watch, ack.seq) && !br_path_ack(&engine->path, ack.seq) &&
-            !take_census_ack(engine, &ack))
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, ack.seq) &&
+            !br_path_ack(&engine->path, ack.seq) && !take_census_ack(engine, &ack))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);
         return 0;

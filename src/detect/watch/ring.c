@@ -210,13 +210,13 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
         (void)br_exam_begin(w, slot, w->core->now, evidence, why); /* without room, SWIM decides */
 }
 
-bool br_watch_ack(struct br_watch *w, uint32_t seq)
+uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
 {
     uint32_t slot = seq - w->seq;
     if (!br_core_watches(w->core) || !br_view_is_listed(&w->core->view, slot))
-        return false;
+        return 0;
     if (!br_watch_is_on(w))
-        return true;
+        return slot;
     if (slot == w->beaten)
         w->beaten = 0;
     br_exam_end(w, slot, BR_FOUND_ALIVE);
@@ -224,7 +224,7 @@ bool br_watch_ack(struct br_watch *w, uint32_t seq)
     if (is_missed(w, slot) && w->core->now >= w->sync_after &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
         w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
-    return true;
+    return slot;
 }
 
 void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)

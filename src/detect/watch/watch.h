@@ -178,8 +178,8 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 /* A watch link has ended without a bye: the member's kernel has closed it, or it broke after it was up for `age`. */
 void br_watch_link_closed(struct br_watch *w);
 void br_watch_link_broken(struct br_watch *w, bruit_time age);
-/* Returns false if the ack is for no ping of ours. */
-bool br_watch_ack(struct br_watch *w, uint32_t seq);
+/* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
+uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
