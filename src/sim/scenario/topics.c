@@ -1,6 +1,7 @@
 /* See topics.h. This file plays the program that publishes and judges; the check "topics" plays the reader. */
 #include "sim/scenario/topics.h"
 
+#include "engine/engine.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/record.h"
 
@@ -214,6 +215,15 @@ bool br_run_topic_holds(const struct br_run_statement *st, char *why, size_t why
 #define TOPIC_LINK_BYTES (BRUIT_LINK_QUEUE_MAX + UINT64_C(3) * 65536)
 #define TOPIC_FEED_BYTES 4096
 
+/* A link outlives its neighbour until it has been closed. */
+static uint64_t count_data_links(const struct bruit_engine *engine)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < engine->links.count; i++)
+        count += engine->links.items[i]->purpose == BR_LINK_DATA;
+    return count;
+}
+
 uint64_t br_run_topic_memory_max(const struct br_run *run, uint32_t node)
 {
     struct bruit_topic_stats stats;
@@ -227,6 +237,8 @@ uint64_t br_run_topic_memory_max(const struct br_run *run, uint32_t node)
             keep_bytes = stats.kept_bytes;
     }
     keep_bytes += br_run_topic_options(run, node).keep_bytes;
+    uint64_t wanted = stats.neighbours + stats.neighbours_due + UINT64_C(1);
+    uint64_t open = count_data_links(bruit_sim_engine(run->sim, node));
     return 2 * (keep_bytes + largest) + stats.feeds * (uint64_t)TOPIC_FEED_BYTES +
-           (stats.neighbours + stats.neighbours_due + UINT64_C(1)) * TOPIC_LINK_BYTES;
+           (open > wanted ? open : wanted) * TOPIC_LINK_BYTES;
 }

@@ -149,7 +149,8 @@ static bool could_be_heir(const struct br_run *run, const struct ledger *ledger,
     if (ledger->has_owned_up[value->writer])
         return pair->is_witness &&
                br_time_max(pair->clear_since, run->nodes[value->writer].well_since) <= value->written;
-    return pair->is_witness || br_truth_pair(run, value->writer, node)->lists;
+    const struct br_truth_pair *back = br_truth_pair(run, value->writer, node);
+    return pair->is_witness || (back->lists && !back->lists_old_address);
 }
 
 static void on_stop(struct br_run *run, void *state, uint32_t node)

@@ -15,6 +15,8 @@
 /* One run proves little, so the count must be well above what chance explains. */
 #define WRONG_MIN 4
 #define WRONG_FACTOR 3
+/* Behind a single bridge, probes alone fail from none to seven members by chance. So they get several seeds. */
+#define PROBE_RUNS 4
 /* The same verdict reaches all observers within this time. */
 #define SAME_VERDICT BRUIT_SECOND
 /* A shorter outage may rightly go unnoticed. */
@@ -138,12 +140,19 @@ static void finish(struct br_run *run, void *state)
     uint64_t wrong = run->detection.wrong_verdicts;
     if (wrong < WRONG_MIN || run->scenario->config.engine.watch == BRUIT_WATCH_OFF)
         return;
-    if (br_run_measure_probes(run->scenario, &probes) != 0)
-        br_run_stop_for_memory(run);
-    else if (wrong >= WRONG_MIN + WRONG_FACTOR * probes.wrong_verdicts)
-        br_run_find(run, &br_check_watching,
-                    "members that a majority could reach have failed %u times with watching, and %u times without",
-                    (unsigned)wrong, (unsigned)probes.wrong_verdicts);
+    struct br_scenario twin = *run->scenario;
+    for (unsigned i = 0; i < PROBE_RUNS; i++, twin.config.seed++) {
+        if (br_run_measure_probes(&twin, &probes) != 0) {
+            br_run_stop_for_memory(run);
+            return;
+        }
+        if (wrong < WRONG_MIN + WRONG_FACTOR * probes.wrong_verdicts)
+            return;
+    }
+    br_run_find(
+        run, &br_check_watching,
+        "members that a majority could reach have failed %u times with watching, and %u times without",
+        (unsigned)wrong, (unsigned)probes.wrong_verdicts);
 }
 
 int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out)
