@@ -52,7 +52,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_UNSYNCED] =
         {"seeds-silent", "no member with the whole state has synced it",
          "It serves since its wait was over, and may lack keys. A seed is silent, or a member failed during the sync.",
-         "Bring that member back. If it is gone for good, remove it from the seeds, and run `bruit force-leave` for it."},
+         "Bring that member back. If it is gone for good, remove it from the seeds and `bruit force-leave` it."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",

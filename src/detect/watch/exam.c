@@ -222,8 +222,8 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 }
 
 /*
- * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also those
- * that take no part in watching: they cannot testify to silence, but they can show that a member lives.
+ * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
+ * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
  */
 static void ask_relays(struct br_watch *w, struct br_exam *exam)
 {

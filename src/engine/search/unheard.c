@@ -2,7 +2,7 @@
  * Seeds that have not answered; see engine/search.h.
  *
  * Members that have only met each other must not take their stores for the cluster's while such a seed may hold more.
- * A seed counts until it answers, becomes a member, or is not asked any more. There is no timer: readers compare `until`.
+ * A seed counts until it answers, becomes a member, or is not asked any more. There is no timer.
  */
 #include "base/check.h"
 #include "codec/addr.h"

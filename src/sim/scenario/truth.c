@@ -294,7 +294,10 @@ static bool has_time_to_refute(const struct br_run *run)
                 5 * config->gossip_interval);
 }
 
-/* A minority that watches accuses nobody, but may have gossiped suspicions before it knew. A paused node keeps what it was about to say. */
+/*
+ * A minority that watches accuses nobody, but may have gossiped suspicions before it knew. A paused node keeps what it
+ * was about to say.
+ */
 static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
     const struct br_truth_node *truth = &run->truth->nodes[accuser];

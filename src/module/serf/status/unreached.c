@@ -4,8 +4,8 @@
  * A sync brings a newcomer only the live members. In a minority it would take those for the whole cluster, deny the
  * services of the others, and delete the keys that they own. So the syncs of a minority also carry the failed members
  * that count as out of reach, as the records of module/remembered.h. The receiver lists those that it does not know,
- * but only if it has come into the cluster through the sender, and if that leaves it without a majority. What a minority
- * believes must not reach the other side, and a host that returns after long may miss members that were removed since.
+ * but only if it has come into the cluster through the sender, and if that leaves it without a majority. What a
+ * minority believes must not reach the other side, and a host that returns late may miss members that were removed.
  */
 #include "base/check.h"
 #include "base/time.h"
