@@ -125,3 +125,12 @@ box$ {status}a -X DELETE; {status}a -X DELETE
 box$ rm -f "/proc/$(cat pid)/cwd/data/junk"; {status}a -X DELETE
 200
 """)
+
+
+@discovery(once=True)
+def test_a_huge_value_is_refused_with_an_answer(lab):
+    node = Node(lab)
+    rpc = node.agent.rpc()
+    rpc.send("kv-put", {"Key": "huge", "Value": bytes(80 << 20)})
+    assert "too large" in rpc.read()["Error"]
+    node.agent.drop_rpc()
