@@ -398,6 +398,43 @@ static void test_a_stop_waits_for_no_request_that_has_expired(void **state)
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
 }
 
+static void test_a_stop_counts_each_answer_that_has_no_echo(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    say_number(ECHO, 0);
+    for (uint32_t id = 1; id <= 3; id++) {
+        say_head(REQUEST, id, 9000, 1, "?");
+        assert_true(takes("?", &message));
+        assert_int_equal(bruit_direct_respond(engine, message.handle, bruit_text("!"), w->now), 0);
+        expect_reply(id, TAKEN);
+    }
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 5 * S, S, w->now), 0);
+    assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 3);
+}
+
+static void test_a_stop_sends_its_mark_only_behind_the_whole_call(void **state)
+{
+    (void)state;
+    say_number(ECHO, 0);
+    puppet_pause(w, 1, true);
+    (void)request(3000000, 9 * S);
+    world_settle(w, 0);
+    world_run(w, 100 * MS);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 5 * S, S, w->now), 0);
+    assert_false(has_stopped());
+    assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 1);
+    puppet_pause(w, 1, false);
+    assert_false(has_stopped());
+    struct frame last = {0};
+    for (struct frame frame; (frame = hear()).type != NOTHING; last = frame)
+        assert_int_not_equal(last.type, MARK);
+    assert_int_equal(last.type, MARK);
+    say_number(ECHO, last.id);
+    assert_false(has_stopped()); /* its sender would like to hear how it ended */
+    assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 0);
+}
+
 static void test_a_stop_reports_the_answer_that_has_ended_with_its_link(void **state)
 {
     struct bruit_direct_message message;
@@ -431,6 +468,8 @@ int main(void)
         TEST(test_a_mark_is_echoed_once),
         TEST(test_a_stop_waits_for_the_echo_of_its_mark),
         TEST(test_a_stop_waits_for_no_request_that_has_expired),
+        TEST(test_a_stop_counts_each_answer_that_has_no_echo),
+        TEST(test_a_stop_sends_its_mark_only_behind_the_whole_call),
         TEST(test_a_stop_reports_the_answer_that_has_ended_with_its_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

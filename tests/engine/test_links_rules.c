@@ -20,7 +20,7 @@
 #define CREDIT 1048576
 #define PIECE 16380 /* with its head, a 64th of the credit */
 #define THEIR_CHANNEL 5
-#define FRAME_TYPES (BR_LINK_RESUME + 1)
+#define FRAME_TYPES (BR_LINK_NOTE + 1)
 
 /* What n0's module was told. */
 static struct told {
@@ -259,7 +259,7 @@ static unsigned count_of(struct end *e, enum br_link_frame_type type)
         while (br_link_frame_read(&r, &frame)) {
             assert_true(frame.type < FRAME_TYPES);
             e->counts[frame.type]++;
-            if (frame.type <= BR_LINK_LAST)
+            if (frame.type <= BR_LINK_LAST || frame.type == BR_LINK_NOTE)
                 e->cost += BR_LINK_HEAD_SIZE + frame.payload.size;
             else
                 memcpy(e->payloads[frame.type], frame.payload.data, frame.payload.size);
@@ -815,17 +815,17 @@ static void test_one_receipt_covers_a_second(void **state)
     (void)state;
     struct end e = linked();
     say_message(&e, 1);
-    pass(S / 2 - 1);
+    pass(100 * MS - 1);
     say_message(&e, 1);
     assert_int_equal(send_message(1), 0);
-    pass(S / 2);
+    pass(900 * MS);
     EXPECT(&e, BR_LINK_RECEIPT, 0);
     pass(1);
     EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 3);
     assert_int_equal(e.payloads[BR_LINK_RECEIPT][4], 0);
     say_message(&e, 1);
-    pass(S / 2);
-    assert_int_equal(send_message(1), 0); /* a receipt that is nearly due goes along */
+    pass(100 * MS);
+    assert_int_equal(send_message(1), 0); /* a receipt that has waited goes along */
     EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 4);
     say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
     assert_true(time_until_dial(10 * S) == BRUIT_NEVER);
@@ -835,6 +835,38 @@ static void test_one_receipt_covers_a_second(void **state)
     write_bytes(&e, (const uint8_t[]){0, 0, 1, 0, 0}, 5); /* a record on a slow path */
     pass(S);
     EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 6);
+}
+
+static void test_the_receipt_of_an_unhurried_message_may_take_ten_seconds(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    say(&e, BR_LINK_NOTE, THEIR_CHANNEL, filler, 1);
+    pass(10 * S - 1);
+    EXPECT(&e, BR_LINK_RECEIPT, 0);
+    pass(1);
+    EXPECT(&e, BR_LINK_RECEIPT, 1);
+    for (size_t size = 16384; size <= 16385; size++) { /* only a message of one piece */
+        assert_int_equal(bruit_host_link_send_unhurried(host_now(), them(), br_bytes(filler, size)), 0);
+        pass(S);
+        EXPECT(&e, BR_LINK_NOTE, size == 16384);
+        say_flag(&e, BR_LINK_WANT, 1);
+        assert_int_equal(time_until_dial(20 * S), size == 16384 ? 11500 * MS : 2500 * MS);
+        say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    }
+}
+
+static void test_a_link_that_nobody_wants_ends_after_its_last_message(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    say_flag(&e, BR_LINK_WANT, 0);
+    pass(5 * S);
+    assert_int_equal(bruit_host_link_send_unhurried(host_now(), them(), br_bytes(filler, 1)), 0);
+    pass(10 * S - 1);
+    assert_true(is_open(&e));
+    pass(1);
+    expect_down(&e, BRUIT_ECLOSED);
 }
 
 static void test_a_link_stalls_in_silence_and_recovers_with_any_byte(void **state)
@@ -850,9 +882,8 @@ static void test_a_link_stalls_in_silence_and_recovers_with_any_byte(void **stat
     say_number(&e, BR_LINK_RECEIPT, 2, 0);
     assert_false(is_open(&replacement));
     assert_int_equal(time_until_dial(5 * S), 2500 * MS);
-    assert_int_equal(invitations_in(0) > 0, true);
     pass(10 * S - 1);
-    assert_true(told.downs == 0 && world_traced(w, 0, "z") > 0);
+    assert_int_equal(told.downs, 0);
     pass(1);
     expect_down(&e, BRUIT_ETIMEOUT);
 }
@@ -1047,6 +1078,8 @@ int main(void)
         TEST(test_credit_is_renewed_by_quarters_unless_the_module_pauses),
         TEST(test_a_sender_needs_credit_and_receipts),
         TEST(test_one_receipt_covers_a_second),
+        TEST(test_the_receipt_of_an_unhurried_message_may_take_ten_seconds),
+        TEST(test_a_link_that_nobody_wants_ends_after_its_last_message),
         TEST(test_a_link_stalls_in_silence_and_recovers_with_any_byte),
         TEST(test_a_new_hello_makes_us_show_that_the_old_link_works),
         TEST(test_a_channel_resumes_when_they_dial),

@@ -66,7 +66,7 @@ static const char *changes(void)
             text[size++] = (char)member.data[i];
         text[size++] = ':';
         for (size_t i = 0; i < ids.size; i++)
-            text[size++] = ids.data[i] == 0 ? ',' : (char)ids.data[i];
+            text[size++] = (char)(ids.data[i] == 0 ? ',' : ids.data[i]);
     }
     assert_int_equal(bruit_service_changed_ids(engine).size, 0);
     text[size] = 0;

@@ -399,7 +399,7 @@ static void test_next_is_answered_at_once_and_only_once(void **state)
     expect_silence(1);
 }
 
-static void test_a_quiet_neighbour_hears_within_250_ms_unless_it_is_as_far(void **state)
+static void test_a_quiet_neighbour_hears_within_350_ms_unless_it_is_as_far(void **state)
 {
     (void)state;
     begin(2);
@@ -409,12 +409,12 @@ static void test_a_quiet_neighbour_hears_within_250_ms_unless_it_is_as_far(void 
     publish(10);
     publish(10);
     HAVE(2, .offer = AT(3));
-    world_run(w, 100 * MS);
+    world_run(w, 300 * MS);
     expect_silence(1);
-    world_run(w, 140 * MS);
+    world_run(w, 40 * MS);
     struct heard heard = hear(1);
     assert_true(heard.haves == 1 && heard.pieces == 0 && heard.asks == 0 && heard.have.offer == AT(3));
-    assert_in_range(heard.have.age, 115 * MS, 250 * MS);
+    assert_in_range(heard.have.age, 315 * MS, 350 * MS);
     world_run(w, 5 * S);
     expect_silence(1);
     expect_silence(2);
@@ -793,6 +793,52 @@ static void test_a_stop_waits_for_a_neighbour_that_stays_and_has_all(void **stat
     assert_true(heard.haves > 0 && !heard.have.is_last);
 }
 
+static void test_a_stop_counts_the_messages_that_no_member_that_stays_has(void **state)
+{
+    (void)state;
+    begin(2);
+    for (int i = 0; i < 5; i++)
+        publish(2000);
+    HAVE(1, .offer = AT(1), .kept = 1);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 4);
+    HAVE(2, .offer = AT(3), .kept = 3);
+    assert_false(has_stopped());
+    assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 2);
+    world_run(w, 7 * S);
+    HAVE(2, .offer = AT(4), .kept = 4); /* progress */
+    world_run(w, 7 * S);
+    assert_false(has_stopped());
+    world_run(w, S);
+    assert_true(has_stopped() && bruit_stop_remains(engine, (char[8]){0}, 8) == 1);
+}
+
+static void test_a_stop_leaves_its_uplink_to_the_child_that_is_most_ahead(void **state)
+{
+    (void)state;
+    begin(4);
+    publish(10);
+    for (uint32_t node = 1; node <= 3; node++) {
+        ASK(node, BR_TOPIC_PUSH, AT(1));
+        puppet_pause(w, node, true);
+    }
+    ASK(4, BR_TOPIC_QUIET, AT(1));
+    for (int i = 0; i < 400; i++) {
+        publish(16000);
+        puppet_pause(w, 2, i >= 100);
+    }
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 240 * MS);
+    assert_int_equal(first_feed().children, 3);
+    world_run(w, 20 * MS);
+    assert_int_equal(first_feed().children, 1);
+    for (uint32_t node = 1; node <= 3; node++)
+        puppet_pause(w, node, false);
+    world_run(w, 100 * MS);
+    assert_true(hear(1).have.declines && hear(2).piece.number == 401 && hear(3).piece.number < 401);
+}
+
 static void test_a_member_that_stops_takes_no_piece(void **state)
 {
     (void)state;
@@ -854,6 +900,19 @@ static void test_no_gap_is_reported_while_another_neighbour_offers_the_messages(
 
 /* ---- what an operator sees ---- */
 
+static void test_the_list_of_topics_shows_how_far_and_how_long_we_lag(void **state)
+{
+    struct bruit_topic_info info;
+    (void)state;
+    begin_with_a_parent(1);
+    HAVE(1, .offer = AT(4), .kept = 4);
+    world_run(w, 200 * MS);
+    feed++;
+    HAVE(1, .offer = AT(2), .kept = 2);
+    assert_true(bruit_topic_get(engine, 0, &info) && info.behind == 5 && info.feeds == 2);
+    assert_in_range(info.lag, 200 * MS, 210 * MS);
+}
+
 static void test_lists_show_rates_counts_and_who_has_ended(void **state)
 {
     struct bruit_topic_info info;
@@ -907,7 +966,7 @@ int main(void)
         TEST(test_a_feed_is_forgotten_after_an_hour_and_not_taken_again),
         TEST(test_a_feed_that_a_neighbour_has_forgotten_is_a_gap_unless_we_know_it),
         TEST(test_next_is_answered_at_once_and_only_once),
-        TEST(test_a_quiet_neighbour_hears_within_250_ms_unless_it_is_as_far),
+        TEST(test_a_quiet_neighbour_hears_within_350_ms_unless_it_is_as_far),
         TEST(test_push_sends_all_behind_the_position_or_says_what_is_lost),
         TEST(test_a_large_message_goes_to_two_children_and_one_more_every_700_ms),
         TEST(test_the_first_neighbour_that_is_ahead_becomes_the_parent),
@@ -924,10 +983,13 @@ int main(void)
         TEST(test_messages_wait_for_a_verdict_only_while_they_fit_and_for_keep_time),
         TEST(test_an_ignored_message_replaces_the_pieces_that_have_come),
         TEST(test_a_stop_waits_for_a_neighbour_that_stays_and_has_all),
+        TEST(test_a_stop_counts_the_messages_that_no_member_that_stays_has),
+        TEST(test_a_stop_leaves_its_uplink_to_the_child_that_is_most_ahead),
         TEST(test_a_member_that_stops_takes_no_piece),
         TEST(test_what_has_ended_with_its_last_holder_is_a_gap_half_a_second_later),
         TEST(test_a_last_holder_may_take_that_back),
         TEST(test_no_gap_is_reported_while_another_neighbour_offers_the_messages),
+        TEST(test_the_list_of_topics_shows_how_far_and_how_long_we_lag),
         TEST(test_lists_show_rates_counts_and_who_has_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

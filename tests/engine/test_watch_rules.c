@@ -571,13 +571,13 @@ static void test_a_name_that_lives_elsewhere_has_moved(void **state)
     let_witnesses_find(BR_FOUND_NOTHING_YET);
     lose_subject(HANGS, BRUIT_ETIMEOUT);
     play(WINDOW);
-    for (uint8_t finding = BR_FOUND_HELD; finding <= BR_FOUND_ALIVE; finding++) {
+    for (unsigned finding = BR_FOUND_HELD; finding <= BR_FOUND_ALIVE; finding++) {
         assert_true(member(subject).state == BRUIT_ALIVE && asker->dials == 0);
         say(asker, (struct br_note){.kind = BR_NOTE_REPORT,
                                     .number = asker->notes[BR_NOTE_ASK].number,
                                     .subject = bruit_text(subject->name),
                                     .addr = asker->addr,
-                                    .flag = finding});
+                                    .flag = (uint8_t)finding});
         play(0);
     }
     assert_true(br_cause_kind(cause_of(subject)) == BRUIT_CAUSE_RESTARTED && asker->dials == 1);
@@ -591,6 +591,17 @@ static void test_a_dying_listener_is_dialled_again_four_times(void **state)
     assert_int_equal(subject->dials, 5);
 }
 
+static void test_members_that_are_no_witnesses_relay_pings_from_the_second_step(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    let_witnesses_find(BR_FOUND_SILENT);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(3 * STEP);
+    for (struct actor *a = actors; a < actors + MEMBERS; a++)
+        assert_int_equal(a->relayed, a == subject || a->counts[BR_NOTE_ASK] > 0 ? 0 : 2);
+}
+
 static void test_without_witnesses_other_members_relay_pings(void **state)
 {
     (void)state;
@@ -601,7 +612,7 @@ static void test_without_witnesses_other_members_relay_pings(void **state)
     play(S);
     lose_subject(HANGS, BRUIT_ETIMEOUT);
     play(S);
-    assert_true(asker->relayed == 2 && subject->relayed == 0 && notes_of(BR_NOTE_ASK, NULL) == 0);
+    assert_true(asker->relayed == 9 && subject->relayed == 0 && notes_of(BR_NOTE_ASK, NULL) == 0);
 }
 
 /* ---- the roll call ---- */
@@ -651,7 +662,7 @@ static void test_a_minority_accuses_nobody_and_tells_the_present(void **state)
     begin(MEMBERS);
     cut_off(4);
     play(2 * WINDOW);
-    assert_true(asker->counts[BR_NOTE_CALL] == 5 && asker->notes[BR_NOTE_CALL].flag == 1);
+    assert_true(asker->counts[BR_NOTE_CALL] == 1 + WINDOW / STEP - 4 && asker->notes[BR_NOTE_CALL].flag == 1);
     assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT) +
                          count_members(BRUIT_SUSPECT, BRUIT_EVIDENCE_ABSENT),
                      5);
@@ -818,6 +829,7 @@ int main(void)
         TEST(test_only_a_witness_with_the_number_of_the_ask_is_heard),
         TEST(test_a_name_that_lives_elsewhere_has_moved),
         TEST(test_a_dying_listener_is_dialled_again_four_times),
+        TEST(test_members_that_are_no_witnesses_relay_pings_from_the_second_step),
         TEST(test_without_witnesses_other_members_relay_pings),
         TEST(test_a_majority_judges_all_of_the_absent_together),
         TEST(test_a_minority_accuses_nobody_and_tells_the_present),

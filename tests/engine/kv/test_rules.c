@@ -2,6 +2,7 @@
  * The rules of docs/internals/wire/kv.md, one by one. n0 has the kv module, and the test plays its peers. Among whole
  * engines a comparison repairs whatever another rule has missed, so only the time or the traffic would show it.
  */
+#include "module/kv/core.h"
 #include "module/kv/replication.h"
 #include "module/kv/store/map.h"
 #include "support/kv.h"
@@ -268,12 +269,18 @@ static void give_turn(void)
     assert_int_equal(await(BR_KV_DIGEST, S), 1);
 }
 
-/* n0 has caught up with peers that are as empty as it is. */
-static void begin(uint32_t peers)
+static void start_alone(void)
 {
     kv_options = &options;
     kv_start(w, world_add(w));
     engine = w->nodes[0].engine;
+}
+
+/* n0 has caught up with peers that are as empty as it is. */
+static void begin(uint32_t peers)
+{
+    if (w->count == 0)
+        start_alone();
     w->config.has_store = false;
     puppets_start(w, &bruit_kv_module, peers);
     for (int round = 0; round < 100; round++) {
@@ -1179,6 +1186,241 @@ static void test_comparisons_follow_each_other_for_ten_seconds_after_many_failur
     assert_int_equal(await(BR_KV_DIGEST, 15 * S), 0);
 }
 
+/* ---- catching up ---- */
+
+/* n0 expects a cluster, and its peers have not answered yet. */
+static void begin_unsynced(uint32_t peers)
+{
+    options.sync_interval = 1000 * S;
+    start_alone();
+    assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
+    puppets_start(w, &bruit_kv_module, peers);
+    assert_int_equal(world_join(w, 0, 1), 0); /* too late to make it a seed */
+    assert_int_equal(bruit_kv_expect_join(engine, false, w->now), 0);
+    world_run(w, 2 * S);
+    forget_heard();
+}
+
+static void pong(uint32_t node, uint8_t flags)
+{
+    begin_session(node, BR_KV_LEAVES, 0, ANSWER | flags);
+    say(node);
+}
+
+/* The flags in the answer to a digest. */
+static unsigned flags_told(uint8_t ours)
+{
+    say_digest(1, 9, ours, (struct br_kv_digest){0});
+    unsigned kind = count_of(1, BR_KV_CONTEXT) > 0 ? BR_KV_CONTEXT : BR_KV_DIGEST;
+    (void)count_of(1, BR_KV_DIGEST);
+    return heard[1][kind].session.flags & ~(unsigned)ANSWER;
+}
+
+/* Answers each question of n0 for this time as an empty store with these flags. */
+static void play_empty_peer(uint32_t node, uint8_t flags, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end; world_run(w, 50 * MS)) {
+        struct br_kv_digest digest;
+        if (count_of(node, PING) > 0)
+            pong(node, flags);
+        if (count_of(node, BR_KV_DIGEST) == 0)
+            continue;
+        br_kv_read_digest(&heard[node][BR_KV_DIGEST].body, &digest);
+        say_digest(node, heard[node][BR_KV_DIGEST].session.id, ANSWER | flags, digest);
+    }
+}
+
+static void test_a_newcomer_pings_five_times_a_second_and_compares_with_the_first_synced_peer(void **state)
+{
+    (void)state;
+    begin_unsynced(3);
+    world_run(w, 2 * S);
+    for (uint32_t node = 1; node <= 3; node++)
+        assert_in_range(count_of(node, PING), 10, 12);
+    assert_int_equal(flags_told(0), BR_KV_UNSYNCED | BR_KV_NEW);
+    assert_false(bruit_kv_can_answer(engine, bruit_text(key_name(1)), false));
+    forget_heard();
+    pong(2, 0);
+    pong(3, 0);
+    assert_int_equal(flags_told(0), BR_KV_UNSYNCED | BR_KV_HAS_SOURCE | BR_KV_NEW);
+    play_empty_peer(3, 0, 500 * MS);
+    assert_true(bruit_kv_is_synced(engine) && world_events(w, 0, BRUIT_EVENT_KV_SYNCED, NULL, 0) == 1);
+    assert_true(flags_told(0) == 0 && bruit_kv_can_answer(engine, bruit_text(key_name(1)), false));
+    forget_heard();
+    assert_int_equal(await(PING, 400 * MS), 0);
+}
+
+static void test_newcomers_sync_each_other_only_when_none_has_a_source(void **state)
+{
+    (void)state;
+    begin_unsynced(3);
+    for (unsigned round = 0; round < 200; round++) {
+        assert_true(round > 100 || !bruit_kv_is_synced(engine));
+        play_empty_peer(1, round < 100 ? BR_KV_UNSYNCED | BR_KV_HAS_SOURCE : BR_KV_UNSYNCED, 50 * MS);
+        play_empty_peer(2, BR_KV_UNSYNCED, 50 * MS);
+    }
+    assert_true(bruit_kv_is_synced(engine)); /* n3 is no seed, so its silence does not count */
+}
+
+static void test_a_peer_with_a_source_extends_the_wait_by_30_seconds(void **state)
+{
+    (void)state;
+    begin_unsynced(2);
+    play_empty_peer(2, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE, 40 * S);
+    world_run(w, 29 * S);
+    tell_write(1, 1, 0);
+    assert_false(bruit_kv_is_synced(engine) || bruit_kv_can_answer(engine, bruit_text("key"), true));
+    assert_true(bruit_kv_can_answer(engine, bruit_text(key_name(1)), false));
+    world_run(w, 1100 * MS);
+    assert_true(bruit_kv_is_synced(engine));
+}
+
+static void test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an_event(void **state)
+{
+    (void)state;
+    options.sync_interval = 10 * S;
+    start_alone();
+    for (size_t is_expected = 0; is_expected <= 1; is_expected++) {
+        assert_true(!is_expected || bruit_kv_expect_join(engine, true, w->now) == 0);
+        assert_int_equal(bruit_kv_is_synced(engine), !is_expected);
+        bruit_kv_join_ended(engine, w->now);
+        world_settle(w, 0);
+        assert_true(bruit_kv_is_synced(engine) && !bruit_kv_is_held_back(engine, (char[8]){0}, 8));
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_KV_SYNCED, NULL, 0), is_expected);
+    }
+}
+
+/* ---- stores of 0.1 and 0.2 ---- */
+
+static bool has_record(char name)
+{
+    world_run(w, 200 * MS);
+    for (size_t i = 0; i < w->nodes[0].record_count; i++)
+        if (w->nodes[0].records[i].key_size == 1 && w->nodes[0].records[i].bytes[0] == (uint8_t)name)
+            return true;
+    return false;
+}
+
+static int load_doubts(uint64_t first, uint64_t second)
+{
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u8(&out, BR_KV_VERSION);
+    br_kv_write_name(&out, (struct br_kv_dot){first, 1});
+    br_kv_write_name(&out, (struct br_kv_dot){second, 1});
+    return bruit_kv_load(engine, bruit_text("o"), br_writer_bytes(&out));
+}
+
+static void compare_with_flags(uint8_t flags)
+{
+    give_turn();
+    heard[1][BR_KV_DIGEST].count = 1;
+    play_empty_peer(1, flags, 100 * MS);
+}
+
+static void test_a_stale_store_stays_so_until_it_meets_a_current_one(void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    engine = w->nodes[0].engine;
+    assert_int_equal(bruit_kv_configure(engine, &options), 0);
+    assert_int_equal(load_doubts(5, 5), BRUIT_EFORMAT);
+    assert_int_equal(bruit_kv_load(engine, bruit_text("f"), br_bytes(buffer, 2)), BRUIT_EFORMAT);
+    assert_int_equal(load_doubts(5, 6), 0);
+    w->config.has_store = false;
+    puppets_start(w, &bruit_kv_module, 1);
+    static const uint8_t no_proofs[] = {BR_KV_STALE, BR_KV_STALE | BR_KV_FORGOT, BR_KV_NEW};
+    for (size_t i = 0; i < 3; i++) {
+        compare_with_flags(no_proofs[i]);
+        assert_int_equal(flags_told(0), BR_KV_STALE);
+    }
+    compare_with_flags(0);
+    assert_int_equal(flags_told(0), 0);
+    compare_with_flags(BR_KV_STALE | BR_KV_FORGOT);
+    assert_false(flags_told(0) != 0 || has_record('f'));
+    compare_with_flags(BR_KV_FORGOT);
+    assert_true(flags_told(0) == BR_KV_FORGOT && has_record('f') && !has_record('o'));
+    for (uint64_t counter = 1; counter <= 2; counter++) {
+        begin_session(1, BR_KV_KEYS, 0, counter == 1 ? BR_KV_PUSH | BR_KV_STALE : BR_KV_PUSH);
+        write_their_key(counter, 3);
+        say(1);
+        assert_int_equal(stat_now().keys, counter - 1);
+    }
+}
+
+/* ---- lifetimes ---- */
+
+#define MORTALS 40
+
+static void push_mortals(const char *owner)
+{
+    begin_session(1, BR_KV_KEYS, 0, BR_KV_PUSH);
+    for (uint64_t counter = 1; counter <= MORTALS; counter++) {
+        struct br_kv_write write = {.key = bruit_text(key_name(counter)),
+                                    .dot = their_dot(counter),
+                                    .hlc = counter,
+                                    .life = owner == NULL ? BR_KV_EXPIRES : BR_KV_OWNED,
+                                    .ttl_ms = owner == NULL ? 5000 : 0,
+                                    .owner = bruit_text(owner == NULL ? "" : owner)};
+        br_kv_write_key_head(&out, &(struct br_kv_key_head){.key = write.key, .sibling_count = 1});
+        br_kv_write_item(&out, &write, false);
+    }
+    say(1);
+    assert_int_equal(stat_now().keys, MORTALS);
+}
+
+static uint64_t removed_by(bruit_time time)
+{
+    world_run_until(w, time);
+    return br_kv_of(engine)->store.counter;
+}
+
+static void test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anybody(void **state)
+{
+    (void)state;
+    options.ttl_grace = 10 * S;
+    begin(1);
+    bruit_time expiry = w->now + 5 * S;
+    push_mortals(NULL);
+    assert_int_equal(removed_by(expiry + 10 * S - MS), 0);
+    assert_null(kv_get(w, 0, key_name(1)));
+    uint64_t first = removed_by(expiry + 10 * S + 5 * MS);
+    assert_in_range(first, 8, MORTALS - 8);
+    assert_int_equal(removed_by(expiry + 20 * S - MS), first);
+    assert_in_range(removed_by(expiry + 25 * S), first + 1, MORTALS - 1);
+    assert_int_equal(removed_by(expiry + 30 * S + 5 * MS), MORTALS);
+}
+
+static void test_the_values_of_an_owner_that_is_gone_are_removed_in_short_turns(void **state)
+{
+    (void)state;
+    options.owner_grace = 10 * S;
+    begin(4);
+    push_mortals("n4");
+    assert_int_equal(removed_by(w->now + 60 * S), 0);
+    world_leave(w, 4, S);
+    assert_true(world_wait_state(w, 0, 4, BRUIT_LEFT, 5 * S));
+    bruit_time due = w->now + 10 * S;
+    uint64_t before = removed_by(due - 20 * MS);
+    assert_int_equal(before, 0);
+    for (unsigned turn = 0; turn < 3; turn++, due += 500 * MS) {
+        assert_int_equal(removed_by(due - 20 * MS), before);
+        assert_true(removed_by(due + 20 * MS) > before);
+        before = removed_by(w->now);
+    }
+    assert_int_equal(before, MORTALS);
+}
+
+static void test_an_unknown_owner_counts_as_gone_after_the_grace(void **state)
+{
+    (void)state;
+    options.owner_grace = 10 * S;
+    begin(1);
+    push_mortals("nobody");
+    assert_int_equal(removed_by(w->now + 9900 * MS), 0);
+    assert_int_equal(removed_by(w->now + 700 * MS), MORTALS);
+}
+
 /* ---- health ---- */
 
 static void say_full(uint32_t node, uint8_t limit, uint8_t hops)
@@ -1324,6 +1566,14 @@ int main(void)
         TEST(test_stores_are_compared_every_ten_seconds_once_they_are_used),
         TEST(test_a_gap_brings_a_comparison_and_failures_double_the_pause),
         TEST(test_comparisons_follow_each_other_for_ten_seconds_after_many_failures),
+        TEST(test_a_newcomer_pings_five_times_a_second_and_compares_with_the_first_synced_peer),
+        TEST(test_newcomers_sync_each_other_only_when_none_has_a_source),
+        TEST(test_a_peer_with_a_source_extends_the_wait_by_30_seconds),
+        TEST(test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an_event),
+        TEST(test_a_stale_store_stays_so_until_it_meets_a_current_one),
+        TEST(test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anybody),
+        TEST(test_the_values_of_an_owner_that_is_gone_are_removed_in_short_turns),
+        TEST(test_an_unknown_owner_counts_as_gone_after_the_grace),
         TEST(test_the_notice_of_a_full_member_is_passed_on_and_expires),
         TEST(test_a_full_member_says_so_every_ten_seconds_until_a_comparison_is_complete),
         TEST(test_a_wrong_clock_is_named_and_asked_about_until_it_is_right),

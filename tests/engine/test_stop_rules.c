@@ -1,0 +1,302 @@
+/* How long the engine waits in a stop, and what it reports. The test decides what n0's one module says. */
+#include "support/peer.h"
+
+#include <bruit/module.h>
+#include <bruit/seeds.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static struct world *w;
+static struct bruit_engine *engine;
+static struct bruit_host *host;
+static struct peer *peer;
+static struct bruit_handover said, asked;
+static bool has_hook, makes_progress, delays_leave;
+static bruit_time began, left_at;
+static uint8_t filler[2000];
+
+static void hand_over(void *self, struct bruit_handover *out)
+{
+    (void)self;
+    asked = *out;
+    out->count = said.count;
+    out->is_waiting = said.is_waiting;
+    out->progress = said.progress += makes_progress;
+    out->what = said.what;
+}
+
+static bool on_leave(void *self)
+{
+    (void)self;
+    left_at = w->now;
+    return delays_leave;
+}
+
+static int init(void *self, struct bruit_host *given)
+{
+    (void)self;
+    host = given;
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .hand_over = has_hook ? hand_over : NULL});
+}
+
+static void meet(const char *name, uint8_t place)
+{
+    struct br_alive alive = peer_other(peer, name, place, 1);
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+}
+
+static void lose(const char *name, const char *accuser)
+{
+    peer_dead(peer, name, 1, accuser);
+    assert_int_equal(peer_send(peer), 0);
+}
+
+static void start(void)
+{
+    if (w->nodes[0].engine != NULL)
+        world_kill(w, 0);
+    assert_int_equal(world_start(w, 0), 0);
+    engine = w->nodes[0].engine;
+    if (peer == NULL)
+        peer = peer_new(w, 0, "p", 1);
+}
+
+static int set_up(void **state)
+{
+    static const struct bruit_module module = {
+        .struct_size = sizeof module, .name = "mine", .state_size = 1, .init = init, .on_leave = on_leave};
+    static const struct bruit_module *const modules[] = {&module};
+    (void)state;
+    w = world_new(2);
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    w->config.probe_interval = w->config.push_pull_interval = w->config.early_sync_budget = 0;
+    w->config.gossip_interval = 0; /* so a goodbye is never told */
+    w->config.retry_interval = 30 * S;
+    (void)world_add(w);
+    peer = NULL;
+    said = (struct bruit_handover){.count = 3, .is_waiting = true, .what = "things"};
+    has_hook = true;
+    makes_progress = delays_leave = false;
+    start();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    peer_free(peer);
+    world_free(w);
+    return 0;
+}
+
+static void stop(enum bruit_stop_kind kind, bruit_time limit)
+{
+    began = w->now;
+    w->nodes[0].event_count = 0;
+    assert_int_equal(bruit_stop(engine, kind, limit, 3 * S, w->now), 0);
+    world_settle(w, 0);
+}
+
+static void expect_end(bruit_time after, int error)
+{
+    if (began + after > w->now) {
+        world_run_until(w, began + after - 1);
+        assert_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+        world_run(w, 1);
+    }
+    world_settle(w, 0);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_STOP_DONE, NULL, 0), 1);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, error);
+}
+
+static void expect_remains(uint64_t count, const char *expected)
+{
+    char text[100];
+    assert_int_equal(bruit_stop_remains(engine, text, sizeof text), count);
+    assert_string_equal(text, expected);
+}
+
+static void test_without_progress_a_stop_gives_up_after_eight_seconds_or_one(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, S, S, w->now), BRUIT_EBUSY);
+    world_run(w, 5 * S - 1);
+    said.progress++;
+    expect_end(13 * S, BRUIT_EUNSENT);
+    expect_remains(3, "things: 3");
+    assert_int_equal(world_traced(w, 0, "things: 3"), 7); /* every two seconds, and at the end */
+    assert_int_equal(world_traced(w, 0, "no member that stays has taken it"), 1);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, S, S, w->now), BRUIT_ECLOSED);
+    start();
+    meet("a", 1);
+    said.count = 0;
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    expect_end(S, 0);
+    expect_remains(0, "");
+}
+
+static void test_progress_lasts_until_the_limit_or_a_hurry(void **state)
+{
+    (void)state;
+    makes_progress = true;
+    said.what = NULL;
+    meet("a", 1);
+    bruit_stop_hurry(engine, w->now);
+    assert_false(bruit_is_stopping(engine));
+    stop(BRUIT_STOP_RESTART, 20 * S + 3 * MS);
+    expect_end(20 * S + 3 * MS, BRUIT_EUNSENT);
+    assert_int_equal(world_traced(w, 0, "the time for the stop is up"), 1);
+    start();
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, 20 * S);
+    said.count = 2;
+    bruit_stop_hurry(engine, w->now);
+    bruit_stop_hurry(engine, w->now);
+    expect_end(0, BRUIT_EUNSENT);
+    expect_remains(2, "mine: 2");
+}
+
+static void test_nothing_stays_behind_if_nobody_can_stay(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    meet("b", 2);
+    lose("a", "b");
+    world_run(w, S);
+    stop(BRUIT_STOP_RESTART, S);
+    lose("b", "b");
+    expect_end(S, 0);
+    expect_remains(0, "");
+    assert_true(!asked.has_unreached && asked.spread_until == began - 60 * S);
+}
+
+static void test_a_member_that_falls_silent_during_the_stop_may_stay(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, S);
+    lose("a", "b");
+    expect_end(S, BRUIT_EUNSENT);
+    assert_true(asked.has_unreached);
+}
+
+static void test_seeds_that_have_never_answered_may_stay(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 3; round++) {
+        start();
+        struct bruit_seed seed = {round == 0 ? w->nodes[0].addr : world_addr(9, 9, 7946), true};
+        assert_int_equal(bruit_seeds_set(engine, &seed, 1, 0, w->now), 0);
+        if (round == 1) {
+            meet("a", 1);
+            lose("a", "a");
+        }
+        stop(BRUIT_STOP_RESTART, S);
+        expect_end(S, round < 2 ? 0 : BRUIT_EUNSENT);
+    }
+    assert_int_equal(asked.spread_until, 0);
+}
+
+static void test_a_stop_with_something_at_stake_waits_for_its_join(void **state)
+{
+    uint32_t request;
+    (void)state;
+    said.is_waiting = false;
+    for (said.count = 0; said.count <= 1; said.count++) {
+        start();
+        struct bruit_join_target target = {.addr = world_addr(9, 9, 7946)};
+        assert_int_equal(bruit_join(engine, &target, 1, 0, &request, w->now), 0);
+        stop(BRUIT_STOP_RESTART, 2 * S);
+        expect_end(said.count * 2 * S, said.count == 0 ? 0 : BRUIT_EUNSENT);
+    }
+}
+
+static void test_the_engine_answers_for_the_streams_of_a_module_without_the_hook(void **state)
+{
+    (void)state;
+    has_hook = false;
+    for (unsigned opens = 0; opens <= 1; opens++) {
+        start();
+        meet("a", 1);
+        bruit_host_input(host, w->now);
+        assert_int_equal(bruit_host_send_stream(host, &peer->addr, br_bytes(filler, sizeof filler)), 0);
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        expect_remains(1, "connections with messages of the program's modules: 1");
+        world_run(w, S - 1);
+        if (opens)
+            world_line_opened(w, world_line_to(w, &peer->addr));
+        expect_end(opens ? S : 8 * S, opens ? 0 : BRUIT_EUNSENT);
+    }
+}
+
+static void test_modules_and_the_goodbye_each_get_the_timeout(void **state)
+{
+    (void)state;
+    said.count = 0;
+    meet("a", 1);
+    delays_leave = true;
+    stop(BRUIT_STOP_LEAVE, 30 * S);
+    expect_end(7 * S, BRUIT_ETIMEOUT);
+    assert_int_equal(left_at - began, S);
+    start();
+    meet("a", 1);
+    stop(BRUIT_STOP_LEAVE, 0);
+    world_run(w, S);
+    bruit_host_input(host, w->now);
+    bruit_host_leave_ready(host);
+    world_settle(w, 0);
+    expect_end(4 * S, BRUIT_ETIMEOUT);
+    start();
+    meet("a", 1);
+    delays_leave = false;
+    stop(BRUIT_STOP_LEAVE, 0);
+    world_run(w, S);
+    lose("a", "a");
+    expect_end(S, 0);
+}
+
+static void test_bruit_leave_ends_within_twice_its_timeout(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    delays_leave = true;
+    began = w->now;
+    assert_int_equal(bruit_leave(engine, 2 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 3 * S - 1);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_ALIVE);
+    world_run(w, 1);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_LEFT);
+    expect_end(4 * S, BRUIT_ETIMEOUT);
+    assert_int_equal(left_at - began, 2 * S);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_without_progress_a_stop_gives_up_after_eight_seconds_or_one),
+        TEST(test_progress_lasts_until_the_limit_or_a_hurry),
+        TEST(test_nothing_stays_behind_if_nobody_can_stay),
+        TEST(test_a_member_that_falls_silent_during_the_stop_may_stay),
+        TEST(test_seeds_that_have_never_answered_may_stay),
+        TEST(test_a_stop_with_something_at_stake_waits_for_its_join),
+        TEST(test_the_engine_answers_for_the_streams_of_a_module_without_the_hook),
+        TEST(test_modules_and_the_goodbye_each_get_the_timeout),
+        TEST(test_bruit_leave_ends_within_twice_its_timeout),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
