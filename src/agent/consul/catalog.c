@@ -250,7 +250,7 @@ static void write_health_of_instances(struct view *view)
 {
     if (!br_consul_read_flag(view->request, "passing", &view->only_passing))
         return;
-    if (!offer_instances(view) && bruit_service_cut_since(view->request->agent->engine) != BRUIT_NEVER) {
+    if (!offer_instances(view)) {
         view->is_last_known = true;
         view->is_last_known = offer_instances(view);
         if (!view->is_last_known)
