@@ -19,8 +19,11 @@
 
 /* One receipt covers all that comes in this time, so a busy link has about one a second. */
 #define RECEIPT_DELAY BRUIT_SECOND
-/* In this time a link that carries announcements of topics mostly carries one back, and the receipt with it. */
-#define RECEIPT_DELAY_UNHURRIED (10 * BRUIT_SECOND)
+/*
+ * In this time a link that carries announcements of topics mostly carries one back, and the receipt with it. With the
+ * patience, a dead link is still replaced within 5 s.
+ */
+#define RECEIPT_DELAY_UNHURRIED (3 * BRUIT_SECOND)
 /*
  * A receipt on its own wakes both sides. So once it has waited this long, it goes with any other record. And receipts
  * that are due within this time of each other share one tick.

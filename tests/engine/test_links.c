@@ -297,7 +297,7 @@ static void test_an_unhurried_message_leaves_at_once_and_its_receipt_waits_for_o
         world_run(w, S / 10);
         assert_int_equal(talk_of(w, 1 - round % 2)->messages, round / 2 + 1);
         uint64_t bytes = data_link_bytes(w, 0);
-        world_run(w, 9 * S);
+        world_run(w, 2 * S);
         assert_int_equal(data_link_bytes(w, 0), bytes);
     }
     world_run(w, 60 * S);
@@ -316,7 +316,7 @@ static void test_an_unhurried_message_finds_a_dead_link_too_and_delays_no_other_
         send_unhurried(w, 0);
         if (round == 2)
             assert_int_equal(send_to_n1(w, 0, 1), 0);
-        world_run(w, round == 2 ? 4 * S : 13 * S);
+        world_run(w, round == 2 ? 4 * S : 5 * S);
         assert_int_equal(talk_of(w, 0)->ups, round + 1);
     }
     world_free(w);

@@ -837,12 +837,12 @@ static void test_one_receipt_covers_a_second(void **state)
     EXPECT_NUMBER(&e, BR_LINK_RECEIPT, 6);
 }
 
-static void test_the_receipt_of_an_unhurried_message_may_take_ten_seconds(void **state)
+static void test_the_receipt_of_an_unhurried_message_may_take_three_seconds(void **state)
 {
     (void)state;
     struct end e = linked();
     say(&e, BR_LINK_NOTE, THEIR_CHANNEL, filler, 1);
-    pass(10 * S - 1);
+    pass(3 * S - 1);
     EXPECT(&e, BR_LINK_RECEIPT, 0);
     pass(1);
     EXPECT(&e, BR_LINK_RECEIPT, 1);
@@ -851,7 +851,7 @@ static void test_the_receipt_of_an_unhurried_message_may_take_ten_seconds(void *
         pass(S);
         EXPECT(&e, BR_LINK_NOTE, size == 16384);
         say_flag(&e, BR_LINK_WANT, 1);
-        assert_int_equal(time_until_dial(20 * S), size == 16384 ? 11500 * MS : 2500 * MS);
+        assert_int_equal(time_until_dial(20 * S), size == 16384 ? 4500 * MS : 2500 * MS);
         say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
     }
 }
@@ -863,6 +863,9 @@ static void test_a_link_that_nobody_wants_ends_after_its_last_message(void **sta
     say_flag(&e, BR_LINK_WANT, 0);
     pass(5 * S);
     assert_int_equal(bruit_host_link_send_unhurried(host_now(), them(), br_bytes(filler, 1)), 0);
+    pass(0);
+    EXPECT(&e, BR_LINK_NOTE, 1);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
     pass(10 * S - 1);
     assert_true(is_open(&e));
     pass(1);
@@ -1078,7 +1081,7 @@ int main(void)
         TEST(test_credit_is_renewed_by_quarters_unless_the_module_pauses),
         TEST(test_a_sender_needs_credit_and_receipts),
         TEST(test_one_receipt_covers_a_second),
-        TEST(test_the_receipt_of_an_unhurried_message_may_take_ten_seconds),
+        TEST(test_the_receipt_of_an_unhurried_message_may_take_three_seconds),
         TEST(test_a_link_that_nobody_wants_ends_after_its_last_message),
         TEST(test_a_link_stalls_in_silence_and_recovers_with_any_byte),
         TEST(test_a_new_hello_makes_us_show_that_the_old_link_works),

@@ -218,7 +218,7 @@ static void test_small_messages_cause_few_announcements_and_receipts(void **stat
     publish(w, 3, "a", 200);
     world_run(w, 20 * S);
     assert_in_range(records_for_100_deliveries(w, 50 * MS), 100, 160);
-    assert_in_range(records_for_100_deliveries(w, 2 * S), 100, 550);
+    assert_in_range(records_for_100_deliveries(w, 2 * S), 100, 600);
     expect_all(w, 201);
 }
 
