@@ -99,6 +99,8 @@ int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, 
 
 /* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
 void br_host_note_unreached(struct bruit_host *host, bruit_time since);
+/* For hand_over(): the module waits for on_ack(), so the next probe must come soon, whatever probe_interval is. */
+void br_host_await_ack(struct bruit_host *host);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);

@@ -1,5 +1,6 @@
 /* The orderly stop: what a member has accepted reaches one that stays, or the stop says what does not. */
 #include "module/kv/core.h"
+#include "module/remembered.h"
 #include "support/world.h"
 
 #include <setjmp.h>
@@ -271,6 +272,46 @@ static void test_member_that_is_cut_off_reports_its_events_and_nothing_else(void
     assert_string_equal(text, "user events: 1");
 }
 
+/* Probes are so rare that a stop would give up before the next one. */
+static void test_event_needs_an_answer_however_rare_probes_are(void **state)
+{
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        struct world *w = world_new(12);
+        w->config = ((struct world *)*state)->config;
+        w->config.probe_interval = 60 * S;
+        w->latency = MS;
+        world_cluster(w, 3);
+        world_run(w, 5 * S);
+        world_partition(w, 2, is_cut);
+        assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 2, is_cut ? 20 * S : 2 * S), is_cut ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
+/* n2 is cut off, and its failure is settled. n1 restarts from its disk, and later is the last member of its side. */
+static void test_member_that_fell_silent_before_a_restart_may_stay(void **state)
+{
+    struct world *w = *state;
+    struct br_remembered silent;
+    world_partition(w, 2, true);
+    world_run(w, 60 * S);
+    assert_true(br_remembered_find(ENGINE(1), bruit_text("n2"), &silent) && silent.fate.is_discounted);
+    silent.name = bruit_text("n2");
+    world_kill(w, 1);
+    assert_int_equal(world_start(w, 1), 0);
+    assert_int_equal(br_remembered_begin(ENGINE(1), 0, w->now), 0);
+    assert_int_equal(br_remembered_add(ENGINE(1), &silent), 0);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, 60 * S);
+    assert_int_equal(put(w, 1, "k", 1), 0);
+    world_settle(w, 1);
+    world_run(w, S);
+    assert_int_equal(leave(w, 0), 0);
+    assert_int_equal(leave(w, 1), BRUIT_EUNSENT);
+}
+
 static void test_member_that_is_cut_off_with_old_data_reports_nothing(void **state)
 {
     struct world *w = *state;
@@ -406,6 +447,8 @@ int main(void)
         TEST(test_member_that_is_cut_off_with_old_data_reports_nothing),
         TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
         TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
+        TEST(test_event_needs_an_answer_however_rare_probes_are),
+        TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),

@@ -195,11 +195,14 @@ static void test_a_member_that_falls_silent_during_the_stop_may_stay(void **stat
 static void test_seeds_that_have_never_answered_may_stay(void **state)
 {
     (void)state;
-    for (unsigned round = 0; round < 3; round++) {
+    /* The seed is ourselves; a member that has left; silent, though we had company; silent. */
+    for (unsigned round = 0; round < 4; round++) {
         start();
         struct bruit_seed seed = {round == 0 ? w->nodes[0].addr : world_addr(9, 9, 7946), true};
+        if (round == 1)
+            seed.addr = (struct bruit_addr){.ip = {10, 8, 0, 1}, .size = 4, .port = 7946};
         assert_int_equal(bruit_seeds_set(engine, &seed, 1, 0, w->now), 0);
-        if (round == 1) {
+        if (round == 1 || round == 2) {
             meet("a", 1);
             lose("a", "a");
         }

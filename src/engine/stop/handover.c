@@ -25,6 +25,8 @@
 #define HANDOVER_BYTES_STEP 16384
 /* A cut may have begun so long before the first failure that it causes. Probes alone need half of that. */
 #define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
+/* Between probes, while a module waits for an answer. Several must fit into HANDOVER_PATIENCE. */
+#define HANDOVER_PROBE_PAUSE_MAX BRUIT_SECOND
 #define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
 #define HANDOVER_TEXT_MAX 400
 
@@ -41,14 +43,22 @@ void br_host_note_unreached(struct bruit_host *host, bruit_time since)
     host->engine->stop.unreached_at = br_time_min(host->engine->stop.unreached_at, since);
 }
 
-/* Do we keep seeds, other than ourselves, of which none has ever answered? */
-static bool has_only_silent_seeds(const struct bruit_engine *engine)
+void br_host_await_ack(struct bruit_host *host)
+{
+    BR_ASSERT(bruit_is_stopping(host->engine));
+    br_probe_hurry(&host->engine->probe, HANDOVER_PROBE_PAUSE_MAX, host->engine->core.now);
+}
+
+/* Do we keep a seed that has led to no member? The members that we have met may be cut off from it just as we are. */
+static bool has_silent_seed(const struct bruit_engine *engine)
 {
     const struct br_seeds *seeds = &engine->seeds;
     struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
-    for (uint32_t i = 0; i < seeds->count && !seeds->had_company; i++)
-        if (!br_addr_equal(&seeds->items[i].last_seen.addr, &home))
+    for (uint32_t i = 0; i < seeds->count; i++) {
+        const struct bruit_addr *answerer = &seeds->items[i].last_seen.addr;
+        if (answerer->size == 0 || (!seeds->had_company && !br_addr_equal(answerer, &home)))
             return true;
+    }
     return false;
 }
 
@@ -72,7 +82,7 @@ void br_handover_begin(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
     stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
-    stop->unreached_at = has_only_silent_seeds(engine) ? 0 : BRUIT_NEVER;
+    stop->unreached_at = has_silent_seed(engine) ? 0 : BRUIT_NEVER;
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stop != NULL)
             engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);

@@ -32,9 +32,6 @@
 /* When there was no memory to send a held event. Nothing special about the number. */
 #define SEND_AGAIN (100 * BRUIT_MILLISECOND)
 
-/* A stop waits for the answer to a probe only if probes come at least so often. */
-#define AWAITED_PROBE_INTERVAL_MAX (2 * BRUIT_SECOND)
-
 /* Broadcasts are grouped by the clock at which they were queued, a quarter of the remembered times in each group. */
 #define AGE_SPAN (BR_RECALL_TIMES / 4)
 #define AGE_GROUPS 3
@@ -387,8 +384,7 @@ static void event_hand_over(void *self, struct bruit_handover *out)
 {
     const struct events *e = self;
     const struct bruit_config *config = bruit_host_config(e->host);
-    bool has_probes = config->detector == BRUIT_DETECTOR_SWIM && config->probe_interval != 0 &&
-                      config->probe_interval <= AWAITED_PROBE_INTERVAL_MAX;
+    bool has_probes = config->detector == BRUIT_DETECTOR_SWIM && config->probe_interval != 0;
     bool has_heir = does_anybody_stay(e), awaits_answer = has_heir && has_probes;
     uint64_t unconfirmed = 0;
     if (e->newest_at > out->spread_until && (awaits_answer || !has_heir))
@@ -397,6 +393,8 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     out->progress = br_outbox_count(&e->outbox);
     out->count = out->progress > unconfirmed ? out->progress : unconfirmed;
     out->is_waiting = out->progress > 0 || (awaits_answer && unconfirmed > 0);
+    if (awaits_answer && unconfirmed > 0)
+        br_host_await_ack(e->host);
 }
 
 /* ------------------------------------------------------------------ time */
