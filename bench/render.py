@@ -385,17 +385,25 @@ def discovery_rest(results):
     return table(["one agent", *columns.values(), "n"], cells) + source(results, "discovery-rest")
 
 
+def describe_machine(m):
+    """A peer that was not installed has no version, and was not measured."""
+    peers = ", ".join(peer for peer in m["peers"].split(", ") if not peer.endswith(("unknown", " ")))
+    return ("%(processor)s, %(cores)d cores, %(memory_gib)d GiB, Linux %(kernel)s, %(system)s; %(compiler)s, "
+            "Python %(python)s; peers: %(peers)s." % {**m, "peers": peers})
+
+
 def machine(results):
-    """The newest result's machine; all of a run have the same."""
+    """The machines, the newest first. After a run of some steps, the others keep their figures from an older one."""
     if not results:
         return "Nothing was measured."
-    m = newest_machine(results)
+    machines = {}
+    for m in sorted((r["machine"] for r in on_real_clocks(results)), key=lambda m: m["when"], reverse=True):
+        machines.setdefault(m["processor"], describe_machine(m))
     noise = max(r["neighbours"] for r in on_real_clocks(results))
     few = any(r.get("quick") for r in results.values())
     warning = "\n\n%sOther programs used at most %s cores during a measurement." % (
         "These are the figures of a quick run. " if few else "", number(noise, 2))
-    return ("%(processor)s, %(cores)d cores, %(memory_gib)d GiB, Linux %(kernel)s, %(system)s; %(compiler)s, "
-            "Python %(python)s; peers: %(peers)s." % m + warning)
+    return "\n\nWhere a table says so: ".join(machines.values()) + warning
 
 
 def program(results):
