@@ -304,6 +304,7 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks,
                                 .on_restart = kv_on_restart,
+                                .on_stall = br_kv_catchup_on_stall,
                                 .on_stop = br_kv_on_stop,
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);

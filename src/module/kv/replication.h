@@ -50,7 +50,8 @@ enum {
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
     BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
     BR_KV_IN_DOUBT =
-        16, /* only in the answer to a ping: it knows of a store that it could not compare with */
+        16,             /* only in the answer to a ping: it knows of a store that it could not compare with */
+    BR_KV_GAVE_UP = 32, /* and serves all the same */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -374,6 +375,7 @@ struct br_kv_catchup {
     bool is_expected;     /* the program still has seeds to ask */
     bool is_searching;    /* the engine still has members to ask (module/search.h) */
     bool is_unanswered;   /* and has asked each of them once */
+    bool is_among_doubters; /* a peer serves in doubt, so our disk may be from a life that did too */
     bool has_members;     /* it has had some to ask */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
@@ -399,6 +401,8 @@ void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
 void br_kv_catchup_on_progress(struct br_kv *kv);
+/* The hook on_stall. */
+void br_kv_catchup_on_stall(void *self, bruit_time gap);
 /* A peer has answered a ping. */
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */
@@ -407,7 +411,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
-/* The same with BR_KV_IN_DOUBT. */
+/* The same with BR_KV_IN_DOUBT and BR_KV_GAVE_UP. */
 uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);

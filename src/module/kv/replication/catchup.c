@@ -10,11 +10,13 @@
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *
  * A *doubt* is a sign of a store that we could not compare with: a peer that has failed too early, or a seed that has
- * not answered. A store with its own keys and members on its disk doubts only after a complete peer has failed. The
- * others also share the doubts of their peers. No doubt lasts longer than reconnect_timeout.
+ * not answered. A store with its own keys and members on its disk doubts only after a complete peer has failed, or
+ * once it meets a peer that serves in doubt. The others also share the doubts of their peers. No doubt lasts longer
+ * than reconnect_timeout.
  *
  * The program waits until the store is complete, or until GIVE_UP has passed without progress, not counting the time
- * for which our name was held at another address. A store that has given up still catches up, and tells its peers so.
+ * in which we were stalled, or our name was held at another address. A store that has given up still catches up, and
+ * tells its peers so.
  *
  * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
  * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
@@ -244,6 +246,13 @@ void br_kv_catchup_on_progress(struct br_kv *kv)
     kv->catchup.give_up_at = br_time_add(br_kv_now(kv), GIVE_UP);
 }
 
+/* Nobody could answer us meanwhile. */
+void br_kv_catchup_on_stall(void *self, bruit_time gap)
+{
+    struct br_kv *kv = self;
+    kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
+}
+
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
 {
     BR_ASSERT(kv->catchup.is_active);
@@ -256,6 +265,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->has_doubt = !contact->is_synced && (flags & BR_KV_IN_DOUBT);
+    kv->catchup.is_among_doubters |= contact->has_doubt && (flags & BR_KV_GAVE_UP);
     bool is_held = !contact->is_synced && (flags & BR_KV_HELD_BACK);
     if (is_held || kv->catchup.held_peer == from) {
         kv->catchup.held_peer = is_held ? from : 0;
@@ -331,11 +341,12 @@ static bool can_doubt(const struct br_kv *kv)
                bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
 }
 
-/* It is empty, or its disk has keys and no members: after a leave, or as a copy. */
+/* It is empty, or its disk may never have been complete: it has no members after a leave, or as a copy. */
 static bool is_newcomer(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_ignorant || (kv->is_loaded && !c->has_members && !bruit_host_config(kv->host)->start_empty);
+    bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->is_among_doubters);
+    return c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty);
 }
 
 /* Seeds are down at every first start. But keys on the disk prove that this is none. */
@@ -356,7 +367,8 @@ static bool has_own_doubt(const struct br_kv *kv)
 /* As with obstacles, only our own doubt counts. */
 uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv)
 {
-    return br_kv_catchup_flags(kv) | (has_own_doubt(kv) ? BR_KV_IN_DOUBT : 0);
+    uint8_t doubt = kv->catchup.has_given_up ? BR_KV_IN_DOUBT | BR_KV_GAVE_UP : BR_KV_IN_DOUBT;
+    return br_kv_catchup_flags(kv) | (has_own_doubt(kv) ? doubt : 0);
 }
 
 /* ------------------------------------------------------------------ obstacles */
