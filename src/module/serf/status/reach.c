@@ -219,6 +219,24 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     return true;
 }
 
+/* A sole survivor infers the crash of members that refuse it, but has not seen it. */
+static bool is_crash_inferred(const struct bruit_status_member *member)
+{
+    return member->status == BRUIT_STATUS_FAILED && member->cause != BRUIT_CAUSE_CRASHED &&
+           (member->evidence & (BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_WITNESSED)) == BRUIT_EVIDENCE_REFUSED;
+}
+
+/* Are we a majority even if all of those run behind a firewall? */
+static bool outnumber_the_refusing(const struct br_status *s)
+{
+    struct bruit_status_member member;
+    struct bruit_reach count;
+    (void)count_reach(s, &count);
+    for (size_t position = 0; bruit_status_next(s->roll.engine, &position, &member);)
+        count.total += is_crash_inferred(&member);
+    return br_is_majority(count.reached, count.total);
+}
+
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
@@ -230,7 +248,8 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return s->reach.is_minority || (name.size > 0 && bruit_host_now(s->host) < s->reach.strangers_until);
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    /* A sole survivor infers the crash of members that refuse it, but has not seen it. */
-    bool is_lost = bruit_status_is_out_of_reach(engine, name) || member.evidence & BRUIT_EVIDENCE_REFUSED;
-    return s->reach.is_minority || (has_acks(s) && is_lost && !(member.evidence & BRUIT_EVIDENCE_WITNESSED));
+    if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
+        return s->reach.is_minority;
+    return bruit_status_is_out_of_reach(engine, name) ||
+           (is_crash_inferred(&member) && !outnumber_the_refusing(s));
 }
