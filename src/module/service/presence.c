@@ -318,7 +318,7 @@ static bool is_hidden_by_cut(const struct br_services *services, const struct br
     bool is_old = has_failed && br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
     if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name))
         return !(is_old && member->evidence & BRUIT_EVIDENCE_WITNESSED);
-    return has_failed && !is_old && member->cause != BRUIT_CAUSE_CRASHED;
+    return has_failed && member->leave_time >= services->cut_since && member->cause != BRUIT_CAUSE_CRASHED;
 }
 
 enum bruit_presence br_service_presence(const struct br_services *services,
