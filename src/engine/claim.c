@@ -282,6 +282,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     if (changes & BRUIT_CHANGE_JOINED)
         br_process_forget(core, slot);
     believe(engine, slot, BRUIT_ALIVE, alive->incarnation);
+    bool was_absent = br_watch_is_absent(&engine->watch, slot);
     core->view.cause[slot] = 0;
     core->view.has_answered[slot] = false;
     bool lacked_life = !br_has_trait(core, slot, BRUIT_TRAIT_LINKS) && !(changes & BRUIT_CHANGE_JOINED);
@@ -294,6 +295,8 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_joins_repair(engine, kind);
     br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
+    if (was_absent && changes == 0)
+        br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
     if (has_new_capabilities || (lacked_life && br_has_trait(core, slot, BRUIT_TRAIT_LINKS)))
         tell_peer(engine, slot);
     br_life_tell_modules(engine, slot);
