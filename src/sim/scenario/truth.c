@@ -321,13 +321,26 @@ static bruit_time quiet_restart_max(const struct br_run *run)
     return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) / 2;
 }
 
+/* "An announcement that reaches nobody has no effect." */
+static bool was_announcement_heard(const struct br_run *run, uint32_t node)
+{
+    bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        if (i != node && pair->lists &&
+            br_time_max(pair->clear_since, run->truth->nodes[i].sound_since) <= announced)
+            return true;
+    }
+    return false;
+}
+
 static bool is_in_quiet_restart(const struct br_run *run, uint32_t node)
 {
     const struct br_run_node *process = &run->nodes[node];
     if (!process->has_announced || !run->truth->nodes[node].watches || process->well_since == BRUIT_NEVER)
         return false;
-    return br_truth_runs(run, node) ||
-           (process->has_ended_in_order && !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
+    return br_truth_runs(run, node) || (process->has_ended_in_order && was_announcement_heard(run, node) &&
+                                        !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
 }
 
 static void expose(const struct br_run *run, uint32_t node)

@@ -153,6 +153,13 @@ static bool could_be_heir(const struct br_run *run, const struct ledger *ledger,
     return pair->is_witness || (back->lists && !back->lists_old_address);
 }
 
+static bool is_shown_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return has_store(run, node) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct ledger *ledger = state;
@@ -168,8 +175,11 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
             value->writer_ended = br_run_now(run);
         for (uint32_t other = 0; other < run->count; other++) {
             value->copies[other].is_owed_when_synced = false; /* the node may have been their source */
-            if (is_handed_over && other != node)
-                value->copies[other].could_be_heir = could_be_heir(run, ledger, value, other);
+            if (!is_handed_over || other == node)
+                continue;
+            value->copies[other].could_be_heir = could_be_heir(run, ledger, value, other);
+            /* The heir may begin its own stop before the next look. */
+            value->copies[other].is_owed |= is_shown_by(run, value, other);
         }
     }
 }
