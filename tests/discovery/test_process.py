@@ -110,6 +110,11 @@ def tie(node: Node) -> tuple[str, str] | None:
     return (checks[0]["Status"], checks[0]["Output"]) if checks else None
 
 
+def states(node: Node) -> dict[str, str]:
+    """The status of the one check of each type."""
+    return {check["Type"]: check["Status"] for check in node.read("agent/checks").values()}
+
+
 def await_passing(node: Node) -> None:
     becomes(lambda: node.instances("web?passing"), ["web"])
 
@@ -283,6 +288,49 @@ def test_a_pid_file_is_followed_through_folders_that_come_and_go(lab: Any) -> No
         end(second)
         becomes(lambda: tie(node), ("critical", f"Process {second.pid} does not run"))
         shutil.rmtree(top)
+
+
+@discovery({"file": {"has_file": True}, "number": {"has_file": False}})
+def test_a_successor_does_not_pass_on_the_results_of_its_predecessor_by(lab: Any, has_file: bool) -> None:
+    node, path = Node(lab, flags=["-data-dir=" + folder(lab)]), os.path.join(folder(lab), "web.pid")
+    address = (lab.block.address(9), PORT)
+    checks = [{"CheckID": "ttl", "TTL": "1h"}, {"TCP": f"{address[0]}:{PORT}", "Interval": "1h"}]
+    unready = {"process": "passing", "ttl": "critical", "tcp": "critical"}
+
+    def follow(process: Any) -> None:
+        write(path, process.pid)
+        node.register("web", Checks=checks, **({"PidFile": path} if has_file else {"Pid": process.pid}))
+
+    def serve_briefly() -> None:
+        with socket.create_server(address):
+            node.put("agent/check/pass/ttl")
+            await_passing(node)
+
+    first, second, third = sleeper(lab), sleeper(lab), sleeper(lab)
+    follow(first)
+    serve_briefly()
+    follow(first)
+    same(node.instances("web?passing"), ["web"])
+    follow(second)      # while the first still runs
+    becomes(lambda: states(node), unready)
+    serve_briefly()
+    node.agent.stop(signal.SIGTERM)
+    end(second)
+    write(path, third.pid)
+    node.start()
+    follow(third)
+    same(states(node), unready)
+    serve_briefly()
+
+
+@discovery()
+def test_a_result_from_between_two_processes_does_not_count(lab: Any) -> None:
+    node, path = Node(lab), os.path.join(folder(lab), "web.pid")
+    with socket.create_server((lab.block.address(9), PORT)):
+        node.register("web", PidFile=path, Check={"TCP": f"{lab.block.address(9)}:{PORT}", "Interval": "1h"})
+        becomes(lambda: states(node), {"process": "critical", "tcp": "passing"})
+    write(path, sleeper(lab).pid)
+    becomes(lambda: states(node), {"process": "passing", "tcp": "critical"})
 
 
 @discovery()

@@ -21,15 +21,12 @@ struct br_tie_config {
 
 struct br_tie;
 
-/* Says whether the process runs. `output` is borrowed. The function must not stop this tie. */
-typedef void br_tie_fn(void *context, bool runs, const char *output);
+/* Names the process that runs, or "". The texts are borrowed. The function must not stop this tie. */
+typedef void br_tie_fn(void *context, const char *identity, const char *output);
 
 /* Reports the first result before it returns. Returns NULL without memory. */
 struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,
                             void *context);
-
-/* The identity of the running process, or "". */
-const char *br_tie_identity(const struct br_tie *tie);
 
 /* Takes an identity from before the agent's restart, and looks again. It counts even if the wall clock has jumped. */
 void br_tie_recall(struct br_tie *tie, const char *identity);

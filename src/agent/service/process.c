@@ -9,7 +9,6 @@
  */
 #include "agent/service/state.h"
 
-#include "agent/check/pid.h"
 #include "agent/rpc/call.h"
 #include "codec/service.h"
 
@@ -17,6 +16,9 @@
 
 /* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
 #define WRAPPER_DEREGISTER_AFTER "10m0s"
+
+/* In the place of an identity. A wrapper has one command, and br_local_wrap() tells one wrapper from the next. */
+#define WRAPPED_PROCESS "wrapped"
 
 bool br_local_is_process(const struct br_local_check *check)
 {
@@ -31,15 +33,20 @@ static struct br_local_check *check_at(struct br_local *local, const struct br_l
 
 /* ------------------------------------------------------------------ results */
 
-static void void_other_results(struct br_local_check *process)
+/* With `keeps_reports`, only the results that the agent has fetched itself are void. */
+static void void_other_results(struct br_local_check *process, bool keeps_reports)
 {
+    const char *output = process->process[0] != 0 ? "No result for the new process yet"
+                                                  : "No result since the process has ended";
+    if (process->service->view.id[0] == 0) /* the checks of the node are not about one process */
+        return;
     for (size_t i = 0; i < process->service->view.check_count; i++) {
         struct br_local_check *other = check_at(process->local, process->service, i);
-        if (other->runner == NULL && !br_schema_has(other->definition, "ttl"))
+        if (other->runner == NULL && (keeps_reports || !br_schema_has(other->definition, "ttl")))
             continue;
-        br_local_start_check(other);
-        br_local_set_health(other, BRUIT_HEALTH_CRITICAL,
-                            br_bytes_text("No result since the process has ended"));
+        other->is_pending = false;
+        br_local_set_health(other, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
+        br_local_start_check(other); /* in a hurry, if a process runs */
     }
 }
 
@@ -54,29 +61,47 @@ void br_local_hurry_checks(struct br_local *local, const struct br_local_service
             br_runner_hurry(check_at(local, service, i)->runner);
 }
 
-void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
+/* `identity` is "" if no process runs. */
+static void set_process(struct br_local_check *check, const char *identity, const char *output)
 {
     BR_ASSERT(br_local_is_process(check));
-    bool has_run = br_local_check_view(check)->health == BRUIT_HEALTH_PASSING;
+    bool has_run = check->process[0] != 0, is_same = strcmp(identity, check->process) == 0;
+    (void)snprintf(check->process, sizeof check->process, "%s", identity);
     check->is_pending = false;
-    br_local_set_health(check, runs ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
-    if (check->service->view.id[0] == 0 ||
-        runs == has_run) /* the checks of the node are not about one process */
+    br_local_set_health(check, identity[0] != 0 ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL,
+                        br_bytes_string(output));
+    if (is_same || check->service->view.id[0] == 0)
         return;
-    if (runs)
-        br_local_hurry_checks(check->local, check->service);
+    if (has_run)
+        void_other_results(check, false);
     else
-        void_other_results(check);
+        br_local_hurry_checks(check->local, check->service);
+}
+
+void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
+{
+    set_process(check, runs ? WRAPPED_PROCESS : "", output);
+}
+
+void br_local_compare_process(struct br_local_check *check, const char *identity)
+{
+    if (strcmp(identity, check->process) != 0)
+        void_other_results(check, false);
 }
 
 /* ------------------------------------------------------------------ processes that the agent watches */
 
-static void on_tie_result(void *context, bool runs, const char *output)
+static void on_tie_result(void *context, const char *identity, const char *output)
 {
     struct br_local_check *check = context;
-    if (strcmp(output, br_local_check_view(check)->output) == 0)
+    const char *old_output = br_local_check_view(check)->output;
+    if (strcmp(identity, check->process) == 0 && strcmp(output, old_output) == 0)
         return;
-    br_local_report_process(check, runs, output);
+    bool ends_gap = identity[0] != 0 && check->process[0] == 0 && old_output[0] != 0;
+    set_process(check, identity, output);
+    /* In the gap, a worker of the old process may have answered. A report may come before the PID file, so it stays. */
+    if (ends_gap)
+        void_other_results(check, true);
     br_local_note_state(check->local, true); /* the identity is saved */
     check->service->publish_at = 0;
     br_local_wake(check->local, 0);
@@ -200,7 +225,7 @@ int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_l
     check->service->publish_at = 0;
     br_local_report_process(check, resumes, resumes ? "The command runs" : "The command is starting");
     if (!resumes && !is_new)
-        void_other_results(check);
+        void_other_results(check, false);
     return 0;
 }
 

@@ -103,8 +103,8 @@ static void save_states(struct br_local_states *states)
     br_json_close(&json);
     br_json_object(&json, "processes");
     for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->tie != NULL && !br_schema_has(local->checks[i]->definition, "pid_identity"))
-            br_json_string(&json, local->checks[i]->id, br_tie_identity(local->checks[i]->tie));
+        if (local->checks[i]->tie != NULL)
+            br_json_string(&json, local->checks[i]->id, local->checks[i]->process);
     br_json_close_all(&json);
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
@@ -218,7 +218,8 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
     }
 }
 
-static void restore_saved_states(struct br_local *local, const char *path)
+/* Returns the identities of the processes that the states are about, or NULL. The caller frees them. */
+static json_t *restore_saved_states(struct br_local *local, const char *path)
 {
     struct br_json_file file;
     char why[BR_WHY_MAX];
@@ -229,9 +230,11 @@ static void restore_saved_states(struct br_local *local, const char *path)
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     bruit_time age = time_since_save(file.root);
-    for (size_t i = 0; error == 0 && i < local->check_count; i++) {
-        const char *identity = br_schema_text(json_object_get(file.root, "processes"), local->checks[i]->id);
-        if (local->checks[i]->tie != NULL && identity[0] != 0)
+    json_t *processes = error == 0 ? json_incref(json_object_get(file.root, "processes")) : NULL;
+    for (size_t i = 0; i < local->check_count; i++) {
+        const char *identity = br_schema_text(processes, local->checks[i]->id);
+        if (local->checks[i]->tie != NULL && identity[0] != 0 &&
+            !br_schema_has(local->checks[i]->definition, "pid_identity"))
             br_tie_recall(local->checks[i]->tie, identity);
     }
     for (size_t i = 0; error == 0 && i < local->check_count; i++)
@@ -240,6 +243,17 @@ static void restore_saved_states(struct br_local *local, const char *path)
     if (error != 0 && error != BRUIT_ENOENT)
         BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
     br_json_file_release(&file);
+    return processes;
+}
+
+/* A process may have ended, or been replaced, while the agent was down. */
+static void compare_with_processes(struct br_local *local, const json_t *processes)
+{
+    for (size_t i = 0; i < local->check_count; i++) {
+        const char *identity = json_string_value(json_object_get(processes, local->checks[i]->id));
+        if (local->checks[i]->tie != NULL && identity != NULL)
+            br_local_compare_process(local->checks[i], identity);
+    }
 }
 
 static void compare_with_record(struct br_local_check *check, const struct bruit_check *published)
@@ -287,8 +301,10 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     states->local = local;
     states->due_at = BRUIT_NEVER;
     (void)snprintf(states->path, size, "%s/" FILE_NAME, agent->options.data_dir);
-    restore_saved_states(local, states->path);
+    json_t *processes = restore_saved_states(local, states->path);
     compare_with_records(local);
+    compare_with_processes(local, processes);
+    json_decref(processes);
     local->states = states;
     if (local->check_count > 0)
         br_local_note_state(local, false);

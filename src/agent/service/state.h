@@ -12,6 +12,7 @@
 #define BR_AGENT_SERVICE_STATE_H
 
 #include "agent/catalog/catalog.h"
+#include "agent/check/pid.h"
 #include "agent/check/runner.h"
 #include "agent/check/tie.h"
 #include "agent/config/definition.h"
@@ -60,6 +61,8 @@ struct br_local_check {
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
+    char process
+        [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
 };
 
 struct br_local_store {
@@ -166,6 +169,10 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
 void br_local_start_process(struct br_local_check *check);
 void br_local_end_process(struct br_local_check *check);
 
+/* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
+void br_local_compare_process(struct br_local_check *check, const char *identity);
+
+/* Takes the report of a wrapper. */
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output);
 
 /* If the service is tied to a process that runs, its critical checks run in a hurry. */
