@@ -215,6 +215,24 @@ def test_a_restart_of_the_agent_keeps_a_wrapped_service_in_but_no_dead_one(lab: 
 
 
 @discovery()
+def test_a_wrapper_that_returns_renews_no_ttl(lab: Any) -> None:
+    """The saved state is edited so that most of the hour is over."""
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    web = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.put("agent/check/pass/service:web")
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    with open(data + "/checks.state", encoding="utf-8") as file:
+        saved = json.load(file)
+    saved["checks"]["service:web"]["valid_ms"] = 2500
+    write(data + "/checks.state", json.dumps(saved))
+    node.start()
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+
+
+@discovery()
 def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
     prefix = need_pid_namespaces()
     node = Node(lab)

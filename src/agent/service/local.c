@@ -37,13 +37,17 @@ const struct bruit_service *br_local_find_service(const struct br_local *local, 
 struct change {
     json_t *services, *checks, *places;
     enum br_origin origin;
-    bool replaces_checks;
+    bool replaces_checks, resumes;
 };
 
 static struct change make_change(const json_t *set, enum br_origin origin, bool replaces_checks)
 {
-    return (struct change){json_object_get(set, "services"), json_object_get(set, "checks"),
-                           json_object_get(set, "places"), origin, replaces_checks};
+    return (struct change){json_object_get(set, "services"),
+                           json_object_get(set, "checks"),
+                           json_object_get(set, "places"),
+                           origin,
+                           replaces_checks,
+                           false};
 }
 
 static bool is_maintenance(const struct br_local_check *check)
@@ -288,6 +292,23 @@ static void drop_unnamed_entries(struct br_local *local, const struct change *ch
             br_local_drop_service(local, local->services[i]);
 }
 
+static bool put_changed_check(struct br_local *local, const struct change *change, json_t *definition)
+{
+    const char *id = br_schema_text(definition, "id");
+    struct br_local_check *check = br_local_check(local, id);
+    if (!change->resumes || check == NULL || !br_schema_has(check->definition, "ttl"))
+        return br_local_put_check(local, definition, change->origin);
+    bruit_time expires_at = check->expires_at, valid_until = check->valid_until,
+               deregister_at = check->deregister_at;
+    if (!br_local_put_check(local, definition, change->origin))
+        return false;
+    check = br_local_check(local, id);
+    check->expires_at = br_time_min(check->expires_at, expires_at);
+    check->valid_until = br_time_min(check->valid_until, valid_until);
+    check->deregister_at = br_time_min(check->deregister_at, deregister_at);
+    return true;
+}
+
 /* The caller publishes afterwards, so no member sees a service without its checks. */
 static int apply_change(struct br_local *local, const struct change *change, char *why)
 {
@@ -301,7 +322,7 @@ static int apply_change(struct br_local *local, const struct change *change, cha
     }
     json_object_foreach(change->checks, id, value)
     {
-        is_complete = is_complete && br_local_put_check(local, value, change->origin);
+        is_complete = is_complete && put_changed_check(local, change, value);
     }
     if (is_complete)
         return 0;
@@ -452,9 +473,11 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
     return reader.error;
 }
 
-int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, bool resumes,
+                   char why[BR_WHY_MAX])
 {
     struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
+    change.resumes = resumes;
     int error = br_local_identify_processes(set, why);
     if (error == 0)
         error = validate_change(local, &change, &local->agent->options, why);
@@ -469,7 +492,7 @@ int br_local_register(struct br_local *local, const char *key, struct bruit_byte
     json_t *set;
     int error = br_local_read(&set, key, body, why);
     if (error == 0)
-        error = br_local_apply(local, set, replaces_checks, why);
+        error = br_local_apply(local, set, replaces_checks, false, why);
     if (error == 0 || error == BRUIT_ENOMEM)
         br_local_publish(local);
     json_decref(set);

@@ -202,6 +202,17 @@ static const char *define_wrapper_check(json_t *set, char *why)
     return NULL;
 }
 
+/* The "status" of a definition holds at the start of the command, not at each start of the agent. */
+static void forget_first_states(json_t *set)
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        (void)json_object_del(check, "status"); /* most have none */
+    }
+}
+
 int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_local_check **out,
                   char why[BR_WHY_MAX])
 {
@@ -217,7 +228,9 @@ int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_l
             why, BRUIT_EBUSY,
             "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
             BR_ESCAPED(br_bytes_string(service_id)));
-    int error = br_local_apply(local, set, true, why);
+    if (resumes)
+        forget_first_states(set);
+    int error = br_local_apply(local, set, true, resumes, why);
     if (error != 0)
         return error;
     struct br_local_check *check = *out = br_local_check(local, id);

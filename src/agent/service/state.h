@@ -104,9 +104,13 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
                       char why[BR_WHY_MAX]);
 
-/* The same in steps: reads `body` into a new set, and applies a client's set without publishing it. */
+/*
+ * The same in steps: reads `body` into a new set, and applies a client's set without publishing it. With `resumes` the
+ * client only repeats itself for an agent that has restarted, which is no sign of health: no deadline moves.
+ */
 int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX]);
-int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX]);
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, bool resumes,
+                   char why[BR_WHY_MAX]);
 
 /* Begins the maintenance of an existing service, without publishing it. Returns false without memory. */
 bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason);
