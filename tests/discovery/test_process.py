@@ -1,4 +1,5 @@
 """Services that are tied to their process: `bruit service run`, -pid and -pid-file."""
+import errno
 import json
 import os
 import shutil
@@ -306,6 +307,30 @@ def test_a_pid_file_is_followed_through_folders_that_come_and_go(lab: Any) -> No
         end(second)
         becomes(lambda: tie(node), ("critical", f"Process {second.pid} does not run"))
         shutil.rmtree(top)
+
+
+@discovery()
+def test_a_pid_file_is_followed_through_symbolic_links(lab: Any) -> None:
+    """As in a deployment: `current` leads to a release, whose PID file is a link into a folder that comes later."""
+    top = folder(lab)
+    for release in ("one", "two"):
+        os.mkdir(f"{top}/{release}")
+    os.symlink("../run/web.pid", top + "/one/web.pid")
+    os.symlink(top + "/one", top + "/current")
+    node = Node(lab, config={"service": {"name": "web", "pid_file": top + "/current/web.pid"}})
+    os.mkdir(top + "/run")
+    for process in (sleeper(lab), sleeper(lab)):
+        write(top + "/run/web.pid", process.pid)
+        becomes(lambda: tie(node), ("passing", f"Process {process.pid} runs"))
+        end(process)
+        becomes(lambda: tie(node), ("critical", f"Process {process.pid} does not run"))
+    process = sleeper(lab)
+    write(top + "/two/web.pid", process.pid)
+    for target, state in (("current", f"Cannot read {top}/current/web.pid: {os.strerror(errno.ELOOP)}"),
+                          ("two", f"Process {process.pid} runs")):
+        os.symlink(target, top + "/next")
+        os.rename(top + "/next", top + "/current")
+        becomes(lambda: node.read("agent/checks")["service:web:process"]["Output"], state)
 
 
 @discovery({"file": {"has_file": True}, "number": {"has_file": False}})

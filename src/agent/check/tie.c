@@ -22,6 +22,17 @@
 /* Only after a failure of the system, such as a lack of descriptors, does a tie look again by itself. */
 #define RETRY_MS 1000
 
+/* Linux follows no more symbolic links in one path. */
+#define LINKS_MAX 40
+
+/* Watches a folder for one name on the way to a PID file. */
+struct entry_watch {
+    uv_fs_event_t folder;
+    struct br_tie *tie;
+    struct entry_watch *next;
+    char name[];
+};
+
 struct br_tie {
     uv_timer_t timer;
     br_tie_fn *on_result;
@@ -31,8 +42,7 @@ struct br_tie {
     int fd;                             /* its handle */
     uv_poll_t *poll;                    /* owned; watches `fd`; NULL if no process runs */
     char identity[BR_PID_IDENTITY_MAX]; /* of the last process that was believed */
-    uv_fs_event_t *folder; /* owned, or NULL; the deepest folder of a PID file's path that exists */
-    size_t name_offset;    /* in `path`, of the entry of that folder that leads to the file */
+    struct entry_watch *watches;        /* owned */
     char path[];
 };
 
@@ -119,54 +129,91 @@ static int read_pid_file(const char *path, int *number, bruit_time *written_at, 
     return *number != 0 ? 0 : br_why(why, BRUIT_ENOENT, "%.300s holds no process number", path);
 }
 
-static void release_folder(struct br_tie *tie)
+static void release_watches(struct br_tie *tie)
 {
-    if (tie->folder == NULL)
-        return;
-    tie->folder->data = tie->folder;
-    uv_close((uv_handle_t *)tie->folder, br_runner_free_handle_data);
-    tie->folder = NULL;
+    for (struct entry_watch *watch; (watch = tie->watches) != NULL;) {
+        tie->watches = watch->next;
+        uv_close((uv_handle_t *)&watch->folder, br_runner_free_handle_data);
+    }
 }
 
 /* A write to another file of the folder, such as a log, is no news. The removal of the folder itself is a rename. */
 static void on_folder_changed(uv_fs_event_t *folder, const char *name, int events, int status)
 {
-    struct br_tie *tie = folder->data;
-    const char *ours = tie->path + tie->name_offset;
-    if (status != 0 || name == NULL || events & UV_RENAME || strncmp(name, ours, strcspn(ours, "/")) == 0)
-        (void)uv_timer_start(&tie->timer, on_tie_timer, 0, 0); /* libuv is still walking its watches */
+    const struct entry_watch *watch = folder->data;
+    if (status != 0 || name == NULL || events & UV_RENAME || strcmp(name, watch->name) == 0)
+        (void)uv_timer_start(&watch->tie->timer, on_tie_timer, 0, 0); /* libuv is still walking its watches */
+}
+
+/* `entry` is an absolute path, which need not exist. Returns 0, or an error of libuv. */
+static int watch_entry(struct br_tie *tie, const char *entry)
+{
+    char folder[PATH_MAX];
+    const char *name = strrchr(entry, '/') + 1;
+    struct entry_watch *watch = malloc(sizeof *watch + strlen(name) + 1);
+    if (watch == NULL)
+        return UV_ENOMEM;
+    *watch = (struct entry_watch){.tie = tie, .next = tie->watches};
+    memcpy(watch->name, name, strlen(name) + 1);
+    tie->watches = watch;
+    (void)uv_fs_event_init(tie->timer.loop, &watch->folder);
+    watch->folder.data = watch;
+    (void)snprintf(folder, sizeof folder, "%.*s", name - entry > 1 ? (int)(name - entry) - 1 : 1, entry);
+    return uv_fs_event_start(&watch->folder, on_folder_changed, folder, 0);
+}
+
+static bool is_real_folder(const char *path)
+{
+    struct stat status;
+    return lstat(path, &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+/* If `path` is a symbolic link up to `end`, replaces that part with its target. */
+static bool resolve_link(char path[PATH_MAX], size_t end)
+{
+    char entry[PATH_MAX], target[PATH_MAX], resolved[PATH_MAX];
+    (void)snprintf(entry, sizeof entry, "%.*s", (int)end, path);
+    ssize_t size = readlink(entry, target, sizeof target);
+    if (size <= 0)
+        return false;
+    int folder_size = target[0] == '/' ? 0 : (int)(strrchr(entry, '/') + 1 - entry);
+    if (snprintf(resolved, sizeof resolved, "%.*s%.*s%s", folder_size, entry, (int)size, target,
+                 path + end) >= PATH_MAX)
+        return false;
+    memcpy(path, resolved, strlen(resolved) + 1);
+    return true;
 }
 
 /*
- * Watches the folder of the PID file. systemd removes and makes that folder with the service, so while it is missing,
- * the nearest one above it is watched.
+ * Walks the path of the PID file as the kernel does, and watches each name in it that is no plain folder: the symbolic
+ * links, and at last the file, or the first folder that is missing. systemd removes and makes that with the service.
+ * A name is examined again once it is watched, so no change is missed.
  */
-static int watch_folder(struct br_tie *tie, char *why)
+static int watch_path(struct br_tie *tie, char *why)
 {
-    char folder[PATH_MAX];
-    struct stat next;
-    int error = UV_ENOENT;
-    release_folder(tie);
-    tie->folder = malloc(sizeof *tie->folder);
-    if (tie->folder == NULL)
-        return br_why(why, BRUIT_ENOMEM, "The agent has no memory to watch %.300s", tie->path);
-    (void)uv_fs_event_init(tie->timer.loop, tie->folder);
-    tie->folder->data = tie;
-    (void)snprintf(folder, sizeof folder, "%s", tie->path);
-    bool has_climbed = false;
-    for (char *slash;
-         (error == UV_ENOENT || error == UV_ENOTDIR) && (slash = strrchr(folder, '/')) != NULL;) {
-        has_climbed = strlen(folder) < strlen(tie->path);
-        tie->name_offset = (size_t)(slash + 1 - folder);
-        *slash = 0;
-        error = uv_fs_event_start(tie->folder, on_folder_changed, slash == folder ? "/" : folder, 0);
+    char path[PATH_MAX], entry[PATH_MAX];
+    int error = 0;
+    release_watches(tie);
+    (void)snprintf(path, sizeof path, "%s", tie->path);
+    for (size_t end = 0, link_count = 0; path[end] != 0 && link_count <= LINKS_MAX;) {
+        end += strspn(path + end, "/");
+        end += strcspn(path + end, "/");
+        (void)snprintf(entry, sizeof entry, "%.*s", (int)end, path);
+        if (path[end] != 0 && is_real_folder(entry))
+            continue;
+        int result = watch_entry(tie, entry);
+        error = error != 0 ? error : result;
+        if (resolve_link(path, end)) {
+            link_count++;
+            end = 0;
+        } else if (!is_real_folder(entry)) {
+            break;
+        }
     }
-    if (error != 0)
-        return br_why(why, BRUIT_EIO, "Cannot watch the folder of %.300s: %s", tie->path, uv_strerror(error));
-    /* The missing folder may have been made before the watch began. */
-    folder[tie->name_offset - 1] = '/';
-    if (has_climbed && stat(folder, &next) == 0 && S_ISDIR(next.st_mode))
+    if (error == UV_ENOENT || error == UV_ENOTDIR) /* a folder has gone during the walk */
         (void)uv_timer_start(&tie->timer, on_tie_timer, 0, 0);
+    else if (error != 0)
+        return br_why(why, BRUIT_EIO, "Cannot watch the folder of %.300s: %s", tie->path, uv_strerror(error));
     return 0;
 }
 
@@ -177,7 +224,7 @@ static int follow_pid_file(struct br_tie *tie, char *why)
     char unused[BR_WHY_MAX];
     int number = 0;
     bruit_time written_at = 0;
-    int watch_error = watch_folder(tie, why);
+    int watch_error = watch_path(tie, why);
     int error = read_pid_file(tie->path, &number, &written_at, watch_error == 0 ? why : unused);
     if (error == 0 && number != tie->number)
         error = adopt_process(tie, number, written_at, why);
@@ -236,6 +283,6 @@ void br_tie_stop(struct br_tie *tie)
     if (tie == NULL)
         return;
     release_process(tie);
-    release_folder(tie);
+    release_watches(tie);
     uv_close((uv_handle_t *)&tie->timer, br_runner_free_handle_data);
 }
