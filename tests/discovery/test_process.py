@@ -133,6 +133,11 @@ def need_pid_namespaces() -> tuple[str, ...]:
     return prefix
 
 
+def signal_first_process(unshare: Any, number: signal.Signals) -> None:
+    with open(f"/proc/{unshare.pid}/task/{unshare.pid}/children", encoding="ascii") as children:
+        os.kill(int(children.read()), number)
+
+
 # ---------------------------------------------------------------------------------------------------------- the wrapper
 
 
@@ -239,12 +244,23 @@ def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
     node = Node(lab)
     web = Wrapped(lab, node, "-drain=50ms", prefix=prefix)
     await_passing(node)
-    with open(f"/proc/{web.wrapper.pid}/task/{web.wrapper.pid}/children", encoding="ascii") as children:
-        os.kill(int(children.read()), signal.SIGTERM)
+    signal_first_process(web.wrapper, signal.SIGTERM)
     same((web.wrapper.wait(SECONDS), node.instances("web")), (7, []))
     leaves_orphan = 'orphan=$(sh -c "true & echo \\$!"); while [ -e /proc/$orphan ]; do sleep 0.01; done; kill -9 $$'
     same(run(*prefix, *command(node, "run"), "-name=job", "--", "sh", "-c", leaves_orphan)[0], 128 + signal.SIGKILL)
     refused([*prefix, *command(node, "register"), "-name=web", "-pid=1"], "another container")
+
+
+@discovery()
+def test_run_as_the_first_process_heeds_a_stop_while_it_waits_for_the_agent(lab: Any) -> None:
+    address, mark = lab.block.address(9), os.path.join(folder(lab), "started")
+    with socket.create_server((address, 7373)) as silent_agent:
+        silent_agent.settimeout(SECONDS)
+        wrapper = start(lab, *need_pid_namespaces(), lab.binaries["ours"], "service", "run", "-name=web",
+                        f"-rpc-addr={address}:7373", "--", "touch", mark)
+        with silent_agent.accept()[0]:
+            signal_first_process(wrapper, signal.SIGTERM)
+    same((wrapper.wait(SECONDS), os.path.exists(mark)), (128 + signal.SIGTERM, False))
 
 
 @discovery()

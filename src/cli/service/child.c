@@ -27,7 +27,7 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 
 /* The handler writes the number of each signal into this pipe. */
 static int signal_pipe[2];
-static sigset_t caught_set;
+static sigset_t caught_set, original_mask;
 
 static void on_signal(int number)
 {
@@ -48,8 +48,8 @@ static bool open_pipe(int ends[2], int flags)
     return true;
 }
 
-/* A signal that is only passed on stays ignored if it is, as under nohup. `original` gets the earlier mask. */
-static void catch_signals(sigset_t *original)
+/* A signal that is only passed on stays ignored if it is, as under nohup. */
+void br_child_catch_signals(void)
 {
     (void)sigemptyset(&caught_set);
     for (size_t i = 0; i < CAUGHT_COUNT; i++) {
@@ -60,10 +60,17 @@ static void catch_signals(sigset_t *original)
     }
     sigset_t blocked = caught_set;
     (void)sigaddset(&blocked, SIGPIPE); /* a closed stderr must not end the wrapper */
-    (void)sigprocmask(SIG_BLOCK, &blocked, original);
+    (void)sigprocmask(SIG_BLOCK, &blocked, &original_mask);
     for (size_t i = 0; i < CAUGHT_COUNT; i++)
         if (sigismember(&caught_set, caught_signals[i]) == 1)
             (void)sigaction(caught_signals[i], &(struct sigaction){.sa_handler = on_signal}, NULL);
+}
+
+int br_child_early_stop(void)
+{
+    sigset_t pending;
+    (void)sigpending(&pending);
+    return sigismember(&pending, SIGTERM) == 1 ? SIGTERM : sigismember(&pending, SIGINT) == 1 ? SIGINT : 0;
 }
 
 /* After `kill -9` of the wrapper nobody could stop the command, and it would keep its port. macOS has no remedy. */
@@ -79,14 +86,14 @@ static void end_with_parent(pid_t parent)
 }
 
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
-_Noreturn static void become_command(char *const *argv, const sigset_t *mask, pid_t parent, int report)
+_Noreturn static void become_command(char *const *argv, pid_t parent, int report)
 {
     for (size_t i = 0; i < CAUGHT_COUNT; i++)
         if (sigismember(&caught_set, caught_signals[i]) == 1)
             (void)signal(caught_signals[i], SIG_DFL);
     (void)setsid();
     end_with_parent(parent);
-    (void)sigprocmask(SIG_SETMASK, mask, NULL);
+    (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
     (void)execvp(argv[0], argv);
     ssize_t size = write(report, &(int){errno}, sizeof(int));
     (void)size; /* the exit code tells too */
@@ -101,16 +108,15 @@ static int refuse_start(const char *program, int error, char *why)
 
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
 {
-    sigset_t original;
     int report[2], error = 0;
     pid_t parent = getpid();
     BR_ASSERT(argv[0] != NULL);
+    BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0))
         return refuse_start(argv[0], errno, why);
-    catch_signals(&original);
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
-        become_command(argv, &original, parent, report[1]);
+        become_command(argv, parent, report[1]);
     if (child->pid < 0)
         error = errno;
     (void)close(report[1]);
@@ -163,11 +169,14 @@ void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX])
 
 int br_child_imitate_end(const struct br_child *child)
 {
-    sigset_t only;
     BR_ASSERT(child->has_ended);
-    if (!WIFSIGNALED(child->status))
-        return WEXITSTATUS(child->status);
-    int number = WTERMSIG(child->status);
+    return WIFSIGNALED(child->status) ? br_end_by_signal(WTERMSIG(child->status))
+                                      : WEXITSTATUS(child->status);
+}
+
+int br_end_by_signal(int number)
+{
+    sigset_t only;
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* our core would replace that of the command */
     (void)signal(number, SIG_DFL);
     (void)sigemptyset(&only);

@@ -19,6 +19,12 @@ struct br_child {
     int stop_signal; /* the latest of them */
 };
 
+/* Call it before anything that may take long: the kernel drops each signal for PID 1 that has no handler. */
+void br_child_catch_signals(void);
+
+/* Before the start: SIGTERM or SIGINT if one has come, or 0. */
+int br_child_early_stop(void);
+
 /* Starts `argv`, which is searched in PATH. Returns 0, or a shell's exit code (126, 127) with a sentence in `why`. */
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX]);
 
@@ -30,5 +36,8 @@ void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX]);
 
 /* Ends this process by the signal that ended the command. Otherwise, and as PID 1, returns the exit code. */
 int br_child_imitate_end(const struct br_child *child);
+
+/* Ends this process by a signal. As PID 1, returns the exit code that stands for it. */
+int br_end_by_signal(int number);
 
 #endif

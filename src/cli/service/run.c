@@ -241,7 +241,10 @@ static int run_command(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
     char why[BR_WHY_MAX];
-    int error = connect_to_agent(w);
+    br_child_catch_signals();
+    int error = connect_to_agent(w), stop_signal = br_child_early_stop();
+    if (stop_signal != 0)
+        return br_end_by_signal(stop_signal);
     if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL)
         return br_cli_session_error(cli);
     if (error != 0)
