@@ -48,6 +48,25 @@ def warnings_of_reload(node: Node) -> str:
     return str(node.put("agent/reload").text)
 
 
+def not_applied(node: Node, query: str = "") -> list[str]:
+    return [finding["who"] for finding in node.read("bruit/doctor" + query)["findings"] if finding["id"] == "reload"]
+
+
+@discovery()
+def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_reload(lab: Any) -> None:
+    tokens, settings = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
+    node = Node(lab, flags=[f"-http-token-file={tokens.path}/tokens", "-config-dir=" + settings.path])
+    for token_text, text, wanted in (("write new", "{", ["all settings"]),
+                                     ("", settings_of(OLD), ["the HTTP tokens and all settings"]),
+                                     ("write new", settings_of(OLD), [])):
+        tokens.update(tokens=token_text)
+        settings.update(key_json=text)
+        lab.command("ours", "reload", "-rpc-addr=" + node.rpc_text)
+        same([node.get("agent/self?token=" + token).status for token in ("old", "new")], [403, 200])
+        same(not_applied(node, "?token=new"), wanted)
+        same(lab.command("ours", "doctor", "-rpc-addr=" + node.rpc_text)[0], 2 if wanted else 0)
+
+
 @discovery()
 def test_changed_tokens_and_keys_are_noticed(lab: Any) -> None:
     tokens, keys = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
@@ -83,7 +102,7 @@ def test_the_key_changes_in_three_steps_and_not_in_one(lab: Any, flag: str, text
     assert "none of the present keys" in warnings_of_reload(first)
     volumes[0].update(key_json=text_of(OLD, "no key"))
     assert "the gossip keys stay as they were" in warnings_of_reload(first)
-    same(listed_keys(second), {OLD: 2})
+    same((listed_keys(second), not_applied(first)), ({OLD: 2}, ["the gossip keys"]))
     for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
         for node, volume in zip((first, second), volumes, strict=True):
             volume.update(key_json=text_of(*keys))

@@ -117,6 +117,9 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct bruit_bytes http_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
     struct bruit_bytes rpc_addr = br_reply_text(br_reply_field(stats, "open"), "rpc_addr");
+    struct bruit_bytes not_applied = br_reply_text(br_reply_field(stats, "reload"), "not_applied");
+    if (not_applied.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_RELOAD, "%.*s", BR_PRINT_BYTES(not_applied));
     if (http_addr.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(http_addr));
     if (rpc_addr.size > 0)

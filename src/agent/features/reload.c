@@ -32,11 +32,13 @@ struct br_reload_attempt {
     const char *token_file, *keyring_file; /* or NULL */
     struct br_options fresh;
     struct br_blob tokens;
+    bool has_tokens;
     bool has_https;
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
+    bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
     char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
     char why[BR_WHY_MAX]; /* the first failure, or empty */
@@ -59,7 +61,9 @@ static void keep_warning(void *attempt, const char *sentence)
 static void read_fresh_options(void *context)
 {
     struct br_reload_attempt *attempt = context;
-    char *why = attempt->why;
+    char *why = attempt->why, tokens_why[BR_WHY_MAX];
+    attempt->has_tokens = attempt->token_file != NULL &&
+                          br_read_http_tokens(attempt->token_file, &attempt->tokens, tokens_why) == 0;
     if (attempt->agent->parse_options(&attempt->fresh, attempt->agent->argc, attempt->agent->argv, why) !=
             BR_FLAGS_OK ||
         br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
@@ -68,8 +72,8 @@ static void read_fresh_options(void *context)
         br_keyring_read(attempt->keyring_file, &attempt->fresh, &attempt->keys, attempt->keys_why) == 0;
     if (attempt->has_https && attempt->fresh.https_addr != NULL && attempt->fresh.https_addr[0] != 0)
         (void)br_tls_load(&attempt->tls, &attempt->fresh, attempt->tls_why);
-    if (attempt->token_file != NULL && br_read_http_tokens(attempt->token_file, &attempt->tokens, why) != 0)
-        (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", why);
+    if (attempt->token_file != NULL && !attempt->has_tokens)
+        (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", tokens_why);
     else
         why[0] = 0;
 }
@@ -96,6 +100,7 @@ static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_att
         br_tls_try_handshake(attempt->tls, attempt->tls_why) == 0) {
         br_http_set_tls(br_agent_http(agent), attempt->tls);
         attempt->tls = NULL;
+        attempt->tls_why[0] = 0;
     } else if (attempt->tls_why[0] != 0) {
         br_reload_fail(agent, "Keeping the old HTTPS certificate and authorities: %s", attempt->tls_why);
     }
@@ -114,8 +119,6 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
         agent->log.level = level;
     agent->options.leave_on_terminate = fresh->leave_on_terminate;
     agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
-    if (attempt->token_file != NULL)
-        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
     apply_fresh_certificate(agent, attempt);
     BR_CALL_FEATURES(agent, reload, agent, fresh);
     memcpy(attempt->why, agent->why, BR_WHY_MAX);
@@ -137,6 +140,19 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
     }
 }
 
+/* Names what still is as before the reload, or returns NULL. A reason might quote a secret, so only the log has it. */
+static const char *describe_failure(const struct br_reload_attempt *attempt, bool is_valid)
+{
+    if (!is_valid)
+        return attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens and all settings"
+                                                                   : "all settings";
+    if (attempt->tls_why[0] != 0)
+        return "the HTTPS certificate";
+    if (attempt->keeps_keys)
+        return "the gossip keys";
+    return attempt->why[0] != 0 ? "some settings" : NULL;
+}
+
 static void on_options_read(void *context)
 {
     struct br_reload_attempt *attempt = context;
@@ -146,11 +162,16 @@ static void on_options_read(void *context)
     if (is_valid) {
         attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
-        if (br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0)
+        attempt->keeps_keys =
+            br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0;
+        if (attempt->keeps_keys)
             keep_warning(attempt, attempt->keys_why);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         br_log_note(&agent->log, "%s", warning);
+    /* A removed token must not outlive a mistake in another file. */
+    if (attempt->has_tokens && agent->state < BR_AGENT_LEAVING)
+        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
     if (is_valid) {
         apply_fresh_options(agent, attempt);
     } else {
@@ -158,6 +179,7 @@ static void on_options_read(void *context)
         br_log_note(&agent->log, "Failed to reload configs");
         br_auto_reload_await_repair(agent, &attempt->fresh);
     }
+    reload->failure = describe_failure(attempt, is_valid);
     answer_clients(reload, attempt);
     br_systemd_reloaded(agent);
     reload->attempt = NULL;
@@ -176,6 +198,15 @@ uint64_t br_reload_count(const struct br_agent *agent)
     return ((const struct br_reload *)br_feature_state(agent, &br_feature_signals))->started_count;
 }
 
+void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out)
+{
+    const struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    if (reload->failure == NULL)
+        return;
+    br_pack_map(out, "reload", 1);
+    br_pack_string(out, "not_applied", reload->failure);
+}
+
 void br_reload_start(struct br_agent *agent)
 {
     struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
@@ -189,6 +220,7 @@ void br_reload_start(struct br_agent *agent)
     reload->started_count++;
     if (attempt == NULL) {
         br_log_note(&agent->log, "Failed to reload configs: out of memory");
+        reload->failure = "all settings";
         while (reload->calls.first != NULL)
             br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
         br_systemd_reloaded(agent);

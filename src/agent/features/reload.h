@@ -10,6 +10,7 @@ struct br_reload {
     struct br_reload_attempt *attempt; /* or NULL */
     uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
     bool must_repeat;                  /* another reload was requested during the attempt */
+    const char *failure;               /* what the last reload has not applied, or NULL */
     struct br_calls calls;
 };
 
@@ -21,6 +22,9 @@ void br_reload_start(struct br_agent *agent);
 
 /* How many reloads have begun. Only the latest can be under way. */
 uint64_t br_reload_count(const struct br_agent *agent);
+
+/* Writes the map "reload" of `stats`, while the last reload has failed in whole or in part. */
+void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out);
 
 /*
  * keyring.c: makes the keys of the files this agent's keys, if the files have changed. `file` is NULL if they could not

@@ -7,6 +7,7 @@
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
 #include "agent/features/list.h"
+#include "agent/features/reload.h"
 #include "agent/http/feature.h"
 #include "agent/topic/feature.h"
 
@@ -189,6 +190,7 @@ static const char *execute_stats(struct br_request *request)
     write_network_stats(out, agent, &stats);
     write_ineffective_settings(out, &agent->options);
     write_open_rpc(out, &agent->options);
+    br_reload_write_stats(agent, out);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);
     write_serf_stats(out, agent, &stats);
