@@ -7,6 +7,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import time
 from typing import Any
 
 from harness import SECONDS, Answer, Node, folder
@@ -40,6 +41,18 @@ class Authority:
         openssl("x509", "-req", "-CA", self.certificate, "-CAkey", self.key, "-days", str(days), "-copy_extensions",
                 "copy", "-out", certificate, text=request)
         return certificate, key
+
+    def postdate(self, certificate: str, seconds: int) -> None:
+        """Signs a certificate again, so that it becomes valid in some seconds. Only `openssl ca` can say when."""
+        settings, index = os.path.join(self.folder, "ca.cnf"), os.path.join(self.folder, "index")
+        with open(settings, "w", encoding="utf-8") as file, open(index, "w", encoding="utf-8"):
+            file.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={index}\nnew_certs_dir={self.folder}\npolicy=names\n"
+                       "default_md=sha256\ncopy_extensions=copy\nrand_serial=yes\n[names]\ncommonName=supplied\n")
+        request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "subjectAltName", "-in",
+                          certificate, "-key", certificate.removesuffix(".pem") + ".key")
+        openssl("ca", "-batch", "-notext", "-config", settings, "-cert", self.certificate, "-keyfile", self.key,
+                "-startdate", time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + seconds)), "-days", "2",
+                "-in", "/dev/stdin", "-out", certificate, text=request)
 
 
 class Secure:

@@ -78,17 +78,21 @@ def test_changed_tokens_and_keys_are_noticed(lab: Any) -> None:
     becomes(lambda: listed_keys(node), {OLD: 1, NEW: 1})
 
 
-@discovery()
-def test_a_renewed_certificate_is_noticed(lab: Any) -> None:
+@discovery({"at_once": {"is_early": False}, "once_it_is_valid": {"is_early": True}})
+def test_a_renewed_certificate_is_noticed(lab: Any, is_early: bool) -> None:
     secure = Secure(lab, flags=("-auto-reload-config",))
 
     def subject() -> Any:
         connection = secure.connect()
         lab.cleanup.callback(connection.close)
         return connection.sock.getpeercert()["subject"][0][0][1]     # type: ignore[attr-defined]
-    for new, old in zip(secure.authority.issue("second", secure.host), (secure.certificate, secure.key), strict=True):
+    renewed = secure.authority.issue("second", secure.host)
+    if is_early:
+        secure.authority.postdate(renewed[0], 5)
+    for new, old in zip(renewed, (secure.certificate, secure.key), strict=True):
         shutil.copy(new, old)
     becomes(subject, "second")
+    same(not_applied(secure.node), [])
 
 
 @discovery({"settings": {"flag": "-config-file", "text_of": settings_of},

@@ -27,7 +27,8 @@ struct polled_path {
 
 struct auto_reload {
     struct polled_path *paths;
-    uv_timer_t reload_timer, new_paths_timer;
+    uv_timer_t reload_timer, new_paths_timer, clock_timer;
+    time_t due_at; /* of a reload, by the wall clock; or 0 */
 };
 
 static struct auto_reload *auto_reload_of(const struct br_agent *agent)
@@ -159,6 +160,27 @@ void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options
 {
     if (auto_reload_of(agent)->paths != NULL)
         poll_files_of(agent, faulty);
+}
+
+/* The clock is read again and again, because it may be the one that is wrong, and be set right. */
+static void on_clock_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    const struct auto_reload *state = auto_reload_of(agent);
+    if (state->due_at == 0 || state->paths == NULL)
+        return;
+    if (time(NULL) < state->due_at)
+        br_agent_start_timer(agent, timer, on_clock_timer, POLL_INTERVAL_MS * BRUIT_MILLISECOND);
+    else
+        on_auto_reload_timer(timer);
+}
+
+void br_auto_reload_at(struct br_agent *agent, time_t due_at)
+{
+    struct auto_reload *state = auto_reload_of(agent);
+    state->due_at = due_at;
+    if (due_at != 0)
+        br_agent_start_timer(agent, &state->clock_timer, on_clock_timer, 0);
 }
 
 static void start_polling(struct br_agent *agent)

@@ -96,6 +96,8 @@ static int validate_fresh_options(struct br_agent *agent, const struct br_option
 
 static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
+    bool is_early = attempt->tls != NULL && time(NULL) < br_tls_valid_from(attempt->tls);
+    br_auto_reload_at(agent, is_early ? br_tls_valid_from(attempt->tls) : 0);
     if (attempt->tls != NULL && br_tls_check_dates(attempt->tls, attempt->tls_why) == 0 &&
         br_tls_try_handshake(attempt->tls, attempt->tls_why) == 0) {
         br_http_set_tls(br_agent_http(agent), attempt->tls);

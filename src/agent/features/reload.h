@@ -5,6 +5,8 @@
 #include "agent/core/agent.h"
 #include "agent/http/request.h"
 
+#include <time.h>
+
 /* The first member of the state of br_feature_signals, which also brings these commands and routes. */
 struct br_reload {
     struct br_reload_attempt *attempt; /* or NULL */
@@ -34,5 +36,8 @@ int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file
 
 /* After a failed reload, auto_reload_config also polls the new files: an edit in place leaves their folder as it is. */
 void br_auto_reload_await_repair(struct br_agent *agent, const struct br_options *faulty);
+
+/* Has auto_reload_config reload at this time of the wall clock, although no file changes. 0 withdraws that. */
+void br_auto_reload_at(struct br_agent *agent, time_t due_at);
 
 #endif

@@ -168,6 +168,11 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
     return 0;
 }
 
+time_t br_tls_valid_from(const struct br_tls *tls)
+{
+    return tls->valid_from;
+}
+
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX])
 {
     char date[32] = "";

@@ -9,6 +9,8 @@
 
 #include "agent/config/options.h"
 
+#include <time.h>
+
 /*
  * Older authorities issue RSA certificates whose key usage lacks digitalSignature. Go ignores that field, so Consul
  * serves with them. The last word lets GnuTLS do the same, for our own certificate only.
@@ -26,6 +28,9 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
 
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
+
+/* The time at which the certificate becomes valid. */
+time_t br_tls_valid_from(const struct br_tls *tls);
 
 /* Returns 0, or BRUIT_EINVAL with a sentence if a client within this process cannot complete a handshake. */
 int br_tls_try_handshake(const struct br_tls *tls, char why[BR_WHY_MAX]);
