@@ -77,6 +77,24 @@ Consul has changed registrations or maintenance
 
 
 @discovery()
+def test_a_service_from_a_file_does_not_pass_without_its_refused_check(lab: Any) -> None:
+    """A client had given the service job a script, and scripts are off at first."""
+    agent = f"consul {SERVER} -hcl='service {{ name = \"job\" }}'"
+    health = f"{API}/health/checks/job | grep -o '\"Status\":\"[a-z]*\"\\|Scripts are disabled'"
+    recorded_site(lab).play(f"""
+box& {agent} > log
+box$ {health}
+"Status":"critical"
+Scripts are disabled
+box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
+box$ test ! -e pid && touch data/bruit/take-over
+box& {agent} -enable-script-checks > log
+box$ {health}
+"Status":"passing"
+""")
+
+
+@discovery()
 def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> None:
     node = Node(lab)
     same(node.read("bruit/doctor")["findings"], [])

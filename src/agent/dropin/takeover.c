@@ -16,6 +16,10 @@
 
 #define REQUEST_FILE BR_DROPIN_FOLDER "/take-over"
 
+/* The notes of a check that stands in for a refused one. They also tell it from the real one. */
+#define STAND_IN_NOTES \
+    "bruit has refused this check of Consul. Register it again in another form, or deregister it."
+
 #define SHOWN(text) BR_ESCAPED(br_bytes_string(text))
 
 /* The time of the last change of a file or folder in data_dir, or 0 if there is none. */
@@ -63,25 +67,28 @@ static void warn_of_takeover(void *agent, const char *sentence)
     br_log_note(&((struct br_agent *)agent)->log, "Warning: %s", sentence);
 }
 
-/* Registers a whole definition file, and takes it over. `kind` and `id` name it in the warning of a failure. */
-static bool register_taken(const struct tally *tally, json_t *file, const char *kind, const char *id)
+/* Registers a whole definition file, and frees it. Returns false with a sentence in `why`. */
+static bool register_taken(const struct tally *tally, json_t *file, char *why)
 {
-    char why[BR_WHY_MAX] = "out of memory";
     struct br_blob body = BR_BLOB_EMPTY;
     br_definitions_print(&body, file);
-    bool is_done =
-        !body.failed && br_local_register(tally->local, NULL, br_blob_bytes(&body), false, why) == 0;
-    if (!is_done)
-        br_log_note(&tally->agent->log, "Warning: Consul's %s \"%s\" is not taken over: %s", kind, SHOWN(id),
-                    why);
+    int error = body.failed ? br_why(why, BRUIT_ENOMEM, "out of memory")
+                            : br_local_register(tally->local, NULL, br_blob_bytes(&body), false, why);
     br_blob_release(&body);
     json_decref(file);
-    return is_done;
+    return error == 0;
+}
+
+static void warn_of_refusal(const struct tally *tally, const char *kind, const char *id, const char *why)
+{
+    br_log_note(&tally->agent->log, "Warning: Consul's %s \"%s\" is not taken over: %s", kind, SHOWN(id),
+                why);
 }
 
 /* A service comes with all its checks or not at all, or it could pass unchecked. As in Consul, files come first. */
 static void take_services(struct tally *tally, const struct br_registrations *found)
 {
+    char why[BR_WHY_MAX];
     const char *id;
     json_t *service;
     json_object_foreach(found->services, id, service)
@@ -89,12 +96,52 @@ static void take_services(struct tally *tally, const struct br_registrations *fo
         json_t *checks = json_object_get(found->checks, id);
         if (br_local_find_service(tally->local, id) != NULL)
             continue;
-        if (register_taken(tally, json_pack("{sOsO?}", "service", service, "checks", checks), "service",
-                           id)) {
+        if (register_taken(tally, json_pack("{sOsO?}", "service", service, "checks", checks), why)) {
             tally->services++;
             tally->checks += json_array_size(checks);
+        } else {
+            warn_of_refusal(tally, "service", id, why);
         }
     }
+}
+
+/* Keeps the service, or the node, from passing without a refused check. Its ID may be what was refused. */
+static void stand_in_for_check(const struct tally *tally, const char *service, const char *id,
+                               const char *reason)
+{
+    char why[BR_WHY_MAX];
+    json_t *file = json_pack("{s{ssssssssss}}", "check", "CheckID", id, "Name", id, "ServiceID", service,
+                             "Notes", STAND_IN_NOTES, "TTL", "8760h");
+    bool has_stand_in = register_taken(tally, file, why);
+    if (has_stand_in) {
+        br_local_service(tally->local, service)->publish_at = 0; /* a new output alone would wait */
+        (void)br_local_report(tally->local, id, BRUIT_HEALTH_CRITICAL, reason, why); /* it has a TTL */
+    }
+    if (has_stand_in || br_local_set_maintenance(tally->local, service, true, reason, why) == 0)
+        br_log_note(&tally->agent->log, "Warning: so %s%s is critical, until %s",
+                    service[0] == 0 ? "this node" : "the service ", SHOWN(service),
+                    has_stand_in ? "that check is registered again or deregistered"
+                                 : "its maintenance is ended");
+}
+
+static bool has_real_check(const struct tally *tally, const char *id)
+{
+    const struct br_local_check *check = br_local_check(tally->local, id);
+    return check != NULL && strcmp(br_schema_text(check->definition, "notes"), STAND_IN_NOTES) != 0;
+}
+
+static void take_other_check(struct tally *tally, const char *service, json_t *check)
+{
+    char why[BR_WHY_MAX];
+    const char *id = br_schema_text(check, "CheckID");
+    if (has_real_check(tally, id))
+        return;
+    if (register_taken(tally, json_pack("{sO}", "check", check), why)) {
+        tally->checks++;
+        return;
+    }
+    warn_of_refusal(tally, "check", id, why);
+    stand_in_for_check(tally, service, id, why);
 }
 
 /* These are the checks of the node, and of services from files. */
@@ -105,12 +152,8 @@ static void take_other_checks(struct tally *tally, const struct br_registrations
     json_object_foreach(found->checks, service, checks)
     {
         for (size_t i = 0;
-             br_local_find_service(tally->local, service) != NULL && i < json_array_size(checks); i++) {
-            json_t *check = json_array_get(checks, i);
-            const char *id = br_schema_text(check, "CheckID");
-            if (br_local_check(tally->local, id) == NULL)
-                tally->checks += register_taken(tally, json_pack("{sO}", "check", check), "check", id);
-        }
+             br_local_find_service(tally->local, service) != NULL && i < json_array_size(checks); i++)
+            take_other_check(tally, service, json_array_get(checks, i));
     }
 }
 
