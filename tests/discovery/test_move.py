@@ -179,11 +179,37 @@ far& consul agent -server -bootstrap -datacenter=dc2 -data-dir=data -retry-join-
 far$ {VERDICT % ""}
 2
 BLOCKS   wan
+BLOCKS   flags
 not yet:
 lone& consul agent -data-dir=data > log
 lone$ bruit consul preflight > report; echo $?; tail -n 1 report | cut -d: -f1
 1
 no verdict
+""")
+
+
+@discovery(long=True)
+def test_preflight_refuses_the_flags_that_the_start_refuses(lab: Any) -> None:
+    flags = "-retry-join-wan=127.0.0.1:18302 -retry-join='provider=none'"
+    refused = "grep -o 'no federation\\|asks no cloud'"
+    Site(lab, real_consul()).play(f"""
+old& consul {SERVER} {flags} > log
+old$ consul kv put a b > /dev/null && {VERDICT % ""}; {refused} report
+2
+BLOCKS   flags
+not yet:
+no federation
+asks no cloud
+old$ bruit consul {SERVER} {flags} 2>&1 | {refused}
+no federation
+asks no cloud
+dev& consul agent -dev -hcl='service {{ name = "web" }}' > log
+dev$ echo 'service {{ name = "web" }}' > web.hcl; {VERDICT % "web.hcl"}
+0
+move:
+dev$ {VERDICT % ""}; grep -o '^unknown *[a-z]*' report
+1
+unknown  files
 """)
 
 

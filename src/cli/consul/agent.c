@@ -170,21 +170,24 @@ static void print_validation_note(void *call, const char *sentence)
         (void)br_invocation_fail("%s", sentence);
 }
 
-bool br_invocation_validate(struct br_invocation *call, struct br_values paths, const char *key,
-                            br_options_note_fn note, void *context)
+bool br_invocation_validate(struct br_invocation *call, struct br_trial_start start)
 {
     struct br_options options;
     struct br_values words = {.items = NULL};
-    bool is_valid = br_values_add(&words, "-config-format") && br_values_add(&words, call->config_format) &&
-                    (key == NULL || (br_values_add(&words, "-encrypt") && br_values_add(&words, key)));
-    for (size_t i = 0; i < paths.count; i++)
-        is_valid = is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, paths.items[i]);
+    bool is_valid =
+        br_values_add(&words, "-config-format") && br_values_add(&words, call->config_format) &&
+        (start.hcl == NULL || (br_values_add(&words, "-hcl") && br_values_add(&words, start.hcl)));
+    for (size_t i = 0; i < start.paths.count; i++)
+        is_valid =
+            is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, start.paths.items[i]);
     (void)br_why(call->why, BRUIT_ENOMEM, "out of memory");
     if (is_valid) {
         is_valid =
             br_dropin_parse(&options, (int)words.count, (char **)words.items, call->why) == BR_FLAGS_OK &&
-            br_validate_options(&options, note, context, call->why) == 0 &&
+            br_validate_options(&options, start.note, start.context, call->why) == 0 &&
             br_watches_validate(&options, call->why) == 0;
+        if (is_valid && start.inspect != NULL)
+            start.inspect(start.context, &options);
         br_options_release(&options);
     }
     free(words.items);
@@ -193,10 +196,12 @@ bool br_invocation_validate(struct br_invocation *call, struct br_values paths, 
 
 int br_invoke_validate(struct br_invocation *call)
 {
-    struct br_values paths = {(const char **)call->words, (size_t)call->word_count};
+    struct br_trial_start start = {.paths = {(const char **)call->words, (size_t)call->word_count},
+                                   .note = print_validation_note,
+                                   .context = call};
     if (call->word_count == 0)
         return br_invocation_fail("Must specify at least one config file or directory");
-    if (!br_invocation_validate(call, paths, NULL, print_validation_note, call))
+    if (!br_invocation_validate(call, start))
         return br_invocation_fail("Config validation failed: %s", call->why);
     if (!call->quiet)
         (void)puts("Configuration is valid!");

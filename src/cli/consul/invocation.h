@@ -83,12 +83,17 @@ br_invocation_fn br_invoke_event, br_invoke_force_leave, br_invoke_info, br_invo
     br_invoke_keyring, br_invoke_leave, br_invoke_monitor, br_invoke_reload, br_invoke_validate,
     br_invoke_version;
 
-/*
- * agent.c: makes the checks of an agent's start on these files, with -encrypt=`key` unless that is NULL. `note` gets
- * the warnings. Returns false with sentences in call->why.
- */
-bool br_invocation_validate(struct br_invocation *call, struct br_values paths, const char *key,
-                            br_options_note_fn note, void *context);
+/* The arguments of an agent's start, and who hears of it. */
+struct br_trial_start {
+    struct br_values paths;
+    const char *hcl;                                                  /* as for -hcl, or NULL */
+    br_options_note_fn note;                                          /* gets the warnings */
+    void (*inspect)(void *context, const struct br_options *options); /* gets valid options; may be NULL */
+    void *context;
+};
+
+/* agent.c: makes the checks of such a start. Returns false with sentences in call->why. */
+bool br_invocation_validate(struct br_invocation *call, struct br_trial_start start);
 
 /* autocomplete.c: -autocomplete-install or -autocomplete-uninstall. Returns the exit code. */
 int br_autocomplete_set(bool is_wanted);

@@ -1,11 +1,8 @@
-/* The course of `bruit consul preflight`, and its checks of the agent; see preflight.h. */
+/* The course of `bruit consul preflight`, and its checks of ACLs and federation; see preflight.h. */
 #include "cli/consul/preflight.h"
 
 #include "agent/config/consul_keys.h"
 #include "text/quote.h"
-
-#include <stdlib.h>
-#include <unistd.h>
 
 /* As in `bruit doctor`, scripts can tell findings from an agent that does not answer. */
 #define EXIT_NOT_YET 2
@@ -129,65 +126,6 @@ static void check_federation(struct br_preflight *preflight, const json_t *self)
         "bruit has no federation. Let clients ask the other datacenter's agents, or run one cluster.");
 }
 
-static void keep_file_warning(void *preflight, const char *sentence)
-{
-    if (strncmp(sentence, "Warning: ", 9) == 0)
-        br_preflight_note(preflight, "%s", sentence + 9);
-    else if (strncmp(sentence, "Error: ", 7) == 0)
-        br_preflight_block(preflight, "%s", sentence + 7);
-}
-
-/* The folders of Consul's packages and of its image. Returns NULL if there is none. */
-static const char *find_config_folder(void)
-{
-    const char *folders[] = {getenv("CONSUL_CONFIG_DIR"), "/etc/consul.d", "/consul/config", "/etc/consul"};
-    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
-        if (folders[i] != NULL && access(folders[i], F_OK) == 0)
-            return folders[i];
-    return NULL;
-}
-
-/* What the running agent may have got as flags, which no file shows. */
-static void check_running_settings(struct br_preflight *preflight, const json_t *self)
-{
-    const json_t *settings = json_object_get(self, "DebugConfig"),
-                 *seeds = json_object_get(settings, "RetryJoinLAN");
-    for (size_t i = 0; i < json_array_size(seeds); i++) {
-        const char *seed = json_string_value(json_array_get(seeds, i));
-        if (seed != NULL && strstr(seed, "provider=") != NULL)
-            br_preflight_note(
-                preflight, "retry_join asks a cloud: bruit needs \"exec://discover -q addrs ...\" instead");
-    }
-    if (json_array_size(json_object_get(settings, "RetryJoinWAN")) > 0)
-        br_preflight_note(preflight, "the agent runs with retry_join_wan, which bruit refuses");
-}
-
-static void check_files(struct br_preflight *preflight, const json_t *self)
-{
-    struct br_invocation *call = preflight->call;
-    const json_t *gossip = json_object_get(json_object_get(self, "Stats"), "serf_lan");
-    const char *folder = find_config_folder();
-    struct br_values paths = {call->word_count > 0 ? (const char **)call->words : &folder,
-                              call->word_count > 0 ? (size_t)call->word_count : folder != NULL};
-    /* The key may come from a flag. Some settings are refused without any, so one of zeros stands in for it. */
-    const char *key =
-        strcmp(br_schema_text(gossip, "encrypted"), "true") == 0 ? "AAAAAAAAAAAAAAAAAAAAAA==" : NULL;
-    char content[400];
-    if (paths.count == 0) {
-        br_preflight_note(preflight, "none were read: give the agent's files or folders as arguments");
-    } else if (!br_invocation_validate(call, paths, key, keep_file_warning, preflight)) {
-        for (char *rest = call->why; rest != NULL;) {
-            const char *line = strsep(&rest, "\n");
-            br_preflight_block(preflight, "%s", line + strspn(line, " "));
-        }
-    }
-    check_running_settings(preflight, self);
-    (void)snprintf(content, sizeof content, "bruit starts with %.300s%s",
-                   paths.count > 0 ? paths.items[0] : "", paths.count > 1 ? " and the others" : "");
-    br_preflight_report(preflight, "files", content,
-                        "Change these settings. \"bruit consul validate\" checks the files alone.");
-}
-
 /* ------------------------------------------------------------------ the verdict */
 
 static int print_verdict(const struct br_preflight *preflight)
@@ -205,7 +143,7 @@ static int print_verdict(const struct br_preflight *preflight)
     else if (preflight->unknown_count > 0)
         br_blob_text(
             &out,
-            "\nno verdict: Consul has not answered all questions. Run this again when it has a leader.\n");
+            "\nno verdict: the lines marked \"unknown\" say what is missing. Consul answers only with a leader.\n");
     else
         br_blob_text(
             &out,
@@ -252,7 +190,7 @@ int br_invoke_preflight(struct br_invocation *call)
     br_preflight_check_data(&preflight);
     preflight.may_see_part = false;
     check_federation(&preflight, self);
-    check_files(&preflight, self);
+    br_preflight_check_start(&preflight, self);
     json_decref(self);
     return print_verdict(&preflight);
 }

@@ -1,7 +1,8 @@
 /*
  * `bruit consul preflight`: says before a move whether a running Consul is used for something that bruit lacks.
  *
- *     preflight.c        the order of the checks, their lines and the verdict; the checks of the agent and its files
+ *     preflight.c        the order of the checks, their lines and the verdict; ACLs and federation
+ *     preflight_agent.c  the checks of this agent, which rehearse bruit's start with the code that makes it
  *     preflight_data.c   the checks of sessions, keys, nodes and services, and the programs that they point to
  *
  * It sends only GET requests. It says "move" only if every check got its answer.
@@ -47,5 +48,8 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
 
 /* preflight_data.c: runs and reports the checks of what the cluster holds. */
 void br_preflight_check_data(struct br_preflight *preflight);
+
+/* preflight_agent.c: runs and reports the checks of bruit's start. `self` is the answer to agent/self, or NULL. */
+void br_preflight_check_start(struct br_preflight *preflight, const json_t *self);
 
 #endif

@@ -1,0 +1,173 @@
+/*
+ * The checks of `bruit consul preflight` that rehearse bruit's start in the place of this agent; see preflight.h.
+ *
+ * Nothing here judges a setting. The code of the start does, so that the two cannot differ.
+ */
+#include "cli/consul/preflight.h"
+
+#include "agent/config/definition.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* How the start cites a setting that we have given it. */
+#define OUR_PLACE " in line 1 of '-hcl'"
+
+/* Consul does not show its flags, but the settings that result from them, in "DebugConfig" of agent/self. */
+static const struct running_setting {
+    const char *field, *block, *key; /* `block` is NULL for a key at the top */
+    bool affects_files;              /* whether other settings are accepted depends on it */
+} running_settings[] = {
+    {"Datacenter", NULL, "datacenter", true},
+    {"EnableLocalScriptChecks", NULL, "enable_local_script_checks", true},
+    {"EnableRemoteScriptChecks", NULL, "enable_script_checks", true},
+    {"AdvertiseAddrLAN", NULL, "advertise_addr", false},
+    {"ConfigEntryBootstrap", "config_entries", "bootstrap", false},
+    {"ConnectEnabled", "connect", "enabled", false},
+    {"DNSAltDomain", NULL, "alt_domain", false},
+    {"DNSDomain", NULL, "domain", false},
+    {"DNSRecursors", NULL, "recursors", false},
+    {"HTTPBlockEndpoints", "http_config", "block_endpoints", false},
+    {"LogLevel", NULL, "log_level", false},
+    {"NodeName", NULL, "node_name", false},
+    {"PrimaryDatacenter", NULL, "primary_datacenter", false},
+    {"RetryJoinLAN", NULL, "retry_join", false},
+    {"RetryJoinWAN", NULL, "retry_join_wan", false},
+    {"SegmentName", NULL, "segment", false},
+    {"StartJoinAddrsLAN", NULL, "start_join", false},
+    {"StartJoinAddrsWAN", NULL, "start_join_wan", false},
+    {"VerifyIncoming", NULL, "verify_incoming", false},
+    {"VerifyIncomingRPC", NULL, "verify_incoming_rpc", false},
+    {"VerifyOutgoing", NULL, "verify_outgoing", false},
+    {"VerifyServerHostname", NULL, "verify_server_hostname", false},
+};
+
+/* ------------------------------------------------------------------ settings */
+
+/* JSON's texts, switches and lists of texts are HCL too. Its objects are not, and only their presence counts. */
+static void print_running_setting(struct br_blob *out, const struct running_setting *setting,
+                                  const json_t *value)
+{
+    if (!json_is_true(value) && json_string_length(value) + json_array_size(value) == 0)
+        return;
+    if (setting->block != NULL)
+        br_blob_printf(out, "%s { ", setting->block);
+    br_blob_printf(out, "%s = ", setting->key);
+    if (json_is_object(json_array_get(value, 0)))
+        br_blob_text(out, "[{ kind = \"unknown\" }]");
+    else
+        br_definitions_print(out, value);
+    br_blob_text(out, setting->block != NULL ? " } " : " ");
+}
+
+/* Writes one line of HCL: all that the agent runs with, or only what its files may rely on. */
+static void print_running_settings(struct br_blob *out, const json_t *self, bool is_for_files)
+{
+    const json_t *config = json_object_get(self, "DebugConfig"),
+                 *gossip = json_object_get(json_object_get(self, "Stats"), "serf_lan");
+    /* Consul hides its key. Some settings are refused without any, so one of zeros stands in for it. */
+    if (strcmp(br_schema_text(gossip, "encrypted"), "true") == 0)
+        br_blob_text(out, "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" ");
+    for (size_t i = 0; i < sizeof running_settings / sizeof running_settings[0]; i++) {
+        const struct running_setting *setting = &running_settings[i];
+        /* Consul's -dev turns the mesh on, and bruit's does not. */
+        bool is_implied =
+            json_is_true(json_object_get(config, "DevMode")) && strcmp(setting->field, "ConnectEnabled") == 0;
+        if (!is_implied && (setting->affects_files || !is_for_files))
+            print_running_setting(out, setting, json_object_get(config, setting->field));
+    }
+}
+
+static void block_start(struct br_preflight *preflight, const char *sentence)
+{
+    const char *place = strstr(sentence, OUR_PLACE);
+    if (place == NULL)
+        br_preflight_block(preflight, "%s", sentence);
+    else
+        br_preflight_block(preflight, "%.*s%s", (int)(place - sentence), sentence, place + strlen(OUR_PLACE));
+}
+
+static void keep_start_error(void *preflight, const char *sentence)
+{
+    if (strncmp(sentence, "Error: ", 7) == 0)
+        block_start(preflight, sentence + 7);
+}
+
+static void keep_start_warning(void *preflight, const char *sentence)
+{
+    if (strncmp(sentence, "Warning: ", 9) == 0)
+        br_preflight_note(preflight, "%s", sentence + 9);
+    keep_start_error(preflight, sentence);
+}
+
+/* Without paths, it judges all that the agent runs with. */
+static void try_start(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+{
+    struct br_blob hcl = BR_BLOB_EMPTY;
+    print_running_settings(&hcl, self, paths.count > 0);
+    struct br_trial_start start = {.paths = paths,
+                                   .hcl = br_blob_string(&hcl),
+                                   .note = paths.count > 0 ? keep_start_warning : keep_start_error,
+                                   .context = preflight};
+    bool is_valid = br_invocation_validate(preflight->call, start);
+    for (char *rest = preflight->call->why; !is_valid && rest != NULL;) {
+        const char *line = strsep(&rest, "\n");
+        block_start(preflight, line + strspn(line, " "));
+    }
+    br_blob_release(&hcl);
+}
+
+static bool has_file_definitions(const json_t *self)
+{
+    const json_t *config = json_object_get(self, "DebugConfig");
+    return json_array_size(json_object_get(config, "Services")) > 0 ||
+           json_array_size(json_object_get(config, "Checks")) > 0 ||
+           json_array_size(json_object_get(config, "Watches")) > 0;
+}
+
+static void check_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+{
+    char content[400];
+    if (paths.count > 0) {
+        try_start(preflight, self, paths);
+    } else {
+        br_preflight_note(preflight, "none were read: give the agent's files or folders as arguments");
+        preflight->is_unknown = has_file_definitions(self);
+    }
+    (void)snprintf(content, sizeof content, "bruit starts with %.300s%s",
+                   paths.count > 0 ? paths.items[0] : "", paths.count > 1 ? " and the others" : "");
+    br_preflight_report(preflight, "files", content,
+                        "Change these settings. \"bruit consul validate\" checks the files alone.");
+}
+
+static void check_flags(struct br_preflight *preflight, const json_t *self)
+{
+    try_start(preflight, self, (struct br_values){.items = NULL});
+    br_preflight_report(preflight, "flags", "bruit starts with the settings that the agent runs with",
+                        "The running agent has these settings, from its flags or its files. Change them "
+                        "there, and restart Consul.");
+}
+
+/* ------------------------------------------------------------------ all checks */
+
+/* The folders of Consul's packages and of its image. Returns NULL if there is none. */
+static const char *find_config_folder(void)
+{
+    const char *folders[] = {getenv("CONSUL_CONFIG_DIR"), "/etc/consul.d", "/consul/config", "/etc/consul"};
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
+        if (folders[i] != NULL && access(folders[i], F_OK) == 0)
+            return folders[i];
+    return NULL;
+}
+
+void br_preflight_check_start(struct br_preflight *preflight, const json_t *self)
+{
+    const struct br_invocation *call = preflight->call;
+    const char *folder = find_config_folder();
+    struct br_values paths = {call->word_count > 0 ? (const char **)call->words : &folder,
+                              call->word_count > 0 ? (size_t)call->word_count : folder != NULL};
+    check_files(preflight, self, paths);
+    if (self == NULL) /* the ACLs block the move already */
+        return;
+    check_flags(preflight, self);
+}
