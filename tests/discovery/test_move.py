@@ -16,7 +16,7 @@ PUT = "curl -sf -o /dev/null -X PUT localhost:8500/v1"
 # Names, contents, modes and times of all that is Consul's.
 FINGERPRINT = "find data -mindepth 1 -path data/bruit -prune -o -printf '%p %m %T@\\n' -type f -exec cksum {} + | sort"
 VERDICT = ("bruit consul preflight %s > report; echo $?; "
-           "grep -o '^BLOCKS *[a-z]*\\|^[A-Za-z]* needs\\|^move:\\|^not yet:' report")
+           "grep -o '^BLOCKS *[a-z_]*\\|^[A-Za-z]* needs\\|^move:\\|^not yet:' report")
 
 
 def recorded_site(lab: Any) -> Site:
@@ -166,6 +166,7 @@ BLOCKS   nodes
 BLOCKS   mesh
 BLOCKS   checks
 BLOCKS   files
+BLOCKS   data_dir
 Vault needs
 Terraform needs
 RabbitMQ needs
@@ -210,6 +211,35 @@ move:
 dev$ {VERDICT % ""}; grep -o '^unknown *[a-z]*' report
 1
 unknown  files
+""")
+
+
+@discovery(long=True)
+def test_preflight_names_all_that_the_takeover_leaves_out(lab: Any) -> None:
+    both = {"HTTP": "http://localhost:8500/", "TCP": "localhost:8500", "Interval": "1h"}
+    services = [{"Name": "both", "Check": both}, {"Name": "port", "Port": 70000},
+                {"Name": "script", "Check": {"Args": ["true"], "Interval": "1h"}}]
+    agent = f"consul {SERVER} -enable-script-checks -config-file=filed.hcl"
+    left_out = "grep -o '[a-z]* \"[a-z]*\" is not taken over' %s | sort"
+    wanted = 'check "extra" is not taken over\nservice "both" is not taken over\nservice "port" is not taken over'
+    Site(lab, real_consul()).play(f"""
+old$ echo 'service {{ name = "filed" }}' > filed.hcl
+old& {agent} > log
+old$ {" && ".join(f"{PUT}/agent/service/register -d '{json.dumps(service)}'" for service in services)}
+old$ {PUT}/agent/check/register -d '{json.dumps({"Name": "extra", "ServiceID": "filed", **both})}'
+old$ {VERDICT % "filed.hcl"}; {left_out % "report"}
+2
+BLOCKS   services
+BLOCKS   data_dir
+not yet:
+{wanted}
+old$ CONSUL_DATA_DIR=elsewhere bruit consul preflight filed.hcl | grep -o '^unknown *[a-z_]*'
+unknown  data_dir
+old$ kill "$(cat pid)"
+old$ test ! -e pid
+old& bruit {agent} > log
+old$ {left_out % "log"}
+{wanted}
 """)
 
 

@@ -53,15 +53,18 @@ static json_t *copy_fields(json_t *target, const json_t *source, const char *fie
     return target;
 }
 
+json_t *br_registrations_service(const json_t *source)
+{
+    return copy_fields(json_pack("{ss}", "Name", br_schema_text(source, "Service")), source, SERVICE_FIELDS);
+}
+
 static int add_registered_service(struct br_registrations *found, const json_t *root)
 {
     const json_t *source = json_object_get(root, "Service");
     const char *id = br_schema_text(source, "ID");
     if (id[0] == 0)
         return BRUIT_EFORMAT;
-    json_t *service =
-        copy_fields(json_pack("{ss}", "Name", br_schema_text(source, "Service")), source, SERVICE_FIELDS);
-    return json_object_set_new(found->services, id, service) == 0 ? 0 : BRUIT_ENOMEM;
+    return json_object_set_new(found->services, id, br_registrations_service(source)) == 0 ? 0 : BRUIT_ENOMEM;
 }
 
 /* The stored status is left out: as in Consul after a restart, a check is critical until it has a result. */

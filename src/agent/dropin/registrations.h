@@ -29,6 +29,9 @@ struct br_registrations {
 void br_registrations_init(struct br_registrations *found);
 void br_registrations_fini(struct br_registrations *found);
 
+/* Makes a request body of a service as Consul stores and lists it. Returns NULL without memory. */
+json_t *br_registrations_service(const json_t *source);
+
 /* Parses one file, and adds its content. Returns 0, or an error with a sentence in `why`. */
 int br_registrations_add(struct br_registrations *found, enum br_registration_kind kind,
                          struct br_json_file *file, char why[BR_WHY_MAX]);

@@ -56,9 +56,14 @@ int br_takeover_plan(struct br_agent *agent)
 
 /* ------------------------------------------------------------------ registering */
 
+/* A take-over, or its rehearsal. That has no agent and no registry, and collects the definitions in `known`. */
 struct tally {
     struct br_agent *agent;
     struct br_local *local;
+    json_t *known;
+    const struct br_options *options;
+    br_options_note_fn warn;
+    void *context;
     size_t services, checks, maintenance;
 };
 
@@ -67,13 +72,21 @@ static void warn_of_takeover(void *agent, const char *sentence)
     br_log_note(&((struct br_agent *)agent)->log, "Warning: %s", sentence);
 }
 
+static bool has_taken_service(const struct tally *tally, const char *id)
+{
+    return tally->local != NULL ? br_local_service(tally->local, id) != NULL
+                                : id[0] == 0 || br_schema_has(json_object_get(tally->known, "services"), id);
+}
+
 /* Registers a whole definition file, and frees it. Returns false with a sentence in `why`. */
 static bool register_taken(const struct tally *tally, json_t *file, char *why)
 {
     struct br_blob body = BR_BLOB_EMPTY;
     br_definitions_print(&body, file);
     int error = body.failed ? br_why(why, BRUIT_ENOMEM, "out of memory")
-                            : br_local_register(tally->local, NULL, br_blob_bytes(&body), false, why);
+                : tally->local != NULL
+                    ? br_local_register(tally->local, NULL, br_blob_bytes(&body), false, why)
+                    : br_local_rehearse(tally->known, br_blob_bytes(&body), tally->options, why);
     br_blob_release(&body);
     json_decref(file);
     return error == 0;
@@ -81,8 +94,10 @@ static bool register_taken(const struct tally *tally, json_t *file, char *why)
 
 static void warn_of_refusal(const struct tally *tally, const char *kind, const char *id, const char *why)
 {
-    br_log_note(&tally->agent->log, "Warning: Consul's %s \"%s\" is not taken over: %s", kind, SHOWN(id),
-                why);
+    char sentence[BR_WHY_MAX];
+    (void)br_why(sentence, BRUIT_EINVAL, "Consul's %s \"%.100s\" is not taken over: %s", kind, SHOWN(id),
+                 why);
+    tally->warn(tally->context, sentence);
 }
 
 /* A service comes with all its checks or not at all, or it could pass unchecked. As in Consul, files come first. */
@@ -94,7 +109,7 @@ static void take_services(struct tally *tally, const struct br_registrations *fo
     json_object_foreach(found->services, id, service)
     {
         json_t *checks = json_object_get(found->checks, id);
-        if (br_local_find_service(tally->local, id) != NULL)
+        if (has_taken_service(tally, id))
             continue;
         if (register_taken(tally, json_pack("{sOsO?}", "service", service, "checks", checks), why)) {
             tally->services++;
@@ -126,6 +141,8 @@ static void stand_in_for_check(const struct tally *tally, const char *service, c
 
 static bool has_real_check(const struct tally *tally, const char *id)
 {
+    if (tally->local == NULL)
+        return br_schema_has(json_object_get(tally->known, "checks"), id);
     const struct br_local_check *check = br_local_check(tally->local, id);
     return check != NULL && strcmp(br_schema_text(check->definition, "notes"), STAND_IN_NOTES) != 0;
 }
@@ -141,7 +158,8 @@ static void take_other_check(struct tally *tally, const char *service, json_t *c
         return;
     }
     warn_of_refusal(tally, "check", id, why);
-    stand_in_for_check(tally, service, id, why);
+    if (tally->local != NULL)
+        stand_in_for_check(tally, service, id, why);
 }
 
 /* These are the checks of the node, and of services from files. */
@@ -151,8 +169,7 @@ static void take_other_checks(struct tally *tally, const struct br_registrations
     json_t *checks;
     json_object_foreach(found->checks, service, checks)
     {
-        for (size_t i = 0;
-             br_local_find_service(tally->local, service) != NULL && i < json_array_size(checks); i++)
+        for (size_t i = 0; has_taken_service(tally, service) && i < json_array_size(checks); i++)
             take_other_check(tally, service, json_array_get(checks, i));
     }
 }
@@ -167,8 +184,7 @@ static void take_maintenance(struct tally *tally, const struct br_registrations 
         if (br_local_set_maintenance(tally->local, id, true, json_string_value(reason), why) == 0)
             tally->maintenance++;
         else
-            br_log_note(&tally->agent->log, "Warning: Consul's maintenance of \"%s\" is not taken over: %s",
-                        SHOWN(id), why);
+            warn_of_refusal(tally, "maintenance of", id, why);
     }
 }
 
@@ -199,7 +215,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
 {
     char path[PATH_MAX];
     struct br_registrations found;
-    struct tally tally = {.agent = agent, .local = br_agent_local(agent)};
+    struct tally tally = {
+        .agent = agent, .local = br_agent_local(agent), .warn = warn_of_takeover, .context = agent};
     if (agent->options.consul == NULL || agent->options.data_dir == NULL ||
         changed_at(agent, REQUEST_FILE) == 0)
         return;
@@ -226,4 +243,43 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
             br_dropin_path(agent, REQUEST_FILE, path));
     else if (!br_local_await_save(tally.local, &takeover->waiter))
         on_takeover_saved(&takeover->waiter, NULL);
+}
+
+/* ------------------------------------------------------------------ rehearsing */
+
+static struct tally begin_rehearsal(const struct br_options *options)
+{
+    const json_t *defined = options->files.definitions;
+    return (struct tally){.known = defined != NULL ? json_deep_copy(defined)
+                                                   : json_pack("{s{}s{}}", "services", "checks"),
+                          .options = options};
+}
+
+bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
+                          void *context)
+{
+    char why[BR_WHY_MAX];
+    struct br_registrations found;
+    struct tally tally = begin_rehearsal(options);
+    tally.warn = warn;
+    tally.context = context;
+    br_registrations_init(&found);
+    bool is_complete = br_registrations_read(&found, data_dir, warn, context);
+    take_services(&tally, &found);
+    take_other_checks(&tally, &found);
+    if (br_local_rehearse_limits(tally.known, why) != 0)
+        warn(context, why);
+    br_registrations_fini(&found);
+    json_decref(tally.known);
+    return is_complete;
+}
+
+bool br_takeover_accepts(const json_t *service, char why[BR_WHY_MAX])
+{
+    const struct br_options options = {.consul = NULL};
+    struct tally tally = begin_rehearsal(&options);
+    bool is_accepted =
+        register_taken(&tally, json_pack("{so}", "service", br_registrations_service(service)), why);
+    json_decref(tally.known);
+    return is_accepted;
 }

@@ -11,6 +11,8 @@
 #include "agent/core/agent.h"
 #include "agent/service/local.h"
 
+#include <jansson.h>
+
 struct br_takeover {
     struct br_agent *agent;
     struct br_local_waiter waiter;
@@ -21,5 +23,15 @@ int br_takeover_plan(struct br_agent *agent);
 
 /* Call it when the local registry is open, before the agent joins. What cannot be taken over gets a warning. */
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent);
+
+/*
+ * Goes through the take-over of `data_dir` by an agent with `options`, and changes nothing. `warn` hears of all that
+ * would be left out. Returns false if not all files could be read.
+ */
+bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
+                          void *context);
+
+/* The same for one service, as Consul lists it, without its checks. Returns false with a sentence in `why`. */
+bool br_takeover_accepts(const json_t *service, char why[BR_WHY_MAX]);
 
 #endif

@@ -176,6 +176,13 @@ static int validate_limits(const struct br_local *local, const struct change *ch
     return 0;
 }
 
+static int refuse_taken_check(const char *id, const char *owner, char *why)
+{
+    return br_why(why, BRUIT_EINVAL,
+                  "The check ID \"%s\" belongs to %s%s: choose another ID, or deregister that check",
+                  SHOWN(id), owner[0] == 0 ? "the node" : "the service ", SHOWN(owner));
+}
+
 /* A service that lost a check to another one would pass unchecked. */
 static int validate_check_owner(const struct br_local *local, const struct change *change,
                                 const json_t *check, char *why)
@@ -185,9 +192,7 @@ static int validate_check_owner(const struct br_local *local, const struct chang
     if (old == NULL || strcmp(owner, br_schema_text(check, "service_id")) == 0 || drops_check(change, old) ||
         (drops_service(change, old->service) && !br_schema_has(change->services, owner)))
         return 0;
-    return br_why(why, BRUIT_EINVAL,
-                  "The check ID \"%s\" belongs to %s%s: choose another ID, or deregister that check",
-                  SHOWN(old->id), owner[0] == 0 ? "the node" : "the service ", SHOWN(owner));
+    return refuse_taken_check(old->id, owner, why);
 }
 
 /* Consul starts with a file whose check has a malformed target. br_local_start_check() makes that check critical. */
@@ -497,6 +502,38 @@ int br_local_register(struct br_local *local, const char *key, struct bruit_byte
         br_local_publish(local);
     json_decref(set);
     return error;
+}
+
+int br_local_rehearse(json_t *known, struct bruit_bytes body, const struct br_options *options,
+                      char why[BR_WHY_MAX])
+{
+    const char *id;
+    json_t *set, *check;
+    int error = br_local_read(&set, NULL, body, why);
+    struct change change = make_change(set, BR_FROM_CLIENT, false),
+                  all = make_change(known, BR_FROM_CLIENT, false);
+    json_object_foreach(change.checks, id, check)
+    {
+        const char *owner = br_schema_text(check, "service_id");
+        const json_t *old = json_object_get(all.checks, id);
+        if (error == 0 && old != NULL && strcmp(br_schema_text(old, "service_id"), owner) != 0)
+            error = refuse_taken_check(id, br_schema_text(old, "service_id"), why);
+        if (!br_schema_has(change.services, owner)) /* if that fails, the service counts as unknown */
+            (void)json_object_set(change.services, owner, json_object_get(all.services, owner));
+    }
+    if (error == 0)
+        error = validate_change(&(struct br_local){.agent = NULL}, &change, options, why);
+    if (error == 0 && (json_object_update(all.services, change.services) != 0 ||
+                       json_object_update(all.checks, change.checks) != 0))
+        error = br_why(why, BRUIT_ENOMEM, "out of memory");
+    json_decref(set);
+    return error;
+}
+
+int br_local_rehearse_limits(const json_t *known, char why[BR_WHY_MAX])
+{
+    struct change change = make_change(known, BR_FROM_CLIENT, false);
+    return validate_limits(&(struct br_local){.agent = NULL}, &change, why);
 }
 
 int br_local_register_service(struct br_local *local, struct bruit_bytes body, bool replaces_checks,

@@ -112,6 +112,14 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
 int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, bool resumes,
                    char why[BR_WHY_MAX]);
 
+/*
+ * Judges a definition file as br_local_register() would in an agent with `options` and the definitions of the set
+ * `known`, and adds it to that set. It starts nothing. The limits of all together are left to the second function.
+ */
+int br_local_rehearse(json_t *known, struct bruit_bytes body, const struct br_options *options,
+                      char why[BR_WHY_MAX]);
+int br_local_rehearse_limits(const json_t *known, char why[BR_WHY_MAX]);
+
 /* Begins the maintenance of an existing service, without publishing it. Returns false without memory. */
 bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason);
 

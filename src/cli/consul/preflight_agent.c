@@ -1,13 +1,17 @@
 /*
  * The checks of `bruit consul preflight` that rehearse bruit's start in the place of this agent; see preflight.h.
  *
- * Nothing here judges a setting. The code of the start does, so that the two cannot differ.
+ * Nothing here judges a setting or a registration. The code of the start does, so that the two cannot differ.
  */
 #include "cli/consul/preflight.h"
 
 #include "agent/config/definition.h"
+#include "agent/dropin/takeover.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 /* How the start cites a setting that we have given it. */
@@ -148,6 +152,91 @@ static void check_flags(struct br_preflight *preflight, const json_t *self)
                         "there, and restart Consul.");
 }
 
+/* ------------------------------------------------------------------ data_dir */
+
+struct rehearsal {
+    struct br_preflight *preflight;
+    const char *data_dir;
+};
+
+static void block_takeover(void *preflight, const char *sentence)
+{
+    br_preflight_block(preflight, "%s", sentence);
+}
+
+static void rehearse_takeover(void *context, const struct br_options *options)
+{
+    const struct rehearsal *rehearsal = context;
+    struct br_preflight *preflight = rehearsal->preflight;
+    if (br_takeover_rehearse(options, rehearsal->data_dir, block_takeover, preflight))
+        return;
+    br_preflight_note(preflight, "not all files could be read: run this as Consul's user");
+    preflight->is_blocked = false;
+    preflight->is_unknown = true;
+}
+
+static void ignore_start_note(void *context, const char *sentence)
+{
+    (void)context, (void)sentence;
+}
+
+/* On another host, or from another working directory, the same path may lead to another agent's folder. */
+static bool is_folder_of_agent(const char *data_dir, const json_t *config, char *why)
+{
+    char path[PATH_MAX], id[40] = "";
+    (void)snprintf(path, sizeof path, "%s/serf", data_dir); /* each agent has one */
+    if (access(path, F_OK) != 0) {
+        (void)br_why(why, BRUIT_EIO, "%s", strerror(errno));
+        return false;
+    }
+    (void)snprintf(path, sizeof path, "%s/node-id", data_dir); /* it is absent if a setting gives the ID */
+    FILE *file = fopen(path, "re");
+    bool is_other = file != NULL && fscanf(file, "%39s", id) == 1 &&
+                    strcasecmp(id, br_schema_text(config, "NodeID")) != 0;
+    if (file != NULL)
+        (void)fclose(file);
+    (void)br_why(why, BRUIT_EINVAL, "its file node-id has the ID of another agent");
+    return !is_other;
+}
+
+/* If the files are refused, the take-over is rehearsed without them. */
+static void try_takeover(struct rehearsal *rehearsal, const json_t *self, struct br_values paths)
+{
+    struct br_invocation *call = rehearsal->preflight->call;
+    struct br_blob hcl = BR_BLOB_EMPTY;
+    print_running_settings(&hcl, self, true);
+    struct br_trial_start start = {paths, br_blob_string(&hcl), ignore_start_note, rehearse_takeover,
+                                   rehearsal};
+    bool is_done = br_invocation_validate(call, start);
+    start.paths.count = 0;
+    if (!is_done && !br_invocation_validate(call, start)) {
+        br_preflight_note(rehearsal->preflight, "not read, because bruit would not start");
+        rehearsal->preflight->is_unknown = true;
+    }
+    br_blob_release(&hcl);
+}
+
+static void check_data_dir(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+{
+    char why[BR_WHY_MAX];
+    const json_t *config = json_object_get(self, "DebugConfig");
+    const char *given = getenv("CONSUL_DATA_DIR"), *own = br_schema_text(config, "DataDir");
+    struct rehearsal rehearsal = {preflight, given != NULL && given[0] != 0 ? given : own};
+    if (own[0] == 0 || json_is_true(json_object_get(config, "DevMode"))) {
+        br_preflight_note(preflight,
+                          "the agent stores nothing, so clients must register again after the move");
+    } else if (is_folder_of_agent(rehearsal.data_dir, config, why)) {
+        try_takeover(&rehearsal, self, paths);
+    } else {
+        br_preflight_note(preflight, "cannot use the agent's folder '%s': %s", rehearsal.data_dir, why);
+        br_preflight_note(preflight,
+                          "run this on its host and as its user; CONSUL_DATA_DIR names another path");
+        preflight->is_unknown = true;
+    }
+    br_preflight_report(preflight, "data_dir", "bruit takes over all that clients have registered",
+                        "Let the clients register these in a form that bruit accepts, or deregister them.");
+}
+
 /* ------------------------------------------------------------------ all checks */
 
 /* The folders of Consul's packages and of its image. Returns NULL if there is none. */
@@ -170,4 +259,5 @@ void br_preflight_check_start(struct br_preflight *preflight, const json_t *self
     if (self == NULL) /* the ACLs block the move already */
         return;
     check_flags(preflight, self);
+    check_data_dir(preflight, self, paths);
 }

@@ -2,6 +2,7 @@
 #include "cli/consul/preflight.h"
 
 #include "agent/consul/flags.h"
+#include "agent/dropin/takeover.h"
 #include "agent/http/request.h"
 
 #include <bruit/kv.h>
@@ -188,31 +189,73 @@ static void check_nodes(struct br_preflight *preflight)
         "address. Then deregister the nodes.");
 }
 
-/* Only the instances of a service say whether it is a proxy, so this asks for each service. */
-static void check_mesh(struct br_preflight *preflight)
+static bool is_of_mesh(const json_t *service)
 {
-    json_t *services = br_preflight_ask(preflight, "catalog/services", ""), *tags;
+    return br_schema_text(service, "Kind")[0] != 0 ||
+           json_is_true(json_object_get(json_object_get(service, "Connect"), "Native"));
+}
+
+/* Returns all instances as a list of {"Node", "Service"}. Consul lists them only by service. */
+static json_t *ask_for_instances(struct br_preflight *preflight)
+{
+    json_t *services = br_preflight_ask(preflight, "catalog/services", ""), *all = json_array(), *tags;
     const char *name;
     json_object_foreach(services, name, tags)
     {
         json_t *instances =
-            preflight->is_unknown ? NULL : br_preflight_ask(preflight, "catalog/service/", name);
-        for (size_t i = 0; i < json_array_size(instances); i++) {
-            const json_t *instance = json_array_get(instances, i);
-            const char *kind = br_schema_text(instance, "ServiceKind");
-            if (kind[0] == 0 &&
-                !json_is_true(json_object_get(json_object_get(instance, "ServiceConnect"), "Native")))
-                continue;
-            br_preflight_block(preflight, "%s on the node %s is a %s", name, br_schema_text(instance, "Node"),
-                               kind[0] != 0 ? kind : "native member of the mesh");
-            break;
-        }
+            preflight->is_unknown ? NULL : br_preflight_ask(preflight, "health/service/", name);
+        preflight->is_unknown |= json_array_extend(all, instances) != 0;
         json_decref(instances);
     }
     json_decref(services);
+    return all;
+}
+
+static const char *node_of_instance(const json_t *instance)
+{
+    return br_schema_text(json_object_get(instance, "Node"), "Node");
+}
+
+static void check_mesh(struct br_preflight *preflight, const json_t *instances)
+{
+    const char *last_name = "";
+    for (size_t i = 0; i < json_array_size(instances); i++) {
+        const json_t *instance = json_array_get(instances, i),
+                     *service = json_object_get(instance, "Service");
+        const char *name = br_schema_text(service, "Service"), *kind = br_schema_text(service, "Kind");
+        if (!is_of_mesh(service) || strcmp(name, last_name) == 0)
+            continue;
+        last_name = name;
+        br_preflight_block(preflight, "%s on the node %s is a %s", name, node_of_instance(instance),
+                           kind[0] != 0 ? kind : "native member of the mesh");
+    }
     br_preflight_report(
         preflight, "mesh", "no service is a part of one",
         "bruit has no service mesh. Let these services connect directly, and remove their proxies.");
+}
+
+static void check_instances(struct br_preflight *preflight, const json_t *instances)
+{
+    char why[BR_WHY_MAX];
+    for (size_t i = 0; i < json_array_size(instances); i++) {
+        const json_t *instance = json_array_get(instances, i),
+                     *service = json_object_get(instance, "Service");
+        if (!is_of_mesh(service) && !br_takeover_accepts(service, why))
+            br_preflight_block(preflight, "%.100s on the node %s: %s", br_schema_text(service, "ID"),
+                               node_of_instance(instance), why);
+    }
+    br_preflight_report(preflight, "services", "bruit accepts all instances",
+                        "Change these services where they are defined or registered.");
+}
+
+static void check_services(struct br_preflight *preflight)
+{
+    json_t *instances = ask_for_instances(preflight);
+    bool is_known = !preflight->is_unknown;
+    check_mesh(preflight, instances);
+    if (is_known)
+        check_instances(preflight, instances);
+    json_decref(instances);
 }
 
 static void check_health_checks(struct br_preflight *preflight)
@@ -231,7 +274,7 @@ static void check_health_checks(struct br_preflight *preflight)
     }
     json_decref(checks);
     br_preflight_report(
-        preflight, "checks", "bruit can run them all",
+        preflight, "checks", "bruit has all their types",
         "Replace these checks, or the programs that register them. bruit's types are http, tcp, grpc, "
         "args, ttl and alias. For Docker, write args with \"docker exec\".");
 }
@@ -241,6 +284,6 @@ void br_preflight_check_data(struct br_preflight *preflight)
     check_store(preflight);
     check_queries(preflight);
     check_nodes(preflight);
-    check_mesh(preflight);
+    check_services(preflight);
     check_health_checks(preflight);
 }
