@@ -372,6 +372,9 @@ def test_a_successor_does_not_pass_on_the_results_of_its_predecessor_by(lab: Any
     same(node.instances("web?passing"), ["web"])
     follow(second)      # while the first still runs
     becomes(lambda: states(node), unready)
+    serve_briefly()     # as the first would
+    end(first)
+    becomes(lambda: states(node), {**unready, "ttl": "passing"})
     serve_briefly()
     node.agent.stop(signal.SIGTERM)
     end(second)

@@ -249,7 +249,7 @@ static void review_tie(struct br_tie *tie)
         (void)uv_timer_start(&tie->timer, on_tie_timer, RETRY_MS, 0);
     if (tie->poll != NULL)
         (void)snprintf(output, sizeof output, "Process %d runs", tie->number);
-    tie->on_result(tie->context, tie->poll == NULL ? "" : tie->identity, output);
+    tie->on_result(tie->context, tie->number, tie->poll == NULL ? "" : tie->identity, output);
 }
 
 struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,

@@ -269,6 +269,7 @@ void br_local_drop_check(struct br_local_check *check)
     note_unsaved(local, check->origin);
     br_runner_stop(check->runner);
     br_local_end_process(check);
+    br_local_forget_predecessors(check);
     json_decref(check->definition);
     br_blob_release(&check->saved_text);
     free(check->output);

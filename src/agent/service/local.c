@@ -399,6 +399,7 @@ void br_local_stop(struct br_local *local)
         local->checks[i]->runner = NULL;
         br_tie_stop(local->checks[i]->tie);
         local->checks[i]->tie = NULL;
+        br_local_forget_predecessors(local->checks[i]);
     }
     if (local->store != NULL)
         local->store->waiters = NULL;

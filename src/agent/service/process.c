@@ -91,13 +91,43 @@ void br_local_compare_process(struct br_local_check *check, const char *identity
 
 /* ------------------------------------------------------------------ processes that the agent watches */
 
-static void on_tie_result(void *context, const char *identity, const char *output)
+static void on_predecessor_result(void *check, int number, const char *identity, const char *output)
+{
+    (void)identity, (void)output;
+    if (number == 0 && br_local_is_process(check))
+        void_other_results(check, true);
+}
+
+/* A replaced process may go on answering the checks of its successor, so its end voids their results once more. */
+static void watch_predecessor(struct br_local_check *check)
+{
+    struct br_tie **ties = check->predecessors;
+    struct br_tie_config config = {.number = check->process_number, .path = "", .identity = check->process};
+    br_tie_stop(ties[BR_LOCAL_PREDECESSORS_MAX - 1]);
+    for (size_t i = BR_LOCAL_PREDECESSORS_MAX - 1; i > 0; i--)
+        ties[i] = ties[i - 1];
+    /* Without memory, the next run of each check finds it out. */
+    ties[0] = br_tie_start(&check->local->agent->loop, &config, on_predecessor_result, check);
+}
+
+void br_local_forget_predecessors(struct br_local_check *check)
+{
+    for (size_t i = 0; i < BR_LOCAL_PREDECESSORS_MAX; i++) {
+        br_tie_stop(check->predecessors[i]);
+        check->predecessors[i] = NULL;
+    }
+}
+
+static void on_tie_result(void *context, int number, const char *identity, const char *output)
 {
     struct br_local_check *check = context;
     const char *old_output = br_local_check_view(check)->output;
     if (strcmp(identity, check->process) == 0 && strcmp(output, old_output) == 0)
         return;
     bool ends_gap = identity[0] != 0 && check->process[0] == 0 && old_output[0] != 0;
+    if (check->process_number != 0 && strcmp(identity, check->process) != 0)
+        watch_predecessor(check);
+    check->process_number = number;
     set_process(check, identity, output);
     /* In the gap, a worker of the old process may have answered. A report may come before the PID file, so it stays. */
     if (ends_gap)

@@ -26,6 +26,9 @@
 /* Above every threshold. */
 #define BR_LOCAL_STREAK_MAX (UINT16_MAX + 1)
 
+/* Replaced processes of one check whose end is awaited. A handover has one; beyond this the oldest is forgotten. */
+#define BR_LOCAL_PREDECESSORS_MAX 4
+
 #define BR_LOCAL_TTL_EXPIRED "TTL expired"
 
 /* A reload replaces the definitions from files. Those of clients are saved. */
@@ -63,6 +66,8 @@ struct br_local_check {
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
+    int process_number;        /* of that process, if a tie has named it */
+    struct br_tie *predecessors[BR_LOCAL_PREDECESSORS_MAX]; /* owned, or NULL; the newest first */
 };
 
 struct br_local_store {
@@ -180,6 +185,9 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
 /* Begins and ends the watch of a process check. The second also dismisses a wrapper, and accepts any check. */
 void br_local_start_process(struct br_local_check *check);
 void br_local_end_process(struct br_local_check *check);
+
+/* Ends the watch of replaced processes, which outlasts a new definition. It accepts any check. */
+void br_local_forget_predecessors(struct br_local_check *check);
 
 /* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
 void br_local_compare_process(struct br_local_check *check, const char *identity);
