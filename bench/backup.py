@@ -4,7 +4,8 @@
     bench/backup.py --client build/release/bench/kv_client build/release/bruit
 
 Prints a Markdown table, and fails if a restore does not give back every key. Memory is the peak of resident memory. For
-the agent, that of an agent without a disk that holds the same keys is subtracted.
+the agent in a restore, that of an agent without a disk that holds the same keys is subtracted. In a backup, its own
+before the backup is, which includes what the restore has left behind.
 """
 import argparse
 import contextlib
@@ -74,7 +75,8 @@ def measure_setup(setup: tuple[bool, int], path: str, store_mib: float, options:
         state.wait(cluster.is_equal, 120)
         if set(cluster.stat("keys")) != {KEYS}:
             raise SystemExit(f"after the restore of {KEYS} keys the agents have {cluster.stat('keys')}")
-        return measure_command(cluster, "backup", path + ".again", store_mib) | restore
+        before_mib = status_mib(cluster.writer.pid, "VmRSS")
+        return measure_command(cluster, "backup", path + ".again", before_mib) | restore
 
 
 def main() -> None:
