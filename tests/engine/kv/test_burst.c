@@ -103,6 +103,24 @@ static void test_a_slow_disk_slows_the_transfer(void **state)
     world_free(w);
 }
 
+/* A restore fills the store within the time for which the log keeps writes. */
+static void test_the_log_shrinks_as_the_store_fills(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(7, 2, NULL, false);
+    const struct br_kv *kv = br_kv_of(w->nodes[0].engine);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[0].engine, 1000, 300 * 60020), 0);
+    for (uint32_t i = 0; i < 30; i++) {
+        kv_put_many(w, 0, 10 * i, 10, 60000);
+        world_run(w, 50 * MS);
+        if (i == 17)
+            assert_true(kv->log.size > 7 << 20);
+    }
+    assert_in_range(kv->log.size, 2 << 20, 7 << 19);
+    assert_true(world_wait(w, kv_all_equal, S));
+    world_free(w);
+}
+
 /* The budget stretches a burst of large values to many seconds. A small write does not wait behind it. */
 static void test_a_budget_holds_and_small_writes_overtake(void **state)
 {
@@ -323,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_all_members_write_bursts_under_loss),
         cmocka_unit_test(test_a_stopped_receiver_delays_nobody),
         cmocka_unit_test(test_a_slow_disk_slows_the_transfer),
+        cmocka_unit_test(test_the_log_shrinks_as_the_store_fills),
         cmocka_unit_test(test_a_budget_holds_and_small_writes_overtake),
         cmocka_unit_test(test_a_newcomer_gets_many_rewritten_keys),
         cmocka_unit_test(test_a_backlog_of_gossip_ends_within_ten_seconds),

@@ -9,6 +9,8 @@
 /* A write from the log may be this old, which lengthens its ttl at the receiver by as much. */
 #define RETENTION (4 * BRUIT_SECOND)
 #define LOG_SIZE_MAX 8388608
+/* The log borrows all beyond this from the room that the store has left, so their peaks do not add up. */
+#define LOG_SIZE_OWN 3145728
 
 #define SEGMENTS_MAX 4096
 #define SEGMENT_SIZE 32768
@@ -68,8 +70,10 @@ void br_kv_log_expire(struct br_kv *kv)
 static bool is_log_full(const struct br_kv *kv)
 {
     size_t size = kv->log.size;
-    return size > LOG_SIZE_MAX || size > kv->options.bytes_max / 2 || br_ring_is_full(&kv->log.segments) ||
-           !br_alloc_has_room(kv->alloc, 4 * size);
+    bool takes_room_of_store =
+        size > LOG_SIZE_OWN && br_kv_store_live_bytes(&kv->store) + (size - LOG_SIZE_OWN) > kv->options.bytes_max;
+    return size > LOG_SIZE_MAX || size > kv->options.bytes_max / 2 || takes_room_of_store ||
+           br_ring_is_full(&kv->log.segments) || !br_alloc_has_room(kv->alloc, 4 * size);
 }
 
 static struct segment *segment_for(struct br_kv *kv, struct br_kv_dot dot, size_t size)
