@@ -2,7 +2,7 @@
  * Seeds that have not answered; see engine/search.h.
  *
  * Members that have only met each other must not take their stores for the cluster's while such a seed may hold more.
- * A seed counts until it answers, becomes a member, or is not asked any more. There is no timer.
+ * A seed counts until it answers, becomes a member, or has left the seeds that we keep. There is no timer.
  */
 #include "base/check.h"
 #include "codec/addr.h"
@@ -20,9 +20,13 @@ static void forget_unheard(struct bruit_engine *engine, const struct bruit_addr 
             all[i].until = 0;
 }
 
-static enum br_unheard weight_of_seed(const struct br_unheard_seed *seed, bruit_time now)
+/* Without kept seeds there are no rounds, so the last result stands. */
+static enum br_unheard weight_of_seed(const struct bruit_engine *engine, const struct br_unheard_seed *seed)
 {
-    return seed->until <= now ? BR_UNHEARD_NONE : seed->is_down ? BR_UNHEARD_DOWN : BR_UNHEARD_SILENT;
+    bool has_rounds = engine->seeds.round_at != BRUIT_NEVER;
+    if (seed->until <= (has_rounds ? engine->core.now : 0))
+        return BR_UNHEARD_NONE;
+    return seed->is_down ? BR_UNHEARD_DOWN : BR_UNHEARD_SILENT;
 }
 
 /* The place of a seed that weighs least; NULL without memory. */
@@ -33,7 +37,7 @@ static struct br_unheard_seed *make_unheard_room(struct bruit_engine *engine)
         search->unheard = br_alloc_array(&engine->core.alloc, BR_UNHEARD_SEEDS_MAX, sizeof *search->unheard);
     struct br_unheard_seed *least = search->unheard;
     for (size_t i = 1; least != NULL && i < BR_UNHEARD_SEEDS_MAX; i++)
-        if (weight_of_seed(&search->unheard[i], engine->core.now) < weight_of_seed(least, engine->core.now))
+        if (weight_of_seed(engine, &search->unheard[i]) < weight_of_seed(engine, least))
             least = &search->unheard[i];
     return least;
 }
@@ -95,8 +99,8 @@ enum br_unheard br_host_unheard(const struct bruit_host *host)
     if (is_asking_seeds(engine) || br_search_obstacle(engine).until > engine->core.now)
         return BR_UNHEARD_SILENT;
     for (size_t i = 0; all != NULL && i < BR_UNHEARD_SEEDS_MAX; i++)
-        if (weight_of_seed(&all[i], engine->core.now) > most)
-            most = weight_of_seed(&all[i], engine->core.now);
+        if (weight_of_seed(engine, &all[i]) > most)
+            most = weight_of_seed(engine, &all[i]);
     return most;
 }
 

@@ -157,6 +157,19 @@ static void test_newcomers_stay_incomplete_while_a_seed_is_silent(void **state)
     world_free(w);
 }
 
+/* Without kept seeds nobody asks the silent one again, which proves nothing about it. */
+static void test_a_silent_seed_counts_also_if_it_is_asked_only_once(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 1);
+    world_pause(w, 0);
+    uint32_t a = start_expecting(w), b = start_expecting(w);
+    assert_int_equal(world_join(w, a, 0), 0);
+    assert_int_equal(world_join(w, b, a), 0);
+    assert_all_wait_and_give_up(w, a, 29 * S, 400 * S);
+    world_free(w);
+}
+
 /* At a first start, the seed that is still down makes nobody wait. */
 static void test_newcomers_found_a_cluster_while_a_seed_is_down(void **state)
 {
@@ -573,6 +586,7 @@ int main(void)
         cmocka_unit_test(test_older_value_does_not_return_after_an_early_one),
         cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
         cmocka_unit_test(test_newcomers_stay_incomplete_while_a_seed_is_silent),
+        cmocka_unit_test(test_a_silent_seed_counts_also_if_it_is_asked_only_once),
         cmocka_unit_test(test_newcomers_found_a_cluster_while_a_seed_is_down),
         cmocka_unit_test(test_newcomers_that_lose_their_source_stay_incomplete),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
