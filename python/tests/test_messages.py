@@ -206,6 +206,16 @@ async def test_a_message_wakes_only_its_own_readers(monkeypatch):
     assert {type(task.exception()) for task in waiting.values()} == {StopAsyncIteration}
 
 
+async def test_a_reader_of_all_topics_can_wait():
+    async with member("a") as a:
+        reader = a.subscribe("")
+        for topic in "first", "second":
+            waiting = asyncio.ensure_future(anext(reader))
+            await until(lambda: a._inbox.parked)
+            await a.topic(topic).publish("hello")
+            assert (await waiting).topic == topic
+
+
 async def test_tasks_share_a_subscription_and_a_cancelled_wait_loses_nothing():
     async with member("a") as a:
         with a.topic("t") as topic:

@@ -41,7 +41,7 @@ void *br_topic_index_find(const struct br_topic_index *index, struct bruit_bytes
 void *br_topic_index_add(struct br_topic_index *index, struct bruit_bytes key, size_t size)
 {
     struct br_alloc *alloc = index->table.alloc;
-    BR_ASSERT(key.size > 0);
+    BR_ASSERT(key.data != NULL);
     void *items = br_array_reserve(alloc, (void *)index->items, &index->capacity, index->count + 1,
                                    sizeof(struct br_topic_item *));
     if (items == NULL)

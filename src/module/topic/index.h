@@ -24,7 +24,7 @@ void br_topic_index_fini(struct br_topic_index *index);
 
 /* The object with this key, or NULL. */
 void *br_topic_index_find(const struct br_topic_index *index, struct bruit_bytes key);
-/* Allocates a zeroed object of `size` bytes with a copy of `key`, and adds it; NULL without memory. */
+/* Allocates a zeroed object of `size` bytes with a copy of `key`, which may be empty. Adds it; NULL without memory. */
 void *br_topic_index_add(struct br_topic_index *index, struct bruit_bytes key, size_t size);
 /* Removes and frees an object of `size` bytes. */
 void br_topic_index_remove(struct br_topic_index *index, struct br_topic_item *item, size_t size);
