@@ -9,6 +9,7 @@ import pytest
 from support import HOST, PATIENCE, blocking_member, wait_until
 
 import bruit
+from bruit._unpatched import Handover
 
 
 def start_script(text):
@@ -117,6 +118,26 @@ with m:
 """)
     assert script.communicate(timeout=PATIENCE)[0].splitlines() == [
         "the member belongs to the parent process: start members after the fork", "child", "0 {}"]
+
+
+@pytest.mark.parametrize("timeout", [None, PATIENCE])
+def test_a_wait_that_is_interrupted_as_its_message_arrives_loses_nothing(monkeypatch, timeout):
+    take = Handover.take
+
+    def take_and_interrupt(handover):
+        monkeypatch.undo()
+        take(handover)
+        raise KeyboardInterrupt
+
+    with blocking_member("a") as a:
+        topic = a.topic("t", timeout=timeout)
+        for payload in "123":
+            topic.publish(payload)
+        monkeypatch.setattr(Handover, "take", take_and_interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            next(topic)
+        topic.publish("4")
+        assert [next(topic).payload for _ in range(3)] == [b"1", b"2", b"3"]
 
 
 @pytest.mark.parametrize("order", ["patch(); m.start()", "m.start(); patch()"])

@@ -1,6 +1,7 @@
 """The asyncio loop that all blocking members share, on a thread in the background."""
 import asyncio
 import os
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
@@ -62,12 +63,32 @@ os.register_at_fork(after_in_child=background.reset)
 
 
 class BlockingIterator(Iterator[T]):
+    """Ctrl-C or gevent.Timeout may interrupt a wait just as its item arrives. The next call gets that item."""
+
     def __init__(self, source: AsyncIterator[T], timeout: float | None) -> None:
         self._source, self._timeout = source, timeout
+        self._arrived: deque[T | Exception] = deque()
+        self._is_fetching = False  # stays true after an interruption, since the loop may still add to `_arrived`
+
+    async def _fetch(self) -> None:
+        if not self._arrived:
+            try:
+                self._arrived.append(await self._source.__anext__())
+            except Exception as error:
+                self._arrived.append(error)
 
     def __next__(self) -> T:
-        try:
-            return background.complete(
-                within(self._timeout, self._source.__anext__, lambda: f"nothing has happened for {self._timeout} s"))
-        except StopAsyncIteration:
-            raise StopIteration from None
+        while True:
+            try:
+                item = self._arrived.popleft()
+                break
+            except IndexError:
+                self._is_fetching = True
+            background.complete(
+                within(self._timeout, self._fetch, lambda: f"nothing has happened for {self._timeout} s"))
+            self._is_fetching = False
+        if isinstance(item, StopAsyncIteration):
+            raise StopIteration
+        if isinstance(item, Exception):
+            raise item
+        return item

@@ -92,6 +92,8 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
         self.close()
 
     def __next__(self) -> Message | Lost:
+        if self._is_fetching or self._arrived:  # an older message comes first
+            return super().__next__()
         try:
             return self._subscription._take()  # spares two switches of threads for most of a burst
         except IndexError:
@@ -99,6 +101,7 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
 
     def close(self) -> None:
         background.call(self._subscription.close)
+        self._arrived.clear()
 
 
 class BlockingTopic(BlockingSubscription):
