@@ -221,6 +221,19 @@ def test_a_restart_of_the_agent_keeps_a_wrapped_service_in_but_no_dead_one(lab: 
 
 
 @discovery()
+def test_a_restart_of_the_agent_keeps_a_check_that_was_added_to_a_wrapped_service(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node)
+    await_passing(node)
+    same(node.request("PUT", "agent/check/register", {"Name": "extra", "ServiceID": "web", "TTL": "1h"}).status, 200)
+    restart(node)
+    becomes(lambda: tie(node), ("passing", "The command runs"))
+    node.put("agent/check/pass/extra")
+    until(lambda: web.read("log").count("is registered") == 2, SECONDS, "the wrapper registers again")
+    same(states(node), {"process": "passing", "ttl": "passing"})
+
+
+@discovery()
 def test_a_wrapper_that_returns_renews_no_ttl(lab: Any) -> None:
     """The saved state is edited so that most of the hour is over."""
     data = folder(lab)

@@ -260,7 +260,8 @@ int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_l
             BR_ESCAPED(br_bytes_string(service_id)));
     if (resumes)
         forget_first_states(set);
-    int error = br_local_apply(local, set, true, resumes, why);
+    /* Checks that others have added to the service stay as long as its command runs. */
+    int error = br_local_apply(local, set, !resumes, resumes, why);
     if (error != 0)
         return error;
     struct br_local_check *check = *out = br_local_check(local, id);
