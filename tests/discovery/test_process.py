@@ -339,6 +339,19 @@ def test_a_pid_file_is_followed_through_folders_that_come_and_go(lab: Any) -> No
 
 
 @discovery()
+def test_a_pid_file_is_followed_after_a_higher_folder_was_replaced(lab: Any) -> None:
+    app = os.path.join(folder(lab), "app")
+    os.makedirs(app + "/run")
+    node = Node(lab, config={"service": {"name": "web", "pid_file": app + "/run/web.pid"}})
+    becomes(lambda: tie(node), ("critical", f"Cannot read {app}/run/web.pid: No such file or directory"))
+    os.rename(app, app + ".old")
+    os.makedirs(app + "/run")
+    process = sleeper(lab)
+    write(app + "/run/web.pid", process.pid)
+    becomes(lambda: tie(node), ("passing", f"Process {process.pid} runs"))
+
+
+@discovery()
 def test_a_pid_file_is_followed_through_symbolic_links(lab: Any) -> None:
     """As in a deployment: `current` leads to a release, whose PID file is a link into a folder that comes later."""
     top = folder(lab)

@@ -19,7 +19,10 @@
 /* The kernel stamps files with a clock that lags by up to 10 ms. */
 #define FILE_CLOCK_LAG (10 * BRUIT_MILLISECOND)
 
-/* Only after a failure of the system, such as a lack of descriptors, does a tie look again by itself. */
+/*
+ * A tie looks again by itself after a failure of the system, such as a lack of descriptors, and while its PID file
+ * names no process that runs: no watch reports that a higher folder was replaced, or that something was mounted there.
+ */
 #define RETRY_MS 1000
 
 /* Linux follows no more symbolic links in one path. */
@@ -245,7 +248,8 @@ static void review_tie(struct br_tie *tie)
 {
     char output[BR_WHY_MAX];
     int error = tie->fixed_number == 0 ? follow_pid_file(tie, output) : follow_number(tie, output);
-    if (error != 0 && error != BRUIT_ENOENT)
+    bool awaits_file = tie->fixed_number == 0 && tie->poll == NULL;
+    if ((awaits_file || (error != 0 && error != BRUIT_ENOENT)) && !uv_is_active((uv_handle_t *)&tie->timer))
         (void)uv_timer_start(&tie->timer, on_tie_timer, RETRY_MS, 0);
     if (tie->poll != NULL)
         (void)snprintf(output, sizeof output, "Process %d runs", tie->number);

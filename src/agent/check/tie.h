@@ -1,6 +1,6 @@
 /*
  * A *tie* follows the process of a service, given by its number or by a file that holds the number. The kernel reports
- * the end of the process and each change of the file, so nothing polls.
+ * the end of the process and each change of the file, so nothing polls while the process runs.
  *
  * A number is believed in two cases only: the process has the identity that is known already, or it is older than the
  * file that names it. A process that merely reuses the number is neither.
