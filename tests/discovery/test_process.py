@@ -252,6 +252,14 @@ def test_a_wrapper_that_returns_renews_no_ttl(lab: Any) -> None:
 
 
 @discovery()
+def test_run_starts_its_command_while_the_agent_stops(lab: Any) -> None:
+    alpha, _ = cluster(lab, 2)
+    start(lab, alpha.program, "leave", "-rpc-addr=" + alpha.rpc_text)
+    until(lambda: run(*command(alpha, "register"), "-name=probe")[0] != 0, SECONDS, "the agent takes no services")
+    same(run(*command(alpha, "run"), "-name=job", "--", "sh", "-c", "exit 3")[0], 3)
+
+
+@discovery()
 def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
     prefix = need_pid_namespaces()
     node = Node(lab)

@@ -236,7 +236,7 @@ static void supervise(struct wrapper *w)
     }
 }
 
-/* A mistake that the agent finds ends the run before the command has started. An absent agent does not. */
+/* A mistake that the agent finds ends the run before the command has started. An absent or stopping agent does not. */
 static int run_command(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
@@ -245,7 +245,8 @@ static int run_command(struct wrapper *w)
     int error = connect_to_agent(w), stop_signal = br_child_early_stop();
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
-    if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL)
+    if (error == BRUIT_EINVAL ||
+        (error == BRUIT_EREMOTE && strcmp(cli->session.why, BR_DEFINITION_AGENT_STOPS) != 0))
         return br_cli_session_error(cli);
     if (error != 0)
         lose_agent(w);
