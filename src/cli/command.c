@@ -3,6 +3,7 @@
 
 #include "agent/config/options.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -226,6 +227,19 @@ static const char *getenv_or(const char *name, const char *fallback)
     return value != NULL && value[0] != 0 ? value : fallback;
 }
 
+/*
+ * A socket or pipe must not get the number of a closed stdin, stdout or stderr. The placeholder is open in the wrong
+ * direction and is not inherited, so the descriptor still acts as a closed one.
+ */
+static bool reserve_standard_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0 &&
+            open("/dev/null", (fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC) != fd)
+            return false;
+    return true;
+}
+
 int br_command_run(const struct br_command *command, int argc, char **argv)
 {
     struct br_flag flags[BR_COMMAND_FLAGS_MAX];
@@ -233,7 +247,8 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     BR_ASSERT(!br_command_is_group(command));
     if (command->run_unparsed != NULL)
         return command->run_unparsed(argc, argv);
-    struct br_cli *cli = calloc(1, sizeof *cli + command->options_size);
+    struct br_cli *cli =
+        reserve_standard_descriptors() ? calloc(1, sizeof *cli + command->options_size) : NULL;
     if (cli == NULL) {
         perror("bruit");
         return 1;

@@ -259,6 +259,17 @@ def test_run_starts_its_command_while_the_agent_stops(lab: Any) -> None:
     same(run(*command(alpha, "run"), "-name=job", "--", "sh", "-c", "exit 3")[0], 3)
 
 
+@discovery({"stderr": {"closing": "2>&-"}, "all": {"closing": "<&- >&- 2>&-"}})
+def test_run_keeps_its_own_files_off_closed_descriptors(lab: Any, closing: str) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node, prefix=("sh", "-c", f'exec "$@" {closing}', "sh"))
+    await_passing(node)
+    if sys.platform == "linux":
+        same(os.readlink(f"/proc/{web.wrapper.pid}/fd/2"), "/dev/null")
+    os.kill(web.pid, signal.SIGTERM)
+    same(web.wrapper.wait(SECONDS), 7)
+
+
 @discovery()
 def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
     prefix = need_pid_namespaces()
