@@ -271,6 +271,17 @@ def test_run_keeps_its_own_files_off_closed_descriptors(lab: Any, closing: str) 
 
 
 @discovery()
+def test_run_waits_for_the_port_in_spite_of_a_check_of_the_node(lab: Any) -> None:
+    node, path, address = Node(lab), os.path.join(folder(lab), "web.json"), lab.block.address(9)
+    write(path, json.dumps({"service": {"name": "web", "address": address, "port": PORT},
+                            "check": {"name": "disk", "ttl": "1h", "status": "passing"}}))
+    same(run(*command(node, "run"), "-file=" + path, "--", "sleep", "0.3"), (0, ""))    # and not "web is registered"
+    start(lab, *command(node, "run"), "-file=" + path, "-drain=0s", "--", "sleep", "1000")
+    with socket.create_server((address, PORT)):
+        await_passing(node)
+
+
+@discovery()
 def test_run_works_as_the_first_process_of_a_container(lab: Any) -> None:
     prefix = need_pid_namespaces()
     node = Node(lab)

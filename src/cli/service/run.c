@@ -266,6 +266,19 @@ static int run_command(struct wrapper *w)
 
 /* ------------------------------------------------------------------ the command line */
 
+/* A file may also have checks of the node, which say nothing about the command. */
+static bool has_service_check(const json_t *set, const char *service_id)
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        if (strcmp(br_schema_text(check, "service_id"), service_id) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int read_service(struct wrapper *w, json_t **set, char *why)
 {
     const struct options *options = w->cli->options;
@@ -281,7 +294,7 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     const char *host = br_schema_has(service, "address") ? br_schema_text(service, "address") : "localhost";
     uint16_t port = br_schema_number(service, "port");
     w->id = br_schema_text(service, "id");
-    if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
+    if (port != 0 && !options->skips_port && !has_service_check(*set, w->id))
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     return br_cli_print_definitions(&w->definitions, *set, why);
 }
