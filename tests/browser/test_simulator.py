@@ -121,7 +121,10 @@ def test_lessons_on_a_dark_phone_by_keyboard_without_motion(page):
         page.locator("#steps button").last.press("Enter")
         expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d|^no verdict$"))
         assert page.evaluate("document.documentElement.scrollWidth") <= 400, f"lesson {number} is too wide"
-    for answer, verdict in (("1", "No, more"), (page.locator("#steps b").last.text_content().split()[0], "Right")):
+    page.locator("#steps button").nth(1).press("Enter")  # the last lesson asks about its second step
+    result = page.locator("#steps b").nth(1)
+    expect(result).to_have_text(re.compile(r"^\d"))
+    for answer, verdict in (("1", "No, more"), (result.text_content().split()[0], "Right")):
         page.fill("#answer", answer)
         page.press("#answer", "Enter")
         expect(page.locator("#verdict")).to_contain_text(verdict)
