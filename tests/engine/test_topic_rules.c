@@ -399,7 +399,7 @@ static void test_next_is_answered_at_once_and_only_once(void **state)
     expect_silence(1);
 }
 
-static void test_a_quiet_neighbour_hears_within_350_ms_unless_it_is_as_far(void **state)
+static void test_a_quiet_neighbour_hears_within_250_ms_unless_it_is_as_far(void **state)
 {
     (void)state;
     begin(2);
@@ -409,12 +409,12 @@ static void test_a_quiet_neighbour_hears_within_350_ms_unless_it_is_as_far(void 
     publish(10);
     publish(10);
     HAVE(2, .offer = AT(3));
-    world_run(w, 300 * MS);
+    world_run(w, 200 * MS);
     expect_silence(1);
     world_run(w, 40 * MS);
     struct heard heard = hear(1);
     assert_true(heard.haves == 1 && heard.pieces == 0 && heard.asks == 0 && heard.have.offer == AT(3));
-    assert_in_range(heard.have.age, 315 * MS, 350 * MS);
+    assert_in_range(heard.have.age, 215 * MS, 250 * MS);
     world_run(w, 5 * S);
     expect_silence(1);
     expect_silence(2);
@@ -966,7 +966,7 @@ int main(void)
         TEST(test_a_feed_is_forgotten_after_an_hour_and_not_taken_again),
         TEST(test_a_feed_that_a_neighbour_has_forgotten_is_a_gap_unless_we_know_it),
         TEST(test_next_is_answered_at_once_and_only_once),
-        TEST(test_a_quiet_neighbour_hears_within_350_ms_unless_it_is_as_far),
+        TEST(test_a_quiet_neighbour_hears_within_250_ms_unless_it_is_as_far),
         TEST(test_push_sends_all_behind_the_position_or_says_what_is_lost),
         TEST(test_a_large_message_goes_to_two_children_and_one_more_every_700_ms),
         TEST(test_the_first_neighbour_that_is_ahead_becomes_the_parent),

@@ -8,12 +8,14 @@
 /* A message of this size is its own announcement to a neighbour without a parent, which saves a round trip. */
 #define SEND_UNASKED_MAX 1024
 /*
- * Quiet neighbours hear of our position within this time. With the patience for a slow parent (tree.c), it stays below
- * a second. Waking a process costs more than a small message does, so members announce in *rounds*: the one that draws
+ * Quiet neighbours hear of our position within this time. A member may have to wait twice for it and for the patience
+ * with a silent parent (tree.c), and that must stay below a second.
+ *
+ * Waking a process costs more than a small message does, so members announce in *rounds*: the one that draws
  * the shortest delay begins, and a neighbour whose own turn is near joins in. So one wake-up takes several
  * announcements, and the first of two neighbours spares the other its own.
  */
-#define SEND_ANNOUNCE_DELAY (350 * BR_TOPIC_MS)
+#define SEND_ANNOUNCE_DELAY (250 * BR_TOPIC_MS)
 #define SEND_ANNOUNCE_SPREAD (30 * BR_TOPIC_MS)
 #define SEND_ROUND_NEAR (120 * BR_TOPIC_MS)
 /* A member joins a round within this time, in which the announcements of further neighbours may come. */

@@ -21,7 +21,7 @@
 /* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
-/* How long after the end of a sender another neighbour may still announce more. Announcements take 350 ms. */
+/* How long after the end of a sender another neighbour may still announce more. Announcements take 250 ms. */
 #define LAST_PATIENCE (600 * BR_TOPIC_MS)
 /* A gap ends what our children can fetch from us, so it waits for them this long. */
 #define LAST_CHILD_PATIENCE (10 * BR_TOPIC_SECOND)
