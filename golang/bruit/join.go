@@ -54,7 +54,7 @@ func (m *Member) Join(ctx context.Context, seeds ...string) error {
 	}
 	err := m.checkSeeds(seeds)
 	if err == nil {
-		err = m.join(ctx, seeds)
+		err = m.join(ctx, seeds, false)
 		if err != nil { // a refusal shows that a cluster exists
 			m.input(func(now C.bruit_time) { C.bruit_kv_join_ended(m.engine, now) })
 		} else {
@@ -91,7 +91,7 @@ func (m *Member) joinInBackground(seeds []string, now C.bruit_time) {
 	m.spawn(func() {
 		var lastWhy string
 		for pause := joinPauseMin; ; pause = min(2*pause, joinPauseMax) {
-			err := m.join(m.life, seeds)
+			err := m.join(m.life, seeds, true)
 			if err == nil || errors.Is(err, ErrClosed) || m.life.Err() != nil {
 				return
 			}
@@ -106,7 +106,9 @@ func (m *Member) joinInBackground(seeds []string, now C.bruit_time) {
 	})
 }
 
-func (m *Member) join(ctx context.Context, seeds []string) error {
+// join makes one attempt. In the background, the member's own answer counts only if no other seed fails, since that
+// seed may have the cluster's state.
+func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) error {
 	var targets []netip.AddrPort
 	var failures []error
 	for i, found := range m.lookupSeeds(ctx, seeds) {
@@ -130,7 +132,11 @@ func (m *Member) join(ctx context.Context, seeds []string) error {
 		contacted += len(batch) - len(refusals)
 		failures = append(failures, refusals...)
 	}
-	if contacted == 0 {
+	hasFailed := contacted == 0
+	if !hasFailed && isInBackground && len(failures) > 0 {
+		m.input(func(C.bruit_time) { hasFailed = C.bruit_member_alive_count(m.engine) == 1 })
+	}
+	if hasFailed {
 		return joinError(ctx, failures)
 	}
 	m.input(func(now C.bruit_time) {

@@ -112,6 +112,17 @@ func TestSeedsAreTriedUntilOneAnswers(t *testing.T) {
 	expectError(t, a.Join(ctx, "exec://exit 3"), bruit.ErrNotFound, "exit: the command failed: exit status 3")
 }
 
+func TestItsOwnAnswerCountsOnlyIfNoOtherSeedFails(t *testing.T) {
+	ctx := begin(t)
+	const own = "127.63.0.5:17946"
+	a := start(t, bruit.Config{Name: "a", Bind: own, Seeds: []string{own, "127.63.0.3:1"}})
+	brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	defer cancel()
+	expectError(t, errorOf(a.Get(brief, "color")), bruit.ErrTimeout, "not got the cluster's state")
+	a.Close()
+	expect(t, start(t, bruit.Config{Name: "a", Bind: own, Seeds: []string{own}}).WaitSynced(ctx), nil)
+}
+
 func TestOthersSeeTheAdvertisedAddress(t *testing.T) {
 	ctx := begin(t)
 	a := start(t, bruit.Config{Name: "a"})

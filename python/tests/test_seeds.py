@@ -78,6 +78,16 @@ async def test_a_join_in_the_background_waits_for_its_seed(caplog: pytest.LogCap
             assert web.kv.get("color") is None
 
 
+async def test_a_join_in_the_background_is_not_content_with_itself(caplog: pytest.LogCaptureFixture) -> None:
+    address = f"{HOST}:17948"
+    async with member("web", bind=address, join=[address, NOBODY], join_in_background=True) as web:
+        await until(lambda: "Cannot join yet" in caplog.text or web.kv.synced)
+        with pytest.raises(bruit.Unsynced):
+            web.kv.get("color")
+    async with member("web", bind=address, join=address, join_in_background=True) as web:
+        await web.kv.wait_synced(10)
+
+
 async def test_a_malformed_seed_fails_also_in_the_background() -> None:
     with pytest.raises(bruit.Invalid, match="http://seed"):
         await member("web", join="http://seed", join_in_background=True).start()

@@ -56,15 +56,19 @@ static void fail_attempt(struct br_background_join *join, const struct bruit_uv_
     char why[BR_THREAD_WHY_MAX];
     struct br_text text;
     br_text_init(&text, why, sizeof why);
-    for (uint32_t i = 0; i < joined->count && i < FAILURES_SHOWN; i++) {
-        br_text_string(&text, i == 0 ? "" : "; ");
+    int error = 0;
+    for (uint32_t i = 0, shown = 0; i < joined->count && shown < FAILURES_SHOWN; i++) {
+        if (joined->results[i].error == 0) /* this member itself */
+            continue;
+        error = error != 0 ? error : joined->results[i].error;
+        br_text_string(&text, shown++ == 0 ? "" : "; ");
         br_text_string(&text, joined->results[i].text);
     }
     (void)br_text_end(&text); /* may be cut */
-    if (joined->count == 0)
+    if (error == 0)
         try_again_later(join, BRUIT_ENOMEM, bruit_strerror(BRUIT_ENOMEM));
     else
-        try_again_later(join, joined->results[0].error, why);
+        try_again_later(join, error, why);
 }
 
 static bool is_member_stopping(const struct bruit_uv_joined *joined)
@@ -89,13 +93,19 @@ static void finish_join(struct br_background_join *join)
         join->report(join->context, 0, "");
 }
 
+/* If we have reached only ourselves, a seed that has failed may have the cluster's state. */
+static bool has_succeeded(struct bruit_uv *uv, const struct bruit_uv_joined *joined)
+{
+    return joined->contacted > 0 &&
+           (joined->contacted == joined->count || bruit_member_alive_count(bruit_uv_engine(uv)) > 1);
+}
+
 static void end_attempt(struct bruit_uv *uv, void *context, const struct bruit_uv_joined *joined)
 {
     struct br_background_join *join = context;
-    (void)uv;
     if (join->seeds == NULL || is_member_stopping(joined))
         drop_seeds(join);
-    else if (joined->contacted > 0)
+    else if (has_succeeded(uv, joined))
         finish_join(join);
     else
         fail_attempt(join, joined);
