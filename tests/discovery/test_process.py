@@ -466,6 +466,19 @@ def test_a_process_that_is_younger_than_its_file_counts_only_if_it_is_remembered
         same(node.read("agent/checks")["service:web:process"]["Status"], state)
 
 
+@discovery()
+def test_a_remembered_process_needs_no_file_after_a_restart(lab: Any) -> None:
+    process = sleeper(lab)
+    path = write_file(lab, "web.pid", str(process.pid))
+    node = Node(lab, flags=["-data-dir=" + folder(lab)], config={"service": {"name": "web", "pid_file": path}})
+    await_passing(node)
+    os.remove(path)
+    restart(node)
+    same(states(node), {"process": "passing"})
+    end(process)
+    becomes(lambda: states(node), {"process": "critical"})
+
+
 # In a PID namespace of its own, the script can choose the number of the next process.
 REUSE = """
 start() { "$bruit" agent -node=a -bind=$ip -rpc-addr=$ip:7373 -data-dir=data -config-file=a.json >>log & agent=$!

@@ -279,6 +279,11 @@ void br_tie_recall(struct br_tie *tie, const char *identity)
     if (tie->poll != NULL)
         return;
     (void)snprintf(tie->identity, sizeof tie->identity, "%s", identity);
+    /* An identity begins with the number. That process stays ours also if its PID file has gone. */
+    long number = strtol(identity, NULL, 10);
+    if (tie->fixed_number == 0 && number > 0 && number <= INT_MAX)
+        (void)adopt_process(tie, (int)number, 0,
+                            (char[BR_WHY_MAX]){0}); /* if it has ended, the file decides */
     review_tie(tie);
 }
 
