@@ -235,6 +235,9 @@ not yet:
 {wanted}
 old$ CONSUL_DATA_DIR=elsewhere bruit consul preflight filed.hcl | grep -o '^unknown *[a-z_]*'
 unknown  data_dir
+old$ mkdir data/bruit && touch data/bruit/state.db
+old$ bruit consul preflight filed.hcl | grep -o 'Nothing is taken over'; rm -r data/bruit
+Nothing is taken over
 old$ kill "$(cat pid)"
 old$ test ! -e pid
 old& bruit {agent} > log

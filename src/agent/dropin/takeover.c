@@ -255,6 +255,17 @@ static struct tally begin_rehearsal(const struct br_options *options)
                           .options = options};
 }
 
+/* An agent that has run in `data_dir` before takes nothing over, unless it is asked to. */
+static bool would_skip_takeover(const char *data_dir)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    (void)snprintf(path, sizeof path, "%s/" REQUEST_FILE, data_dir);
+    bool is_requested = stat(path, &status) == 0;
+    (void)snprintf(path, sizeof path, "%s/" BR_DROPIN_FOLDER "/state.db", data_dir);
+    return !is_requested && stat(path, &status) == 0;
+}
+
 bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
                           void *context)
 {
@@ -263,6 +274,9 @@ bool br_takeover_rehearse(const struct br_options *options, const char *data_dir
     struct tally tally = begin_rehearsal(options);
     tally.warn = warn;
     tally.context = context;
+    if (would_skip_takeover(data_dir))
+        warn(context, "Nothing is taken over, because bruit has run in data_dir before. Remove its folder "
+                      "\"" BR_DROPIN_FOLDER "\" there, or create the empty file " REQUEST_FILE);
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn, context);
     take_services(&tally, &found);
