@@ -233,6 +233,26 @@ def test_a_restart_of_the_agent_keeps_a_check_that_was_added_to_a_wrapped_servic
     same(states(node), {"process": "passing", "ttl": "passing"})
 
 
+@discovery({"deregistered": {"verb": ["deregister", "web"], "left": []},
+            "replaced": {"verb": ["register", "-name=web"], "left": ["web"]}})
+def test_a_wrapper_stays_out_if_meanwhile_its_service_was(lab: Any, verb: list[str], left: list[str]) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node)
+    await_passing(node)
+    web.wrapper.send_signal(signal.SIGSTOP)
+    lab.cleanup.callback(web.wrapper.send_signal, signal.SIGCONT)
+    restart(node)
+    same(run(*command(node, verb[0]), verb[1])[0], 0)
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.await_log("deregistered or replaced")
+    same((list(node.read("agent/services")), states(node)), (left, {}))
+    web.stop()
+    Wrapped(lab, node, "-drain=0s")
+    becomes(lambda: tie(node), ("passing", "The command runs"))
+    restart(node, signal.SIGKILL)
+    becomes(lambda: tie(node), ("passing", "The command runs"))
+
+
 @discovery()
 def test_a_wrapper_that_returns_renews_no_ttl(lab: Any) -> None:
     """The saved state is edited so that most of the hour is over."""

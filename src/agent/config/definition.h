@@ -17,8 +17,9 @@
 /* Maximum size of a request body. A service with all its checks is smaller. */
 #define BR_DEFINITION_BODY_MAX 262144
 
-/* The refusal of a registration that is no fault of the definition. "bruit service run" recognises it. */
+/* The refusals of a registration that are no fault of the definition. "bruit service run" recognises them. */
 #define BR_DEFINITION_AGENT_STOPS "This agent is stopping"
+#define BR_DEFINITION_DISMISSED "The service was deregistered or replaced meanwhile"
 
 /* Whether `key` is service, services, check or checks. */
 bool br_definitions_have_key(const char *key);

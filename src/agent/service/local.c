@@ -272,8 +272,10 @@ int br_local_validate_options(const struct br_local *local, const struct br_opti
 
 static void drop_unnamed_check(const struct change *change, struct br_local_check *check)
 {
-    if (drops_check(change, check) && !br_schema_has(change->checks, check->id))
-        br_local_drop_check(check);
+    if (!drops_check(change, check) || br_schema_has(change->checks, check->id))
+        return;
+    br_local_dismiss_absent_wrapper(check);
+    br_local_drop_check(check);
 }
 
 static void drop_unnamed_entries(struct br_local *local, const struct change *change)
@@ -415,6 +417,7 @@ void br_local_fini(struct br_local *local)
     free(local->checks);
     free(local->states);
     json_decref(local->sources);
+    json_decref(local->dismissed);
     free(local->store);
     local->store = NULL;
 }
@@ -568,6 +571,8 @@ int br_local_deregister_service(struct br_local *local, const char *id, char why
     struct br_local_service *service = br_local_service(local, id);
     if (service == NULL || id[0] == 0)
         return refuse_unknown("service", id, why);
+    for (size_t i = 0; i < service->view.check_count; i++)
+        br_local_dismiss_absent_wrapper(br_local_check(local, service->checks[i].id));
     br_local_drop_service(local, service);
     br_local_publish(local);
     return 0;
@@ -578,6 +583,7 @@ int br_local_deregister_check(struct br_local *local, const char *id, char why[B
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
         return refuse_unknown("check", id, why);
+    br_local_dismiss_absent_wrapper(check);
     br_local_drop_check(check);
     br_local_publish(local);
     return 0;

@@ -17,6 +17,9 @@
 /* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
 #define WRAPPER_DEREGISTER_AFTER "10m0s"
 
+/* Crashed wrappers never return, so the oldest dismissal is forgotten. Nothing is special about this number. */
+#define DISMISSED_MAX 1024
+
 /* In the place of an identity. A wrapper has one command, and br_local_wrap() tells one wrapper from the next. */
 #define WRAPPED_PROCESS "wrapped"
 
@@ -258,12 +261,15 @@ int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_l
             why, BRUIT_EBUSY,
             "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
             BR_ESCAPED(br_bytes_string(service_id)));
+    if (resumes && br_schema_has(local->dismissed, service_id))
+        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
     if (resumes)
         forget_first_states(set);
     /* Checks that others have added to the service stay as long as its command runs. */
     int error = br_local_apply(local, set, !resumes, resumes, why);
     if (error != 0)
         return error;
+    (void)json_object_del(local->dismissed, service_id); /* it is seldom there */
     struct br_local_check *check = *out = br_local_check(local, id);
     check->service->is_starting = is_new;
     check->service->publish_at = 0;
@@ -304,6 +310,19 @@ void br_local_lose_wrapper(struct br_local_check *check)
     else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
         br_local_report_process(check, false, "\"bruit service run\" has ended, or has lost its connection");
     br_local_publish(local);
+}
+
+void br_local_dismiss_absent_wrapper(const struct br_local_check *check)
+{
+    struct br_local *local = check->local;
+    if (check->wrapper != NULL || !br_schema_has(check->definition, "wrapper"))
+        return;
+    if (local->dismissed == NULL)
+        local->dismissed = json_object();
+    /* Without memory, the wrapper registers again. */
+    (void)json_object_set_new(local->dismissed, check->service->view.id, json_true());
+    if (json_object_size(local->dismissed) > DISMISSED_MAX)
+        (void)json_object_del(local->dismissed, json_object_iter_key(json_object_iter(local->dismissed)));
 }
 
 void br_local_end_process(struct br_local_check *check)

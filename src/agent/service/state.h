@@ -86,6 +86,7 @@ struct br_local {
     size_t service_count, check_count, alias_count;
     size_t definitions_size;        /* the sum of their `size` */
     json_t *sources;                /* owned; that part of the files' set of definitions */
+    json_t *dismissed;              /* owned; keys: services that clients took from an absent wrapper */
     struct br_runners *runners;     /* NULL until a check needs them */
     struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
@@ -185,6 +186,9 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
 /* Begins and ends the watch of a process check. The second also dismisses a wrapper, and accepts any check. */
 void br_local_start_process(struct br_local_check *check);
 void br_local_end_process(struct br_local_check *check);
+
+/* Call it before a client removes a check. If that belongs to a wrapper that is away, its return will be refused. */
+void br_local_dismiss_absent_wrapper(const struct br_local_check *check);
 
 /* Ends the watch of replaced processes, which outlasts a new definition. It accepts any check. */
 void br_local_forget_predecessors(struct br_local_check *check);

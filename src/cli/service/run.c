@@ -73,6 +73,13 @@ static bruit_time next_attempt(bruit_time since)
 
 /* ------------------------------------------------------------------ the agent */
 
+static void accept_removal(struct wrapper *w)
+{
+    if (w->phase < DRAINING)
+        br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running", w->id);
+    w->is_removed = true;
+}
+
 static void on_agent_record(void *context, struct br_reply record)
 {
     struct wrapper *w = context;
@@ -80,10 +87,7 @@ static void on_agent_record(void *context, struct br_reply record)
         br_cli_warn(w->cli, "%s is registered", w->id);
         w->complain_at = BRUIT_NEVER;
     } else if (br_reply_is(record, "State", "removed")) {
-        if (w->phase < DRAINING)
-            br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running",
-                        w->id);
-        w->is_removed = true;
+        accept_removal(w);
     }
 }
 
@@ -136,6 +140,8 @@ static void update_agent(struct wrapper *w)
     if (w->is_removed || (!is_connected && br_clock_now() < w->redial_at))
         return;
     int error = is_connected ? 0 : connect_to_agent(w);
+    if (error == BRUIT_EREMOTE && strcmp(w->cli->session.why, BR_DEFINITION_DISMISSED) == 0)
+        accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
         br_pack_map(&w->cli->request, NULL, 1);
         br_pack_string(&w->cli->request, "ID", w->id);
