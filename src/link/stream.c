@@ -32,6 +32,7 @@ int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_byte
         return 0;
     if (br_buffer_reserve(&link->in, &links->core->alloc, link->in_size + bytes.size) != 0)
         return BRUIT_ENOMEM;
+    BR_ASSERT(bytes.data != NULL);
     memcpy(link->in.data + link->in_size, bytes.data, bytes.size);
     link->in_size += bytes.size;
     return 0;
@@ -86,6 +87,7 @@ static bool take_link_op(struct br_links *links, struct br_link *link, struct br
     if (link->stage == BR_LINK_OWED) {
         out->type = BRUIT_STREAM_OPEN;
         out->stream = link->number = links->listener->number(links->context);
+        BR_ASSERT(link->number != 0); /* 0 means that a link has no stream */
         br_link_enter(links, link, BR_LINK_OPENING);
         return true;
     }
