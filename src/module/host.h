@@ -99,7 +99,7 @@ int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, 
 
 /* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
 void br_host_note_unreached(struct bruit_host *host, bruit_time since);
-/* For hand_over(): the module waits for on_ack(), so the next probe must come soon, whatever probe_interval is. */
+/* Brings the next probe forward, even with a long probe_interval. A module calls it while hand_over() awaits an ack. */
 void br_host_await_ack(struct bruit_host *host);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */

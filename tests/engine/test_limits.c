@@ -457,7 +457,7 @@ static void test_the_options_of_a_write(void **state)
     MOST(ack, BRUIT_KV_ACK_MAX);
     base.lifetime = BRUIT_KV_EXPIRES;
     RANGE(ttl, MS, 10 * YEAR);
-    base.ttl = S; /* a delete has no lifetime, whatever the options say */
+    base.ttl = S; /* a delete ignores the lifetime in its options */
     assert_int_equal(bruit_kv_delete(engine, bruit_text("key"), &base, NULL, w->now), 0);
     MISSING(bruit_kv_delete(engine, bruit_text("key"), &base, NULL, w->now));
 

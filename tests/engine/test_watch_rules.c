@@ -28,7 +28,7 @@ static struct actor {
     struct bruit_addr addr;
     bool acks;
     int dial_result;  /* 0: it opens */
-    uint8_t finding;  /* what it says as a witness */
+    uint8_t finding;  /* the member reports this as a witness */
     uint32_t silence; /* in milliseconds */
     size_t link;      /* the line of n0's watch link, plus 1 */
     unsigned pings, relayed, dials, counts[NOTE_KINDS], verdicts;

@@ -305,7 +305,7 @@ static void test_pages_of_two_times_are_harmless_or_refused(void **state)
 
 /* ---- these tests can fail ---- */
 
-enum bug { TRUSTS_ANY_LOG = 1 /* the seal is made to fit whatever rows the files show */ };
+enum bug { TRUSTS_ANY_LOG = 1 /* the store does not compare its rows with the seal */ };
 
 PLANT(int, br_tables_walk, struct br_sqlite *store, br_sqlite_record_fn fn, void *context, int *error)
 {

@@ -25,9 +25,9 @@ enum bug {
     CRASHES_LEAVE,       /* a member that fails is shown as left */
     BELIEVES_HEARSAY,    /* a stale view brings back a member that has failed long ago */
     COUNTS_THE_STOPPED,  /* members that left or announced a restart count as out of reach */
-    ALWAYS_IN_MAJORITY,  /* whoever reaches anybody, itself included, takes that for a majority */
+    ALWAYS_IN_MAJORITY,  /* every member believes that it has a majority */
     HIDES_FAILURES,      /* modules are not told that a member has failed */
-    TRUSTS_ONE_WATCHER,  /* a member that one watcher cannot reach fails, whatever the witnesses say */
+    TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
     SERVES_THE_DEAD,     /* the services of a failed member go on passing */
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
     NEVER_EXPIRES,       /* no value ends by itself */
