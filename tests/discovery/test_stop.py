@@ -124,3 +124,27 @@ def test_the_leave_of_consuls_api_says_what_stays_behind(lab: Any) -> None:
     alpha.put("kv/last", b"words")
     alpha.put("agent/leave")
     same(exit_code(alpha), 0)
+
+
+@discovery()
+def test_a_write_that_a_stop_cuts_short_gets_a_true_answer(lab: Any) -> None:
+    alpha = Node(lab, "alpha", ["-data-dir=" + folder(lab)])
+    beta = Node(lab, "beta", join=alpha)
+    await_sync(lab, [alpha, beta])
+    taking = beta.send("PUT", "bruit/direct/receive")
+    beta.get("status/leader")   # the agent listens when it answers a later request
+    asking = alpha.send("PUT", "bruit/direct/send/beta?request&timeout=60s", b"?")
+    taking.answer().expect(200)
+    upload = alpha.send("PUT", "kv/half", "half", {"Content-Length": "8"})
+    beta.pause()
+    alpha.put("kv/unconfirmed", b"so the stop waits")
+    begin_stop(alpha, "SIGTERM")
+    becomes(lambda: "is stopping" in alpha.request("PUT", "kv/late", b"").text, True)
+    upload.connection.send(b"rest")
+    upload.answer().expect(503, "is stopping")
+    begin_stop(alpha, "SIGTERM")
+    asking.answer().expect(500, "may have taken effect")
+    same(exit_code(alpha), UNSENT)
+    beta.resume()
+    alpha.start()
+    becomes(lambda: [alpha.get("kv/" + key).status for key in ("half", "unconfirmed")], [404, 200])

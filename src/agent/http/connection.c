@@ -297,10 +297,23 @@ void br_http_cancel(struct br_http_connection *connection, struct br_http_refusa
     call_on_close(&connection->request);
 }
 
+/* The handler of such a request has run, and only the confirmation is missing. */
+static bool is_waiting_write(const struct br_http_connection *connection)
+{
+    return connection->state == BR_HTTP_WAITING && connection->request.method != BR_HTTP_GET &&
+           connection->request.method != BR_HTTP_HEAD;
+}
+
+void br_http_cancel_at_end(struct br_http_connection *connection)
+{
+    static const struct br_http_refusal unconfirmed = {
+        500, "The agent is shutting down, and cannot confirm this request: it may have taken effect"};
+    br_http_cancel(connection, is_waiting_write(connection) ? unconfirmed : BR_HTTP_SHUTDOWN);
+}
+
 void br_http_expel(struct br_http_connection *connection)
 {
-    bool is_write = connection->request.method != BR_HTTP_GET && connection->request.method != BR_HTTP_HEAD;
-    if (connection->state != BR_HTTP_ANSWERING && !(connection->state == BR_HTTP_WAITING && is_write))
+    if (connection->state != BR_HTTP_ANSWERING && !is_waiting_write(connection))
         abort_connection(connection);
 }
 
@@ -396,7 +409,7 @@ static void call_handler(struct br_http_connection *connection)
     if (request->method != BR_HTTP_GET && request->method != BR_HTTP_HEAD)
         http->options.after_write(http->options.agent);
     if (http->closing_handles > 0)
-        br_http_cancel(connection, BR_HTTP_SHUTDOWN);
+        br_http_cancel_at_end(connection);
     if (connection->has_departed && is_open_ended(connection))
         shorten_wait(connection);
     if (connection->state == BR_HTTP_STREAMING && http->stats.streams > STREAMS_MAX) {

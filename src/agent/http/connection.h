@@ -119,6 +119,8 @@ bool br_http_shed_surplus(struct br_http *http);
 
 /* connection.c: takes the request away from its feature. A request that waits gets the refusal. */
 void br_http_cancel(struct br_http_connection *connection, struct br_http_refusal refusal);
+/* The same when the agent ends. Only a request that has had no effect gets 503, on which clients send it again. */
+void br_http_cancel_at_end(struct br_http_connection *connection);
 
 /* connection.c: ends a connection whose client may no longer be admitted. A write that has begun gets its answer. */
 void br_http_expel(struct br_http_connection *connection);

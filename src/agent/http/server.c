@@ -292,7 +292,7 @@ void br_http_close(struct br_http *http)
     }
     BR_LIST_EACH(link, &http->connections)
     {
-        br_http_cancel(BR_LIST_OF(link, struct br_http_connection, link), BR_HTTP_SHUTDOWN);
+        br_http_cancel_at_end(BR_LIST_OF(link, struct br_http_connection, link));
     }
 }
 
