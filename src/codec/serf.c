@@ -80,6 +80,7 @@ static const struct br_mp_field state_fields[] = {
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_QUERY_LTIME], "QueryLTime", BR_MP_RAW, 5, false),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_STATUS_LTIMES], "StatusLTimes", BR_MP_RAW, 1, false),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_UNREACHED], "Unreached", BR_MP_RAW, BR_MP_NO_PLACE, true),
+    BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_STOPPING], "Stopping", BR_MP_RAW, BR_MP_NO_PLACE, true),
 };
 
 static const struct br_mp_field slot_fields[] = {
@@ -194,6 +195,10 @@ int br_serf_state_check(enum br_serf_state_key key, struct bruit_bytes raw)
     case BR_SERF_STATE_LTIME:
     case BR_SERF_STATE_QUERY_LTIME:
         (void)br_mp_read_uint(&r, UINT64_MAX);
+        good = true;
+        break;
+    case BR_SERF_STATE_STOPPING:
+        (void)br_mp_read_bytes(&r);
         good = true;
         break;
     case BR_SERF_STATE_UNREACHED:

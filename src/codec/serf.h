@@ -59,11 +59,12 @@ enum br_serf_state_key {
     BR_SERF_STATE_QUERY_LTIME,   /* uint */
     BR_SERF_STATE_STATUS_LTIMES, /* map of name to uint, every known member */
     BR_SERF_STATE_UNREACHED,     /* bruit's own, and left out when empty: array of a key and a value for each record */
+    BR_SERF_STATE_STOPPING,      /* likewise: the name of a sender that stops */
     BR_SERF_STATE_KEYS,
 };
 
 void br_serf_state_begin(struct br_writer *w); /* type byte and map header, for Serf's six keys */
-/* Makes the header of a document that begins at `document` count the seventh key too. */
+/* Makes the header of a document that begins at `document` count one more key. */
 void br_serf_state_add_key(uint8_t *document);
 void br_serf_state_write_key(struct br_writer *w, enum br_serf_state_key key);
 

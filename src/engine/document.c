@@ -16,6 +16,7 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_QUERY_LTIME] = "QueryLTime",
     [BR_SERF_STATE_STATUS_LTIMES] = "StatusLTimes",
     [BR_SERF_STATE_UNREACHED] = "Unreached",
+    [BR_SERF_STATE_STOPPING] = "Stopping",
 };
 
 enum br_serf_state_key br_document_key(const char *key)
@@ -52,6 +53,7 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_LEFT_MEMBERS: br_mp_write_array(w, 0); break;
     case BR_SERF_STATE_STATUS_LTIMES: br_mp_write_map(w, 0); break;
     case BR_SERF_STATE_UNREACHED:
+    case BR_SERF_STATE_STOPPING:
     case BR_SERF_STATE_KEYS: break;
     }
 }
@@ -87,9 +89,9 @@ static int export_key(struct bruit_document *document, struct bruit_engine *engi
     size_t value_start = document->size;
     if (status == 0 && owner != NULL)
         status = owner->module->export_section(owner->state, document, document_keys[key], join);
-    if (status != 0 || key != BR_SERF_STATE_UNREACHED)
+    if (status != 0 || key < BR_SERF_STATE_UNREACHED)
         return status;
-    /* Without this value, the document is exactly that of Serf. */
+    /* Without these values, the document is exactly that of Serf. */
     if (document->size == value_start)
         document->size -= br_writer_size(&w);
     else

@@ -93,6 +93,14 @@ enum br_leave_stage {
     BR_LEAVE_DONE,
 };
 
+/* stop/ended.c */
+struct br_ended {
+    struct br_ended_member *items; /* owned; those that have not refused yet */
+    uint32_t count;
+    uint32_t capacity;
+    bruit_time wait_until;
+};
+
 /* stop/ */
 struct br_stop {
     enum bruit_stop_kind kind;
@@ -110,6 +118,9 @@ struct br_stop {
     bruit_time progress_at;
     bruit_time traced_at;
     bruit_time unreached_at; /* the earliest of br_host_note_unreached(), or BRUIT_NEVER */
+    bruit_time away_since;   /* the same of br_host_note_away() */
+    struct br_ended ended;
+    bruit_node answerer; /* see br_host_answerer() */
 };
 
 struct bruit_host {
@@ -480,6 +491,16 @@ void br_handover_begin(struct bruit_engine *engine);
 bool br_handover_look(struct bruit_engine *engine);
 /* Settles what stays behind, and logs it. */
 void br_handover_end(struct bruit_engine *engine);
+
+/* ---- stop/ended.c ---- */
+
+void br_ended_fini(struct bruit_engine *engine);
+/* The earliest end of those that may run again, or BRUIT_NEVER. */
+bruit_time br_ended_since(const struct bruit_engine *engine);
+/* Dials the next of them. Returns whether answers are worth waiting for. */
+bool br_ended_dial(struct bruit_engine *engine);
+/* Nothing listens at the address of this member, or somebody else does. */
+void br_ended_note_refusal(struct bruit_engine *engine, const struct br_identity *member);
 
 /* ---- request.c ---- */
 

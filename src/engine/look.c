@@ -135,6 +135,8 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
     const struct br_look *look = &stream->look;
     switch ((enum br_look_reason)look->reason) {
     case BR_LOOK_RECONNECT:
+        if (error == BRUIT_EREFUSED)
+            br_ended_note_refusal(engine, &look->expected);
         if (error == 0)
             (void)br_stream_sync(engine, &stream->peer); /* without memory: there is a next time */
         else if (look->answerer.addr.size != 0)

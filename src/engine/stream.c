@@ -339,6 +339,14 @@ int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot)
     return 0;
 }
 
+int br_stream_sync_with_heir(struct bruit_engine *engine, uint32_t slot)
+{
+    int status = br_stream_sync_with(engine, slot);
+    if (status == 0)
+        engine->streams.items[engine->streams.count - 1]->is_with_heir = true;
+    return status;
+}
+
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
                       struct bruit_bytes theirs)
 {

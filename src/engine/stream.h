@@ -70,6 +70,7 @@ struct br_stream {
     bool is_open_owed;
     bool has_opened;
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
+    bool is_with_heir; /* SYNC: of br_host_ask_heir() */
     bool is_syncing;   /* THEIRS: counted as a push/pull */
 };
 
@@ -93,6 +94,7 @@ uint32_t br_streams_next_number(struct bruit_engine *engine);
 /* Streams that we open: 0, or BRUIT_ENOMEM. br_requests_joined() is called for the target of a join that returned 0. */
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);
 int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot);
+int br_stream_sync_with_heir(struct bruit_engine *engine, uint32_t slot);
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
                       struct bruit_bytes theirs);
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request,

@@ -352,7 +352,9 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
     }
     if (veto_join(engine, stream, state))
         return;
+    engine->stop.answerer = stream->is_with_heir ? stream->index : 0;
     int status = merge_state(engine, stream, state);
+    engine->stop.answerer = 0;
     if (status != 0)
         BR_TRACE(&engine->core.tracer, merge_refused, .addr = stream->peer, .why = bruit_strerror(status));
     if (status == BRUIT_EVERSION)

@@ -97,6 +97,7 @@ void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link
     case BR_LINK_END_RESTART:
         br_process_expect_restart(&engine->core, slot);
         br_watch_member_changed(&engine->watch, slot);
+        br_life_tell_modules(engine, slot);
         return;
     case BR_LINK_END_FIN:
         br_watch_link_closed(&engine->watch);

@@ -99,8 +99,17 @@ int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, 
 
 /* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
 void br_host_note_unreached(struct bruit_host *host, bruit_time since);
-/* Brings the next probe forward, even with a long probe_interval. A module calls it while hand_over() awaits an ack. */
-void br_host_await_ack(struct bruit_host *host);
+/* The same for a member whose end we saw at `since`. It may run again, unless its address refuses a connection. */
+void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
+                        bruit_time since);
+/* For on_stop(): a member announced a restart at `since` or later, and is not back yet. */
+void br_host_note_away(struct bruit_host *host, bruit_time since);
+/* Is bruit_host_is_staying() true for any member? */
+bool br_host_does_anybody_stay(const struct bruit_host *host);
+/* For hand_over(): begins a sync with a member that stays. Returns 0 or BRUIT_ENOMEM. */
+int br_host_ask_heir(struct bruit_host *host, bruit_node node);
+/* During merge_sections(): that member, if the document is its answer; otherwise 0. */
+bruit_node br_host_answerer(const struct bruit_host *host);
 
 /* Calls on_member() of the other modules, for a change that only this module knows. */
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes);

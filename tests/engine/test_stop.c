@@ -272,20 +272,24 @@ static void test_member_that_is_cut_off_reports_its_events_and_nothing_else(void
     assert_string_equal(text, "user events: 1");
 }
 
-/* Probes are so rare that a stop would give up before the next one. */
-static void test_event_needs_an_answer_however_rare_probes_are(void **state)
+/* No datagram arrives, so only the sync of the stop can bring the event to n0. n1 stops too, and is no heir. */
+static void test_event_reaches_a_member_that_stays_with_either_detector(void **state)
 {
-    for (int is_cut = 0; is_cut < 2; is_cut++) {
+    for (unsigned round = 0; round < 4; round++) {
         struct world *w = world_new(12);
+        bool is_cut = round & 1;
         w->config = ((struct world *)*state)->config;
-        w->config.probe_interval = 60 * S;
+        w->config.detector = round & 2 ? BRUIT_DETECTOR_HEARTBEAT : BRUIT_DETECTOR_SWIM;
         w->latency = MS;
         world_cluster(w, 3);
         world_run(w, 5 * S);
-        world_partition(w, 2, is_cut);
+        w->loss = 1000;
+        world_partition(w, 1, is_cut);
         assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
         begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        begin(w, 1, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
         assert_int_equal(await_end(w, 2, is_cut ? 20 * S : 2 * S), is_cut ? BRUIT_EUNSENT : 0);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_USER, NULL, 0), !is_cut);
         world_free(w);
     }
 }
@@ -379,6 +383,7 @@ static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
     for (uint32_t node = 0; node < 3; node++) {
         assert_int_equal(put(w, node, w->nodes[node].name, 10), 0);
         assert_int_equal(publish(w, node, 10), 0);
+        assert_int_equal(bruit_user_event(ENGINE(node), bruit_text("e"), bruit_text(""), false, w->now), 0);
         world_settle(w, node);
     }
     world_run(w, S);
@@ -404,8 +409,78 @@ static void test_stop_waits_for_no_neighbour_that_restarts(void **state)
         world_settle(w, node);
         world_pause(w, node);
     }
-    assert_int_equal(await_end(w, 2, S), 0);
+    assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
     world_free(w);
+}
+
+static struct world *watching_world(void **state, uint32_t count, bool has_disks)
+{
+    struct world *w = world_new(12);
+    w->config = ((struct world *)*state)->config;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.has_store = w->has_disks = has_disks;
+    w->latency = MS;
+    world_cluster(w, count);
+    world_run(w, 5 * S);
+    return w;
+}
+
+static int restart(struct world *w, uint32_t node)
+{
+    begin(w, node, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    int error = await_end(w, node, 300 * MS);
+    world_kill(w, node);
+    return error;
+}
+
+/* A cluster is shut down member by member. The last one holds nothing that the others have not had. */
+static void test_last_member_of_a_shutdown_is_alone(void **state)
+{
+    static const bruit_time pauses[] = {0, 2 * S, 20 * S, 100 * S};
+    for (size_t i = 0; i < sizeof pauses / sizeof pauses[0]; i++) {
+        struct world *w = watching_world(state, 3, false);
+        assert_int_equal(put(w, 0, "k", 1) + publish(w, 0, 1), 0);
+        assert_int_equal(bruit_user_event(ENGINE(0), bruit_text("e"), bruit_text(""), false, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 2 * S);
+        for (uint32_t node = 3; node-- > 0; world_run(w, pauses[i]))
+            assert_int_equal(restart(w, node), 0);
+        world_free(w);
+    }
+}
+
+/* n2 is away for a restart. n1 writes and leaves, so n0 holds the write for n2. Only its own restart keeps that. */
+static void test_member_that_is_away_will_miss_what_came_later(void **state)
+{
+    for (unsigned round = 0; round < 8; round++) {
+        bool has_disks = round & 1, leaves = round & 2;
+        struct world *w = watching_world(state, 3, has_disks);
+        assert_int_equal(restart(w, 2), 0);
+        world_run(w, round & 4 ? 100 * S : 10 * MS);
+        assert_int_equal(put(w, 1, "k", 1) + leave(w, 1), 0);
+        assert_int_equal(leaves ? leave(w, 0) : restart(w, 0), has_disks && !leaves ? 0 : BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
+/* n1 hands a write over and ends. It stays down, runs again behind a cut, or runs again without having joined. */
+static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
+{
+    struct bruit_kv_entry entry;
+    for (unsigned round = 0; round < 3; round++) {
+        struct world *w = watching_world(state, 2, false);
+        assert_int_equal(put(w, 1, "k", 1), 0);
+        assert_int_equal(restart(w, 1), 0);
+        assert_true(world_wait_state(w, 0, 1, BRUIT_DEAD, 30 * S));
+        world_run(w, 40 * S);
+        world_partition(w, 1, round == 1);
+        assert_int_equal(round > 0 ? world_start(w, 1) : 0, 0);
+        begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 0, round == 0 ? 20 * MS : 2 * S), round == 1 ? BRUIT_EUNSENT : 0);
+        if (round == 2)
+            assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &entry), 0);
+        world_free(w);
+    }
 }
 
 static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
@@ -447,7 +522,10 @@ int main(void)
         TEST(test_member_that_is_cut_off_with_old_data_reports_nothing),
         TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
         TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
-        TEST(test_event_needs_an_answer_however_rare_probes_are),
+        TEST(test_event_reaches_a_member_that_stays_with_either_detector),
+        TEST(test_last_member_of_a_shutdown_is_alone),
+        TEST(test_member_that_is_away_will_miss_what_came_later),
+        TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),

@@ -3,7 +3,7 @@
  * a write, a message or a user event. Then the members of that side leave, restart or crash, in turn or together.
  * The last one that has the thing must not end with success, unless an earlier stop has reported the loss.
  *
- * Nobody confirms a user event. So a side of several members gets one only when it knows of its cut, and stops in turn.
+ * In some stories the others have crashed or announced a restart before the cut, and have started again behind it.
  */
 #include "support/world.h"
 
@@ -113,6 +113,22 @@ static void pause_story(struct story *s)
         world_run_until(w, end);
 }
 
+/* The side sees the others end, and does not see them start again. */
+static void end_others(struct story *s)
+{
+    struct world *w = s->world;
+    for (uint32_t node = s->side; node < w->count; node++) {
+        if (br_rng_below(&s->rng, 3) > 0) {
+            assert_int_equal(bruit_stop(w->nodes[node].engine, BRUIT_STOP_RESTART, S, S, w->now), 0);
+            world_settle(w, node);
+            world_run(w, 100 * MS);
+        }
+        world_kill(w, node);
+    }
+    world_run(w, 2 * S);
+    pause_story(s);
+}
+
 static void play_story(uint64_t seed)
 {
     struct story s = {.world = world_new(seed), .seed = seed};
@@ -123,20 +139,23 @@ static void play_story(uint64_t seed)
     w->config.modules = modules;
     w->config.module_count = sizeof modules / sizeof modules[0];
     w->config.watch = br_rng_below(&s.rng, 4) == 0 ? BRUIT_WATCH_OFF : BRUIT_WATCH_ON;
+    if (br_rng_below(&s.rng, 4) == 0)
+        w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
     w->latency = MS;
     w->trace_level = BRUIT_TRACE_WARN;
     world_cluster(w, s.side + 1 + br_rng_below(&s.rng, 3));
     assert_true(world_wait_all_alive(w, 60 * S));
     world_run(w, 5 * S);
+    if (br_rng_below(&s.rng, 3) == 0)
+        end_others(&s);
     world_partition(w, s.side, true);
+    for (uint32_t node = s.side; node < w->count; node++)
+        if (w->nodes[node].engine == NULL)
+            assert_int_equal(world_start(w, node), 0);
     pause_story(&s);
-    if (s.thing == EVENT && s.side > 1)
-        world_run(w, 60 * S);
     accept_thing(&s, br_rng_below(&s.rng, s.side));
     for (uint32_t node = 0; node < s.side; node++) {
         pause_story(&s);
-        if (s.thing == EVENT)
-            await_stops(&s);
         uint32_t way = br_rng_below(&s.rng, 5);
         if (way == 0 && !reap_members(&s)) { /* not during a stop, because no promise survives a crash */
             end_member(&s, node);

@@ -399,12 +399,6 @@ void br_probe_send_failed(struct br_probe *p, enum br_send_kind kind, uint32_t s
         p->relays_failed |= UINT32_C(1) << token;
 }
 
-void br_probe_hurry(struct br_probe *p, bruit_time pause, bruit_time now)
-{
-    if (p->stage == BR_PROBE_IDLE && p->core->config.probe_interval > pause)
-        p->next_tick = br_time_min(p->next_tick, br_time_max(br_time_add(p->sent, pause), now));
-}
-
 void br_probe_delay(struct br_probe *p, bruit_time gap)
 {
     p->next_tick = br_time_add(p->next_tick, gap);

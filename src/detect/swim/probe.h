@@ -123,9 +123,6 @@ bool br_probe_nack(struct br_probe *p, uint32_t seq);
 void br_probe_send_failed(struct br_probe *p, enum br_send_kind kind, uint32_t seq, uint32_t token, int error,
                           bruit_time now);
 
-/* Between two probes: the next one begins at most `pause` after the last one did. Does nothing without probes. */
-void br_probe_hurry(struct br_probe *p, bruit_time pause, bruit_time now);
-
 /* We were stalled for `gap`: the target has that much more time to answer. */
 void br_probe_delay(struct br_probe *p, bruit_time gap);
 

@@ -4,6 +4,7 @@
  *
  * All modules follow one rule. A thing is handed over when a member that is not stopping confirms it during the stop.
  * Without that it is reported, unless nobody can stay, or it had spread before any member fell silent.
+ * A member that has announced a restart confirms nothing, but it will be back, and lacks what came after it went.
  *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.
@@ -25,8 +26,6 @@
 #define HANDOVER_BYTES_STEP 16384
 /* A cut may have begun so long before the first failure that it causes. Probes alone need half of that. */
 #define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
-/* Between probes, while a module waits for an answer. Several must fit into HANDOVER_PATIENCE. */
-#define HANDOVER_PROBE_PAUSE_MAX BRUIT_SECOND
 #define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
 #define HANDOVER_TEXT_MAX 400
 
@@ -43,10 +42,30 @@ void br_host_note_unreached(struct bruit_host *host, bruit_time since)
     host->engine->stop.unreached_at = br_time_min(host->engine->stop.unreached_at, since);
 }
 
-void br_host_await_ack(struct bruit_host *host)
+void br_host_note_away(struct bruit_host *host, bruit_time since)
 {
     BR_ASSERT(bruit_is_stopping(host->engine));
-    br_probe_hurry(&host->engine->probe, HANDOVER_PROBE_PAUSE_MAX, host->engine->core.now);
+    host->engine->stop.away_since = br_time_min(host->engine->stop.away_since, since);
+}
+
+bool br_host_does_anybody_stay(const struct bruit_host *host)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(host->engine, node)) != 0;)
+        if (bruit_host_is_staying(host, node))
+            return true;
+    return false;
+}
+
+int br_host_ask_heir(struct bruit_host *host, bruit_node node)
+{
+    BR_ASSERT(bruit_is_stopping(host->engine));
+    BR_ASSERT(bruit_host_is_staying(host, node));
+    return br_stream_sync_with_heir(host->engine, node);
+}
+
+bruit_node br_host_answerer(const struct bruit_host *host)
+{
+    return host->engine->stop.answerer;
 }
 
 /* Do we keep a seed that has led to no member? The members that we have met may be cut off from it just as we are. */
@@ -62,20 +81,26 @@ static bool has_silent_seed(const struct bruit_engine *engine)
     return false;
 }
 
-static bool has_unreached_members(const struct bruit_engine *engine)
+/* Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. */
+static bruit_time unreached_since(const struct bruit_engine *engine)
 {
-    return engine->stop.unreached_at != BRUIT_NEVER;
+    return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
 }
 
-/* Members that fail during the stop. The status module tells of earlier ones, which the view may have forgotten. */
-static void note_failed_members(struct bruit_engine *engine)
+/* Members that go during the stop. The status module tells of earlier ones, which the view may have forgotten. */
+static void note_missing_members(struct bruit_engine *engine)
 {
+    struct br_stop *stop = &engine->stop;
     struct bruit_member member;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_DEAD && !member.is_self &&
-            member.since >= engine->stop.began_at && member.cause != BRUIT_CAUSE_CRASHED &&
-            !br_process_is_restarting(&engine->core, node))
-            engine->stop.unreached_at = br_time_min(engine->stop.unreached_at, member.since);
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;) {
+        if (bruit_member_get(engine, node, &member) != 0 || member.is_self || member.state == BRUIT_LEFT ||
+            (member.state == BRUIT_DEAD && member.since < stop->began_at))
+            continue;
+        if (br_process_is_restarting(&engine->core, node))
+            stop->away_since = br_time_min(stop->away_since, engine->core.now);
+        else if (member.state == BRUIT_DEAD && member.cause != BRUIT_CAUSE_CRASHED)
+            stop->unreached_at = br_time_min(stop->unreached_at, member.since);
+    }
 }
 
 void br_handover_begin(struct bruit_engine *engine)
@@ -83,6 +108,7 @@ void br_handover_begin(struct bruit_engine *engine)
     struct br_stop *stop = &engine->stop;
     stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
     stop->unreached_at = has_silent_seed(engine) ? 0 : BRUIT_NEVER;
+    stop->away_since = BRUIT_NEVER;
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stop != NULL)
             engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
@@ -148,14 +174,15 @@ bool br_handover_look(struct bruit_engine *engine)
     uint64_t progress = 0;
     bool is_waiting = false;
     stop->remains = 0;
-    note_failed_members(engine);
-    bruit_time silent_at = br_time_min(stop->unreached_at, stop->began_at);
+    note_missing_members(engine);
+    bruit_time unreached_at = unreached_since(engine), silent_at = br_time_min(unreached_at, stop->began_at);
     for (unsigned i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
         host->handover =
             (struct bruit_handover){.what = host->module->name,
-                                    .has_unreached = has_unreached_members(engine),
-                                    .spread_until = br_time_since(HANDOVER_CUT_UNNOTICED, silent_at)};
+                                    .has_unreached = unreached_at != BRUIT_NEVER,
+                                    .spread_until = br_time_since(HANDOVER_CUT_UNNOTICED, silent_at),
+                                    .away_since = stop->away_since};
         if (host->hooks.hand_over != NULL)
             host->hooks.hand_over(host->state, &host->handover);
         else
@@ -167,6 +194,9 @@ bool br_handover_look(struct bruit_engine *engine)
         is_waiting |= host->handover.count > 0 && br_host_awaits_members(host);
     }
     is_waiting |= has_unsent_messages(engine, &progress);
+    if (!is_waiting && stop->remains > 0)
+        is_waiting = br_ended_dial(engine);
+    progress += stop->ended.count;
     if (have_links_moved(engine) || progress != stop->progress)
         stop->progress_at = now;
     stop->progress = progress;
@@ -184,14 +214,12 @@ bool br_handover_look(struct bruit_engine *engine)
 
 /* ---- the end ---- */
 
-/* We are alone only if we know that nobody stays. A member that has merely fallen silent may well run. */
+/* We are alone only if we know that nobody stays. A silent member may well run, and one that restarts will be back. */
 static bool is_alone_at_stop(const struct bruit_engine *engine)
 {
     const struct bruit_host *host = &engine->hosts[0];
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (bruit_host_is_staying(host, node))
-            return false;
-    return !has_unreached_members(engine) && !br_host_awaits_members(host);
+    return !br_host_does_anybody_stay(host) && unreached_since(engine) == BRUIT_NEVER &&
+           engine->stop.away_since == BRUIT_NEVER && !br_host_awaits_members(host);
 }
 
 void br_handover_end(struct bruit_engine *engine)

@@ -22,6 +22,7 @@ struct br_kv_handover {
 
     /* During a stop. */
     bool is_on;
+    bool is_restart;
     bool is_done;
     struct br_kv_dot *owed; /* owned; the last write of each actor when the stop began */
     uint32_t owed_count;
@@ -54,8 +55,8 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 /* A write of a peer, or of ours, has changed this key. */
 void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
 void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes);
-/* A peer that stops has asked for our context. */
-void br_kv_handover_on_question(struct br_kv *kv);
+/* A peer that stops has asked for our context, and has told the digest of its own. */
+void br_kv_handover_on_question(struct br_kv *kv, uint64_t context);
 /* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r);

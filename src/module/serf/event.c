@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "codec/serf.h"
 #include "module/host.h"
+#include "module/serf/heir.h"
 #include "module/serf/lamport.h"
 #include "module/serf/outbox.h"
 #include "module/serf/parts.h"
@@ -52,9 +53,9 @@ struct events {
     uint32_t size_limit;
 
     /* For a stop. */
-    uint64_t unheard;     /* our events since a member last answered a probe */
+    uint64_t unheard;     /* our events since a sync last showed a clock as high as ours */
     bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
-    bool is_answered;     /* a member has answered a probe during the stop */
+    struct br_heir_search heir;
 };
 
 static struct events *events_of(const struct bruit_engine *engine)
@@ -356,45 +357,21 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
 
 /* ------------------------------------------------------------------ stopping */
 
-static void event_on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
-{
-    struct events *e = self;
-    (void)rtt;
-    (void)payload;
-    if (!bruit_host_is_staying(e->host, node))
-        return;
-    e->unheard = 0;
-    e->is_answered = bruit_is_stopping(bruit_host_engine(e->host));
-}
-
-static bool does_anybody_stay(const struct events *e)
-{
-    struct bruit_member member;
-    bruit_node node = br_host_next_live(e->host, 0, &member);
-    while (node != 0 && !bruit_host_is_staying(e->host, node))
-        node = br_host_next_live(e->host, node, &member);
-    return node != 0;
-}
-
-/*
- * Gossip has no receipts, so the answer to a probe stands in for one. Our events are handed over when they have been
- * sent as often as any, and a member has answered since. For members out of reach, all recent events count.
- */
+/* Our events are handed over when gossip has sent them as often as any, and a member that stays has had a sync. */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
-    const struct events *e = self;
-    const struct bruit_config *config = bruit_host_config(e->host);
-    bool has_probes = config->detector == BRUIT_DETECTOR_SWIM && config->probe_interval != 0;
-    bool has_heir = does_anybody_stay(e), awaits_answer = has_heir && has_probes;
-    uint64_t unconfirmed = 0;
-    if (e->newest_at > out->spread_until && (awaits_answer || !has_heir))
-        unconfirmed = e->unheard > 0 ? e->unheard : out->has_unreached && !(has_heir && e->is_answered);
+    struct events *e = self;
+    uint64_t unsent = br_outbox_count(&e->outbox), unconfirmed = 0;
+    bool is_owed = e->newest_at > out->spread_until && !e->heir.is_found;
+    bool has_hope = is_owed && br_heir_is_possible(&e->heir, e->host);
+    if (is_owed)
+        unconfirmed = e->unheard > 0 ? e->unheard : has_hope || out->has_unreached || e->newest_at > out->away_since;
     out->what = "user events";
-    out->progress = br_outbox_count(&e->outbox);
-    out->count = out->progress > unconfirmed ? out->progress : unconfirmed;
-    out->is_waiting = out->progress > 0 || (awaits_answer && unconfirmed > 0);
-    if (awaits_answer && unconfirmed > 0)
-        br_host_await_ack(e->host);
+    out->count = unsent > unconfirmed ? unsent : unconfirmed;
+    out->progress = unsent + e->heir.passed_count;
+    out->is_waiting = unsent > 0;
+    if (has_hope && br_outbox_held(&e->outbox) == 0)
+        out->is_waiting |= br_heir_seek(&e->heir, e->host, e->clock.time);
 }
 
 /* ------------------------------------------------------------------ time */
@@ -458,6 +435,8 @@ static int event_export_section(void *self, struct bruit_document *document, con
     (void)join; /* the same whatever the exchange is part of */
     if (strcmp(key, "Events") == 0)
         return write_events(e, document);
+    if (strcmp(key, "Stopping") == 0)
+        return br_heir_export(e->host, document);
     return br_lamport_export(&e->clock, document);
 }
 
@@ -470,6 +449,9 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     uint64_t theirs = br_lamport_merge(&e->clock, document, "EventLTime");
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
+    br_heir_merge(&e->heir, e->host, document, theirs);
+    if (theirs >= e->clock.time || e->heir.is_found)
+        e->unheard = 0;
     while (br_serf_next_slot(&times, &slot)) {
         struct br_serf_event event = {.ltime = slot.ltime};
         while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
@@ -521,7 +503,7 @@ static void event_fini(void *self)
 }
 
 static const uint8_t event_message_types[] = {BR_SERF_USER_EVENT};
-static const char *const event_section_keys[] = {"EventLTime", "Events"};
+static const char *const event_section_keys[] = {"EventLTime", "Events", "Stopping"};
 
 const struct bruit_module bruit_event_module = {
     .struct_size = sizeof bruit_event_module,
@@ -535,7 +517,6 @@ const struct bruit_module bruit_event_module = {
     .fini = event_fini,
     .on_message = event_on_message,
     .on_member = event_on_member,
-    .on_ack = event_on_ack,
     .on_broadcast_done = event_on_broadcast_done,
     .deadline = event_deadline,
     .on_time = event_on_time,

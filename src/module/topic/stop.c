@@ -10,6 +10,7 @@
  * before anybody has that much, they report the rest as a gap.
  */
 #include "base/check.h"
+#include "base/time.h"
 #include "module/topic/state.h"
 
 /* Our uplink is shared by all children. After this time the best child of each feed is known, and gets it alone. */
@@ -18,6 +19,8 @@
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
 /* After so many members that stop too, we take it that all do. */
 #define STOP_ASKED_MAX 256
+/* Members that get their signals at once begin to stop within this time. */
+#define STOP_TOGETHER BRUIT_SECOND
 /* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
@@ -162,7 +165,7 @@ static void share_uplink(struct br_topic *t, uint64_t progress)
     }
 }
 
-/* No hook tells of an announced restart, and the hello in which that member said that it stops may never come. */
+/* The hello in which a member that restarts said that it stops may never come. */
 static void step_over_restarts(struct br_topic *t)
 {
     for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {
@@ -209,6 +212,14 @@ static bool may_be_unspread(const struct br_topic *t, const struct br_topic_feed
     return feed->head > 0 && t->started + (bruit_time)br_topic_later(feed->born, 0) >= spread_until;
 }
 
+/* A member that is away will ask for what it has missed, unless all stop together and keep no message. */
+static bool is_missed_by_absentee(const struct br_topic *t, const struct br_topic_feed *feed,
+                                  bruit_time away_since)
+{
+    return br_time_add(away_since, STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at &&
+           may_be_unspread(t, feed, away_since);
+}
+
 /* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
 static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_feed *feed,
                                bool may_anybody_stay)
@@ -236,8 +247,8 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
             if (feed->is_last_told)
                 tell_neighbours(t, feed);
         }
-        bool needs_heir =
-            may_anybody_stay && !t->stop.had_heir && may_be_unspread(t, feed, out->spread_until);
+        bool needs_heir = !t->stop.had_heir && (may_anybody_stay ? may_be_unspread(t, feed, out->spread_until)
+                                                                 : is_missed_by_absentee(t, feed, out->away_since));
         if (feed->owed == 0 && !needs_heir)
             continue;
         uint64_t count = count_at_stake(t, feed, may_anybody_stay);

@@ -78,9 +78,12 @@ void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes)
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_question(struct br_kv *kv)
+void br_kv_handover_on_question(struct br_kv *kv, uint64_t context)
 {
-    br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
+    if (context == br_kv_context_digest(&kv->store.context) && !br_kv_is_in_minority(kv))
+        kv->handover.unconfirmed = 0;
+    if (!kv->is_leaving)
+        br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
 }
 
 /* ---- what we owe ---- */
@@ -96,6 +99,7 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
         !kv->has_joined) /* the program still tries its seeds */
         br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
+    h->is_restart = kind == BRUIT_STOP_RESTART;
     if (has_unspread_disk && has_keys_of_programs(kv))
         unsettle_store(kv);
     h->is_done = context->actor_count == 0;
@@ -249,6 +253,15 @@ static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spr
     return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until;
 }
 
+/* All peers stop too, or are away. Our disk is as good as theirs, but after a leave it is lost to those that return. */
+static uint64_t count_without_heirs(const struct br_kv_handover *h, bool has_disk, bruit_time away_since)
+{
+    if (has_disk && (h->is_restart || away_since == BRUIT_NEVER))
+        return 0;
+    uint64_t missing = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
+    return missing > 0 ? missing : h->unsettled_at > away_since;
+}
+
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
@@ -267,10 +280,10 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->is_waiting |= peer != 0;
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
         out->count = count_unconfirmed(h, out->spread_until);
-    else if (br_kv_next_peer(kv, 0) == 0) /* the members that stay have no store */
+    else if (br_kv_next_peer(kv, 0) == 0 && br_host_does_anybody_stay(kv->host)) /* and has no store */
         out->count = h->unconfirmed;
-    else if (!has_disk) /* when all stop, our disk is as good as theirs, and so is their memory */
-        out->count = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
+    else
+        out->count = count_without_heirs(h, has_disk, out->away_since);
 }
 
 /* ---- answers ---- */

@@ -7,6 +7,7 @@
  *     reach.c   whether we are cut off
  *     unreached.c  tells newcomers whom a minority has lost
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
+ *     stop.c    who may still run when we stop
  *     verify.c  the whole-structure check
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
@@ -74,6 +75,7 @@ struct br_status {
     bruit_time goodbye_deadline;
     bruit_time reap_at;
     bruit_time reconnect_at;
+    bruit_time away_since; /* no member that is away for a restart has announced it earlier */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
@@ -152,6 +154,11 @@ void br_stored_forget(struct br_status *s, struct bruit_bytes name);
 /* We leave, so the next start must join nobody. Nothing is stored afterwards. */
 void br_stored_forget_all(struct br_status *s);
 void br_stored_save(struct br_status *s);
+
+/* ---- stop.c: hooks ---- */
+
+void br_status_on_process(void *self, bruit_node node);
+void br_status_on_stop(void *self, enum bruit_stop_kind kind);
 
 /* ---- verify.c ---- */
 

@@ -371,24 +371,6 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
-/* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
-static void status_on_stop(void *self, enum bruit_stop_kind kind)
-{
-    struct br_status *s = self;
-    struct bruit_status_member member;
-    (void)kind;
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        if (!s->roll.entries[entry].used)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        bool has_ended = member.cause == BRUIT_CAUSE_CRASHED || s->roll.entries[entry].has_announced;
-        if (member.status == BRUIT_STATUS_FAILED && !has_ended)
-            br_host_note_unreached(s->host, member.leave_time);
-        else if (bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* it has missed a roll call */
-            br_host_note_unreached(s->host, bruit_host_now(s->host));
-    }
-}
-
 /* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */
 static bool status_on_leave(void *self)
 {
@@ -641,8 +623,9 @@ static int status_init(void *self, struct bruit_host *host)
     s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
-    return bruit_host_hooks(
-        host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks), .on_stop = status_on_stop});
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_process = br_status_on_process,
+                                                        .on_stop = br_status_on_stop});
 }
 
 static void status_fini(void *self)

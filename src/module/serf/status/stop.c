@@ -1,0 +1,50 @@
+/* Tells an orderly stop which members may run, or come back, although we do not reach them. */
+#include "module/serf/status/core.h"
+
+static bool is_away_for_restart(const struct br_roll_entry *e)
+{
+    return e->used && e->has_announced && (e->status == BRUIT_STATUS_ALIVE || e->status == BRUIT_STATUS_FAILED);
+}
+
+static bool is_anybody_away(const struct br_status *s)
+{
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        if (is_away_for_restart(&s->roll.entries[entry]))
+            return true;
+    return false;
+}
+
+/* One time serves all members, because a time that is too early only makes a stop report more. */
+void br_status_on_process(void *self, bruit_node node)
+{
+    struct br_status *s = self;
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    if (entry == BR_ROLL_NONE || br_status_is_self(s, entry))
+        return;
+    bool is_restarting = br_host_is_restarting(s->host, node);
+    if (is_restarting && !is_anybody_away(s))
+        s->away_since = bruit_host_now(s->host);
+    s->roll.entries[entry].has_announced = is_restarting;
+}
+
+/* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
+void br_status_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_status *s = self;
+    struct bruit_status_member member;
+    (void)kind;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        if (!e->used)
+            continue;
+        br_roll_describe(&s->roll, entry, &member);
+        if (is_away_for_restart(e))
+            br_host_note_away(s->host, s->away_since);
+        if (member.status == BRUIT_STATUS_FAILED && (member.cause == BRUIT_CAUSE_CRASHED || e->has_announced))
+            br_host_note_ended(s->host, member.name, &member.addr, member.leave_time);
+        else if (member.status == BRUIT_STATUS_FAILED)
+            br_host_note_unreached(s->host, member.leave_time);
+        else if (bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* it has missed a roll call */
+            br_host_note_unreached(s->host, bruit_host_now(s->host));
+    }
+}
