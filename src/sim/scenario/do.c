@@ -241,10 +241,10 @@ static void leave(struct br_run *run, uint32_t node)
 {
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
-    if (bruit_sim_stop(run->sim, node, BRUIT_STOP_LEAVE) == 0) {
-        run->nodes[node].has_left = true;
+    run->nodes[node].has_left = true; /* a lone member is done within the call */
+    run->nodes[node].has_left = bruit_sim_stop(run->sim, node, BRUIT_STOP_LEAVE) == 0;
+    if (run->nodes[node].has_left)
         run->changed = br_run_now(run);
-    }
 }
 
 static void announce_restart(struct br_run *run, uint32_t node)

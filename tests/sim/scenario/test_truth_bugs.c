@@ -33,6 +33,8 @@ enum bug {
     NEVER_EXPIRES,       /* no value ends by itself */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
     STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
+    FORGETS_ITS_DUTY,    /* a stop reports only the member's own writes */
+    TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
     SAYS_STORES_EQUAL,   /* comparisons find no difference, so what gossip has missed stays missing */
     SYNCED_AT_ONCE,      /* a store counts as synced from its start */
 };
@@ -104,6 +106,13 @@ PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
 {
     if (planted_bug != STOPS_AT_ONCE)
         __real_br_kv_hand_over(self, out);
+    if (planted_bug == FORGETS_ITS_DUTY && ((struct br_kv *)self)->handover.unconfirmed == 0)
+        out->count = 0;
+}
+
+PLANT(bruit_time, br_ended_since, const struct bruit_engine *engine)
+{
+    return planted_bug == TRUSTS_OLD_ENDS ? BRUIT_NEVER : __real_br_ended_since(engine);
 }
 
 PLANT(void, br_topic_hand_over, void *self, struct bruit_handover *out)
@@ -143,6 +152,10 @@ static const struct proof proofs[] = {
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
+    {FORGETS_ITS_DUTY, "handover",
+     "at 12s partition n2\nat 20s put n0 colour red\nat 21s leave n0\nat 35s leave n1"},
+    {TRUSTS_OLD_ENDS, "handover", "at 10s restart n2 after 5s\nat 12s partition n2\nat 20s leave n1\n"
+                                  "at 30s put n0 colour red\nat 31s leave n0"},
     {STOPS_AT_ONCE, "topics", "at 11s bandwidth n0 375kB\nat 12s publish n0 rules 1MiB\nat 12s stop n0"},
     {SAYS_STORES_EQUAL, "replication", "at 12s partition n0 for 20s\nat 13s put n1 colour red"},
     {SYNCED_AT_ONCE, "synced", "at 5s put n1 colour red\nat 11999ms restart n0 without state"},

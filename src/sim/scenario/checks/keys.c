@@ -6,6 +6,7 @@
  * again", unless the restart was announced and kept its disk. A verdict of a minority is no failure.
  * Lifetimes: expiring and owned values do end then.
  * Handover: a value outlives the orderly stop of its writer, or the stop says that it could not hand it over.
+ * The same holds for its last holder, whoever wrote it, and whatever that holder believes of the others.
  * Replication: it reaches all nodes that are in touch with one that holds it.
  * Synced: a new process that says it is synced has what all its possible sources had at its start.
  *
@@ -30,6 +31,8 @@
 /* Stores are compared every ten seconds, with a random peer. */
 #define REPAIR_MAX (90 * BRUIT_SECOND)
 #define IN_FLIGHT (2 * BRUIT_SECOND)
+/* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
+#define RECENT (55 * BRUIT_SECOND)
 
 /* One value at one node. */
 struct copy {
@@ -38,6 +41,7 @@ struct copy {
     bool is_durable;
     bool is_owed_when_synced;
     bool could_be_heir; /* when the writer stopped */
+    bool was_held_at_stop;
 };
 
 struct value {
@@ -46,6 +50,7 @@ struct value {
     bruit_time written;
     bool is_overwritten;
     bool may_end;
+    bool is_reported; /* by the stop of a node that held it */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
     bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
     struct copy copies[BR_TRUTH_NODES_MAX];
@@ -53,9 +58,12 @@ struct value {
 
 struct ledger {
     uint32_t count;
-    bool has_wrong_clock, has_wrong_wall_clock;
+    bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
+    bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
+    bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
+    bruit_time crashed_at; /* when a process last ended without a stop, and so may have broken a promise */
     /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
     bruit_time *gone_since;
     struct value *values[VALUES_MAX];
@@ -98,6 +106,7 @@ static int begin(struct br_run *run, void **state)
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         ledger->has_wrong_clock |= run->scenario->statements[i].verb == BR_ACT_CLOCK;
         ledger->has_wrong_wall_clock |= run->scenario->statements[i].verb == BR_ACT_WALL;
+        ledger->has_rejections |= run->scenario->statements[i].rule.refuse;
     }
     return 0;
 }
@@ -166,6 +175,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     const struct br_run_node *process = &run->nodes[node];
     if (ledger == NULL)
         return;
+    if (!ledger->has_stopped[node])
+        ledger->crashed_at = br_run_now(run);
     ledger->keeps_its_values[node] = process->has_announced && process->has_ended_in_order;
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
@@ -203,6 +214,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
+    ledger->has_stopped[node] = false;
+    ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
@@ -356,6 +369,72 @@ static void judge_handover(struct br_run *run, struct value *value)
     find(run, &br_check_handover, value, taker, "ran on, but nobody has what a member accepted before its stop");
 }
 
+/* ------------------------------------------------------------------ the last holder */
+
+/* Unlike is_shown_by(), also for a node that stops. */
+static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return br_run_has_module(run, node, &bruit_kv_module) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
+/* Whether another process has the value, or a disk that will be read again. */
+static bool is_held_elsewhere(const struct br_run *run, const struct ledger *ledger, const struct value *value)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool is_back_soon = run->scenario->config.engine.has_store && !run->nodes[i].has_left;
+        if (ledger->has_stopped[i] ? is_back_soon && value->copies[i].was_held_at_stop : is_held_by(run, value, i))
+            return true;
+    }
+    return false;
+}
+
+/* Whether `other` has run throughout the stop of `node`, which knew of it and had no proof that it was gone. */
+static bool has_stayed(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                       uint32_t node, uint32_t other)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, other);
+    const struct br_run_node *process = &run->nodes[other];
+    struct bruit_status_member member;
+    if (!has_store(run, other) || process->is_odd || process->has_moved || process->has_announced ||
+        process->started > ledger->stop_began[node] ||
+        bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) != 0 ||
+        (member.status != BRUIT_STATUS_ALIVE && member.status != BRUIT_STATUS_FAILED))
+        return false;
+    if (process->last_stopped == BRUIT_NEVER)
+        return true;
+    /* The node may have seen the end of an earlier process. A firewall that rejects then looks like a proof. */
+    if (ledger->has_rejections)
+        return false;
+    return process->started < value->written || (!pair->lists && pair->lists_since < ledger->stop_began[node]);
+}
+
+static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
+{
+    value->copies[node].was_held_at_stop = is_held_by(run, value, node);
+    if (!value->copies[node].was_held_at_stop)
+        return;
+    value->is_reported |= bruit_stop_remains(bruit_sim_engine(run->sim, node), NULL, 0) > 0;
+    if (value->may_end || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
+        ledger->has_wrong_clock || br_run_now(run) > value->written + RECENT ||
+        ledger->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
+        return;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != node && has_stayed(run, ledger, value, node, other)) {
+            find(run, &br_check_handover, value, node, "was the last to hold a value, and has stopped in silence");
+            return;
+        }
+}
+
+static void on_stop_done(struct br_run *run, struct ledger *ledger, uint32_t node, int error)
+{
+    ledger->has_owned_up[node] = error != 0;
+    ledger->has_stopped[node] = true;
+    for (uint32_t i = 0; i < ledger->count; i++)
+        judge_last_holder(run, ledger, ledger->values[i], node);
+}
+
 /* ------------------------------------------------------------------ looking */
 
 static void judge_missing(struct br_run *run, struct value *value, uint32_t node)
@@ -416,7 +495,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 {
     struct ledger *ledger = state;
     if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
-        ledger->has_owned_up[node] = event->error != 0;
+        on_stop_done(run, ledger, node, event->error);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
         ledger->values[i]->may_end |= may_have_ended(run, ledger, ledger->values[i]);
         judge_copy(run, ledger->values[i], node);
@@ -429,6 +508,9 @@ static void look(struct br_run *run, void *state)
     if (ledger == NULL)
         return;
     follow_verdicts(run, ledger);
+    for (uint32_t node = 0; node < run->count; node++)
+        if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
+            ledger->stop_began[node] = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         value->may_end |= may_have_ended(run, ledger, value);
@@ -459,7 +541,7 @@ const struct br_check br_check_lifetimes = {
 
 const struct br_check br_check_handover = {
     .name = "handover",
-    .sentence = "a value outlives the orderly stop of its writer",
+    .sentence = "a value outlives the orderly stops of its writer and of its last holder",
 };
 
 const struct br_check br_check_replication = {
