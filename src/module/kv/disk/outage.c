@@ -44,7 +44,8 @@ static void settle_ops(struct br_kv_disk *disk, uint64_t token)
     BR_ASSERT(disk->mark_bytes <= disk->bytes);
     disk->stored = token > disk->stored ? token : disk->stored;
     if (disk->mark <= disk->stored) {
-        disk->bytes -= disk->mark_bytes;
+        /* After the last operation no further result would take the rest away. */
+        disk->bytes = disk->stored == disk->token ? 0 : disk->bytes - disk->mark_bytes;
         disk->mark = disk->token;
         disk->mark_bytes = disk->bytes;
     }
