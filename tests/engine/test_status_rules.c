@@ -1,0 +1,444 @@
+/*
+ * The status module's table, events and timers at their exact times (docs/internals/wire/serf.md, sections 5, 6 and 13,
+ * and <bruit/status.h>). The members a, b, ... exist only in what the test says, so no refutation repairs a mistake.
+ */
+#include "codec/serf.h"
+#include "module/remembered.h"
+#include "support/peer.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define WALL (UINT64_C(1700000000) * S)
+
+static struct world *w;
+static struct bruit_engine *engine;
+static struct peer *peer;
+static struct bruit_status_options options;
+static char told[512]; /* the events so far, such as "a+tags a!tags ", with the metadata behind the change */
+
+static void hears(struct world *world, uint32_t node, const struct bruit_event *event)
+{
+    struct bruit_status_member m;
+    size_t size = strlen(told);
+    (void)world;
+    if (node == 0 && bruit_status_event(event, &m) == 0 && !m.is_self)
+        (void)snprintf(told + size, sizeof told - size, "%.*s%c%.*s ", (int)m.name.size,
+                       (const char *)m.name.data, "+-!~x"[__builtin_ctz(event->changes)], (int)m.meta.size,
+                       (const char *)m.meta.data);
+}
+
+static void expect_told(const char *expected)
+{
+    assert_string_equal(told, expected);
+    told[0] = 0;
+}
+
+static int set_up(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module};
+    (void)state;
+    w = world_new(5);
+    w->hears = hears;
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    w->has_disks = w->config.has_store = true;
+    w->config.probe_interval = w->config.push_pull_interval = w->config.early_sync_budget = 0;
+    bruit_status_options_default(&options);
+    options.reconnect_interval = 0;
+    told[0] = 0;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    peer_free(peer);
+    world_free(w);
+    return 0;
+}
+
+static void start(void)
+{
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    engine = w->nodes[0].engine;
+    assert_int_equal(bruit_status_configure(engine, &options), 0);
+    assert_int_equal(bruit_status_keep(engine, WALL + w->now, w->now), 0);
+    peer = peer_new(w, 0, "p", 1);
+}
+
+static void say_alive(const char *name, uint32_t incarnation, const char *meta)
+{
+    struct br_alive alive = peer_other(peer, name, (uint8_t)(name[0] - 'a' + 1), incarnation);
+    alive.meta = bruit_text(meta);
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+}
+
+static void say_dead(const char *name, uint32_t incarnation, const char *accuser)
+{
+    peer_dead(peer, name, incarnation, accuser);
+    assert_int_equal(peer_send(peer), 0);
+}
+
+static void begin(const char *names)
+{
+    start();
+    for (; *names != 0; names++)
+        say_alive((char[]){*names, 0}, 1, "");
+    world_run(w, S);
+    told[0] = 0;
+}
+
+enum intent { JOIN, LEAVE, PRUNE };
+
+/* Returns whether n0 passes the intent on, or answers it. */
+static bool say_intent(enum intent intent, const char *name, uint64_t time)
+{
+    uint8_t buffer[400];
+    struct br_writer out;
+    size_t queued = bruit_status_queued(engine);
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u8(&out, BR_USER);
+    if (intent == JOIN)
+        br_serf_join_encode(&out, &(struct br_serf_join){.ltime = time, .node = bruit_text(name)});
+    else
+        br_serf_leave_encode(
+            &out, &(struct br_serf_leave){.ltime = time, .node = bruit_text(name), .prune = intent == PRUNE});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    return bruit_status_queued(engine) > queued;
+}
+
+static struct bruit_status_member find(const char *name)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(engine, bruit_text(name), &member) == 0 ? member
+                                                                     : (struct bruit_status_member){0};
+}
+
+static struct bruit_status_counts counts(void)
+{
+    struct bruit_status_counts out;
+    bruit_status_counts(engine, &out);
+    return out;
+}
+
+/* ---- the table and its events ---- */
+
+static void test_events_and_the_table_describe_a_member_even_after_the_engine_has_forgotten_it(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S; /* the engine forgets at the end of a round of probes */
+    begin("");
+    say_alive("a", 1, "one");
+    say_alive("a", 2, "two");
+    bruit_time failed_at = w->now;
+    say_dead("a", 2, "b");
+    expect_told("a+one a~two a!two ");
+    for (unsigned round = 0; round < 2; round++, world_run(w, 100 * S)) {
+        struct bruit_status_member m = find("a");
+        assert_true(m.status == BRUIT_STATUS_FAILED && m.leave_time == failed_at && !m.is_self);
+        assert_true(br_bytes_equal(m.meta, bruit_text("two")) && m.addr.ip[3] == 1 &&
+                    m.cause == BRUIT_CAUSE_SILENT);
+        assert_memory_equal(m.versions, peer->vsn, sizeof m.versions);
+    }
+    assert_int_equal(bruit_member_find(engine, bruit_text("a")), 0);
+    say_alive("a", 3, "three");
+    expect_told("a+three ");
+    assert_true(find("a").leave_time == 0 && find("n0").is_self);
+}
+
+static void test_a_walk_gives_each_member_once_and_skips_the_removed(void **state)
+{
+    struct bruit_status_member member;
+    unsigned seen = 0;
+    (void)state;
+    begin("abcd");
+    say_dead("a", 1, "a");
+    say_dead("b", 1, "b");
+    assert_true(say_intent(PRUNE, "b", 5));
+    expect_told("a- b- bx ");
+    assert_int_equal(world_traced(w, 0, "EventMemberReap (forced): b"), 1);
+    for (size_t position = 0; bruit_status_next(engine, &position, &member);)
+        seen += member.is_self ? 16 : 1u << (member.name.data[0] - 'a');
+    assert_int_equal(seen, 16 + 1 + 4 + 8);
+    assert_true(counts().members == 4 && counts().left == 1 && counts().failed == 0);
+    bruit_status_witness(engine, 99);
+    assert_int_equal(counts().member_time, 100);
+}
+
+static void test_a_member_that_left_is_reaped_by_the_first_round_after_its_timeout(void **state)
+{
+    (void)state;
+    options.tombstone_timeout = 45 * S;
+    begin("abc");
+    say_dead("a", 1, "a");
+    world_run(w, 60 * S - 1);
+    expect_told("a- ");
+    world_run(w, 1);
+    expect_told("ax ");
+    assert_int_equal(world_traced(w, 0, "(forced)"), 0);
+}
+
+static void test_a_failed_member_is_called_every_30_seconds_if_we_are_alone(void **state)
+{
+    (void)state;
+    options.reconnect_interval = 30 * S;
+    begin("ab");
+    world_run(w, 10 * S);
+    say_dead("b", 1, "b");
+    say_dead("a", 1, "b");
+    for (size_t calls = 0; calls < 10; calls++) {
+        world_run(w, 30 * S - 1);
+        assert_int_equal(world_traced(w, 0, "attempting reconnect to a"), calls);
+        world_run(w, 1);
+        assert_int_equal(world_traced(w, 0, "attempting reconnect to a"), calls + 1);
+    }
+}
+
+static void test_a_leaving_member_is_pruned_after_six_seconds_unless_it_refutes(void **state)
+{
+    (void)state;
+    begin("abc");
+    assert_true(say_intent(PRUNE, "a", 5));
+    world_run(w, S);
+    assert_true(say_intent(PRUNE, "b", 6) && say_intent(PRUNE, "c", 7) && say_intent(JOIN, "c", 8));
+    world_run(w, 5 * S - 1);
+    expect_told("");
+    world_run(w, 1);
+    expect_told("ax ");
+    world_run(w, S);
+    expect_told("bx ");
+    assert_int_equal(world_traced(w, 0, "EventMemberReap (forced)"), 2);
+    assert_int_equal(find("c").status, BRUIT_STATUS_ALIVE);
+}
+
+/* ---- intents ---- */
+
+static void test_only_a_newer_intent_is_passed_on(void **state)
+{
+    (void)state;
+    begin("a");
+    for (const char *name = "a"; name != NULL; name = name[0] == 'a' ? "unknown" : NULL) {
+        assert_true(say_intent(JOIN, name, 5));
+        assert_false(say_intent(JOIN, name, 5) || say_intent(JOIN, name, 4) || say_intent(LEAVE, name, 4));
+        assert_true(say_intent(JOIN, name, 6));
+        assert_int_equal(say_intent(LEAVE, name, 6), name[0] != 'a'); /* it may be known from a sync */
+        assert_true(say_intent(LEAVE, name, 7));
+        assert_false(say_intent(LEAVE, name, 7));
+    }
+}
+
+static void test_a_leave_of_ours_is_refuted_unless_it_is_old(void **state)
+{
+    (void)state;
+    begin("a");
+    assert_true(say_intent(LEAVE, "n0", 10));
+    assert_true(bruit_status_queued(engine) == 1 && find("n0").status_time == 11);
+    assert_false(say_intent(LEAVE, "n0", 10));
+    assert_true(say_intent(JOIN, "n0", 20) && find("n0").status_time == 20);
+}
+
+static void test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again(void **state)
+{
+    (void)state;
+    begin("a");
+    assert_true(say_intent(LEAVE, "x", 5) && say_intent(LEAVE, "y", 5));
+    world_run(w, 15 * S);
+    assert_true(say_intent(LEAVE, "y", 6));
+    world_run(w, 300 * S);
+    assert_true(say_intent(LEAVE, "z", 7));
+    for (const char *name = "xyz"; *name != 0; name++)
+        say_alive((char[]){*name, 0}, 1, "");
+    assert_int_equal(find("x").status, BRUIT_STATUS_ALIVE);
+    assert_true(find("y").status == BRUIT_STATUS_LEAVING && find("z").status == BRUIT_STATUS_LEAVING);
+}
+
+static void test_a_name_may_have_the_greatest_size(void **state)
+{
+    char name[BRUIT_NAME_MAX + 1] = {0};
+    uint32_t request;
+    (void)state;
+    begin("");
+    memset(name, 'x', BRUIT_NAME_MAX);
+    assert_int_equal(bruit_force_leave(engine, bruit_text(name), false, &request, w->now), 0);
+    world_settle(w, 0); /* nobody could hear it, so it is done at once */
+    const struct world_event *event = world_last_event(w, 0, BRUIT_EVENT_FORCE_LEAVE);
+    assert_true(event != NULL && event->request == request && event->error == 0);
+    assert_int_equal(world_traced(w, 0, "was lost"), 0);
+}
+
+static void test_each_removal_waits_for_its_own_timeout(void **state)
+{
+    uint32_t request;
+    (void)state;
+    w->config.gossip_interval = 0;
+    begin("ab");
+    for (unsigned i = 0; i < 2; i++, world_run(w, S)) {
+        assert_int_equal(bruit_force_leave(engine, bruit_text("x"), false, &request, w->now), 0);
+        world_settle(w, 0);
+    }
+    say_dead("a", 1, "b"); /* b may still hear them */
+    world_run(w, 3 * S - 1);
+    for (size_t done = 0; done < 3; done++, world_run(w, S))
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_FORCE_LEAVE, NULL, 0), done);
+}
+
+static void test_a_leave_waits_five_seconds_for_its_intent(void **state)
+{
+    (void)state;
+    w->config.gossip_interval = 0;
+    begin("a");
+    world_leave(w, 0, 20 * S);
+    world_run(w, 5 * S - 1);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_ALIVE);
+    world_run(w, 1);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_LEFT);
+}
+
+/* ---- cuts ---- */
+
+static void test_a_cut_and_its_end_are_logged(void **state)
+{
+    (void)state;
+    begin("ab");
+    say_dead("a", 1, "x");
+    say_dead("b", 1, "x");
+    world_run(w, MS);
+    assert_true(bruit_is_cut_off(engine) && world_traced(w, 0, "half of the members") == 0);
+    say_alive("a", 2, "");
+    world_run(w, MS);
+    assert_true(!bruit_is_cut_off(engine) && world_traced(w, 0, "half of the members") == 1);
+    assert_true(world_traced(w, 0, "attempting reconnect") == 1 && world_traced(w, 0, "was lost") == 0);
+}
+
+/* ---- remembered members ---- */
+
+static int load(const char *name, struct br_remembered member)
+{
+    uint8_t key_bytes[BR_REMEMBERED_KEY_MAX], value_bytes[BR_REMEMBERED_VALUE_MAX];
+    struct br_writer key, value;
+    member.addr = world_addr(8, (uint8_t)name[0], 7946);
+    br_writer_init(&key, key_bytes, sizeof key_bytes);
+    br_writer_init(&value, value_bytes, sizeof value_bytes);
+    br_remembered_write_key(&key, bruit_text(name));
+    br_remembered_write_value(&value, &member, (WALL + w->now) / MS);
+    return bruit_status_load(engine, br_writer_bytes(&key), br_writer_bytes(&value));
+}
+
+static bool has_record(const char *key)
+{
+    for (size_t i = 0; i < w->nodes[0].record_count; i++)
+        if (br_bytes_equal(br_bytes(w->nodes[0].records[i].bytes, w->nodes[0].records[i].key_size),
+                           bruit_text(key)))
+            return true;
+    return false;
+}
+
+static void test_remembered_members_that_stay_away_are_listed_with_their_fate(void **state)
+{
+    const struct br_fate silent = {.cause = BRUIT_CAUSE_SILENT};
+    const struct br_fate settled = {BRUIT_CAUSE_SILENT, BRUIT_EVIDENCE_WITNESSED, true};
+    struct bruit_reach reach;
+    (void)state;
+    options.reconnect_timeout = 100 * S;
+    start();
+    assert_int_equal(load("a", (struct br_remembered){0}), 0);
+    assert_int_equal(load("b", (struct br_remembered){.has_failed = true, .age = 200 * S, .fate = silent}),
+                     0);
+    assert_int_equal(load("c", (struct br_remembered){.has_failed = true, .age = 50 * S, .fate = settled}),
+                     0);
+    assert_int_equal(load("d", (struct br_remembered){.has_failed = true, .age = 200 * S, .fate = settled}),
+                     0);
+    assert_int_equal(load("e", (struct br_remembered){0}), 0);
+    assert_int_equal(bruit_status_load(engine, bruit_text("xa"), bruit_text("\1")), BRUIT_EFORMAT);
+    world_settle(w, 0);
+    (void)say_intent(LEAVE, "e", 5);
+    world_run(w, 10 * S - 1);
+    assert_int_equal(counts().members, 1);
+    assert_int_equal(load("f", (struct br_remembered){0}), BRUIT_EBUSY);
+    world_run(w, 1);
+    bruit_reach_get(engine, &reach);
+    assert_true(counts().failed == 3 && reach.total == 3 && reach.is_cut_off);
+    struct bruit_status_member c = find("c");
+    assert_true(c.addr.ip[3] == 'c' && c.evidence == BRUIT_EVIDENCE_WITNESSED &&
+                c.leave_time == w->now - 60 * S);
+    assert_true(br_bytes_equal(c.meta, bruit_text("\xff\x80")));
+    world_run(w, S);
+    assert_true(has_record("ma") && !has_record("mb")); /* only the failure of a is new */
+    world_run(w, 60 * S);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_STATUS_LISTED, NULL, 0), 1);
+    assert_true(find("c").status == BRUIT_STATUS_NONE && world_traced(w, 0, "Failed to re-join") > 0);
+    assert_int_equal(world_traced(w, 0, "known node: e"), 1);
+}
+
+static void test_a_record_is_written_only_when_its_member_changes(void **state)
+{
+    (void)state;
+    w->disk_delay = S;
+    begin("abcd");
+    say_dead("a", 1, "x");
+    world_run(w, 2 * S);
+    say_alive("e", 1, "");
+    world_run(w, MS);
+    assert_int_equal(w->nodes[0].write_count, 1);
+    say_dead("b", 1, "b");
+    world_leave(w, 0, S);
+    say_alive("f", 1, "");
+    world_run(w, 5 * S);
+    assert_int_equal(w->nodes[0].record_count, 0);
+}
+
+static bruit_time keep_by_tags(void *context, const struct bruit_member *member, bruit_time usual)
+{
+    (void)context;
+    assert_memory_equal(member->versions, peer->vsn, sizeof member->versions);
+    return member->meta.size > 0 ? 10 * S : usual;
+}
+
+static void test_the_program_may_choose_how_long_a_member_is_kept(void **state)
+{
+    (void)state;
+    uint32_t node = world_add(w);
+    w->nodes[node].env.reconnect_timeout = keep_by_tags;
+    assert_int_equal(world_start(w, node), 0);
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "p", 1);
+    say_alive("a", 1, "short");
+    say_alive("b", 1, "");
+    say_dead("a", 1, "x");
+    say_dead("b", 1, "x");
+    world_run(w, 15 * S);
+    expect_told("a+short b+ a!short b! axshort ");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_events_and_the_table_describe_a_member_even_after_the_engine_has_forgotten_it),
+        TEST(test_a_walk_gives_each_member_once_and_skips_the_removed),
+        TEST(test_a_member_that_left_is_reaped_by_the_first_round_after_its_timeout),
+        TEST(test_a_failed_member_is_called_every_30_seconds_if_we_are_alone),
+        TEST(test_a_leaving_member_is_pruned_after_six_seconds_unless_it_refutes),
+        TEST(test_only_a_newer_intent_is_passed_on),
+        TEST(test_a_leave_of_ours_is_refuted_unless_it_is_old),
+        TEST(test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again),
+        TEST(test_a_name_may_have_the_greatest_size),
+        TEST(test_each_removal_waits_for_its_own_timeout),
+        TEST(test_a_leave_waits_five_seconds_for_its_intent),
+        TEST(test_a_cut_and_its_end_are_logged),
+        TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),
+        TEST(test_a_record_is_written_only_when_its_member_changes),
+        TEST(test_the_program_may_choose_how_long_a_member_is_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
