@@ -38,7 +38,7 @@
 #include "module/kv/store/tree.h"
 
 struct br_kv_limits {
-    uint32_t keys_max;     /* keys with siblings */
+    uint32_t keys_max;     /* keys with a value; those with only tombstones may be as many again */
     size_t bytes_max;      /* of br_kv_store_live_bytes(); a key costs some 95 bytes besides */
     uint32_t value_max;    /* at most BR_KV_VALUE_MAX */
     uint32_t siblings_max; /* of a key, tombstones included; at most BR_KV_SIBLINGS_MAX */

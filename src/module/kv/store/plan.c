@@ -441,19 +441,32 @@ static enum br_kv_refusal plan_room(struct br_kv_merge *m)
     return m->add_count > 0 && count > m->s->limits.siblings_max ? BR_KV_SIBLINGS_FULL : BR_KV_ACCEPTED;
 }
 
+/*
+ * Tombstones that wait for a write stay until a comparison is complete. So they must leave room for the values that it
+ * brings, or a store that is full of them would never complete one.
+ */
+static bool has_room_for_key(const struct br_kv_merge *m, bool adds_value)
+{
+    const struct br_kv_store *s = m->s;
+    if (adds_value && s->live_keys >= s->limits.keys_max &&
+        (m->places == 0 || br_kv_store_live_count(s, m->key) == 0))
+        return false;
+    return m->places > 0 || br_kv_store_key_count(s) < (adds_value ? 2 : 1) * (uint64_t)s->limits.keys_max;
+}
+
 static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
 {
     const struct br_kv_store *s = m->s;
     uint64_t more = 0, less = 0;
     bool adds_value = false;
-    if (m->places == 0 && m->add_count > 0 && br_kv_store_key_count(s) >= s->limits.keys_max)
-        return BR_KV_KEYS_FULL;
     for (uint32_t i = 0; i < m->count; i++) {
         if (m->fates[i] != BR_KV_ADD)
             continue;
         more += m->writes[i].value.size + m->writes[i].owner.size;
         adds_value |= !m->writes[i].is_delete;
     }
+    if (m->add_count > 0 && !has_room_for_key(m, adds_value))
+        return BR_KV_KEYS_FULL;
     if (m->places == 0 ? m->add_count > 0 : adds_value && br_kv_store_live_count(s, m->key) == 0)
         more += m->name.size;
     uint32_t place = 0;

@@ -1285,7 +1285,7 @@ static void test_bounds_refuse_and_do_not_cover(void **state)
     finish(w);
 }
 
-/* Who deletes to make room has room once the tombstone is collected, though a cursor may still read of the key. */
+/* Who deletes to make room has room at once. The tombstone goes later, and a cursor may still read of the key. */
 static void test_a_deleted_key_makes_room(void **state)
 {
     (void)state;
@@ -1297,14 +1297,14 @@ static void test_a_deleted_key_makes_room(void **state)
     (void)put(w, 0, "a", "1", false, past);
     (void)put(w, 0, "a", "", true, past);
     struct br_kv_write write = {.key = br_bytes_text("b"), .dot = {5, 1}};
+    (void)merge(w, 0, &write, 0);
+    assert_int_equal(live_count(w, 0, "b"), 1);
+    write = (struct br_kv_write){.key = br_bytes_text("a"), .dot = {5, 2}};
     assert_int_equal(merge(w, 0, &write, BRUIT_EFULL).refusal, BR_KV_KEYS_FULL);
     w->now += 2 * w->limits.tombstone_ns;
     assert_int_equal(br_kv_store_collect(s, w->now, 1), 1);
-    (void)merge(w, 0, &write, 0);
-    assert_int_equal(live_count(w, 0, "b"), 1);
     /* The first one's name is still known, and it is a new key when it comes back. */
     assert_int_not_equal(br_kv_store_find(s, br_bytes_text("a")), BR_KV_NONE);
-    write = (struct br_kv_write){.key = br_bytes_text("a"), .dot = {5, 2}};
     assert_int_equal(merge(w, 0, &write, BRUIT_EFULL).refusal, BR_KV_KEYS_FULL);
     finish(w);
 }
