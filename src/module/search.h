@@ -56,8 +56,9 @@ enum br_unheard {
     BR_UNHEARD_DOWN,   /* no process listens at some of them */
     BR_UNHEARD_SILENT, /* a process may run at one of them: it is silent, is an obstacle, or is being asked */
 };
-/* Cost: a pass over the seeds. */
-enum br_unheard br_host_unheard(const struct bruit_host *host);
+typedef bool (*br_seed_test_fn)(const struct bruit_engine *engine, const struct bruit_addr *seed);
+/* Leaves out the seeds for which `is_given_up` is true. Cost: a pass over the seeds. */
+enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn is_given_up);
 
 /* ---- the census ---- */
 

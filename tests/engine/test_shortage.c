@@ -515,7 +515,12 @@ static void live_a_day(uint64_t seed)
         w->nodes[i].memory.fail_one_in = 0;
     if (w->nodes[VISITOR].engine != NULL)
         stop_visitor(w, BRUIT_STOP_LEAVE);
-    world_run(w, 100 * S);
+    world_run(w, 30 * S);
+    uint32_t request; /* if all have refused one of its writes, they would wait for it */
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, bruit_text(w->nodes[VISITOR].name), false, &request, w->now),
+                     0);
+    world_settle(w, 0);
+    world_run(w, 70 * S);
     assert_true(world_all_alive(w));
     for (uint32_t i = 0; i < RESIDENTS; i++) {
         check_keys(w, i);

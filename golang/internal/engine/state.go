@@ -22,6 +22,7 @@ package engine
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
 // #include "module/kv/replication/catchup.c"
+// #include "module/kv/replication/doubt.c"
 // #include "module/kv/replication/feed.c"
 // #include "module/kv/replication/gossip.c"
 // #include "module/kv/replication/handover.c"

@@ -30,7 +30,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"store-full", "its key-value store is at a limit and refuses writes of other members",
          "Members give different answers for the refused keys.",
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
-         "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow."},
+         "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow. If a member has failed "
+         "meanwhile, bring it back or `bruit force-leave` it."},
     [BR_FAULT_STORE_BEHIND] =
         {"store-behind", "it began to serve without the keys of its cluster, and is fetching them now",
          "It may deny keys and services that exist. If the other members stop now, what it lacks may be lost.",
@@ -55,7 +56,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "ends when this agent restarts."},
     [BR_FAULT_UNSYNCED] =
         {"seeds-silent", "no member with the whole state has synced it",
-         "It serves since its wait was over, and may lack keys. A seed is silent, or a member failed during the sync.",
+         "It serves since its wait was over, and may lack keys. A seed does not answer, or a member with more keys "
+         "has failed.",
          "Bring that member back. If it is gone for good, remove it from the seeds and `bruit force-leave` it."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",

@@ -52,6 +52,23 @@ static bool is_address_of_member(const struct br_core *core, const struct bruit_
     return false;
 }
 
+static bool is_loopback(const struct bruit_addr *addr)
+{
+    static const uint8_t loopback6[16] = {[15] = 1};
+    return addr->size == 4 ? addr->ip[0] == 127 : memcmp(addr->ip, loopback6, sizeof loopback6) == 0;
+}
+
+/*
+ * A name often has addresses at which no member will ever listen: those of the other IP family, and the loopback
+ * address that a host gives to its own name. Their refusal does not show a member that is down.
+ */
+static bool is_in_our_network(const struct br_core *core, const struct bruit_addr *addr)
+{
+    struct bruit_addr own = br_core_addr(core, core->self);
+    own = br_addr_unmapped(&own);
+    return own.size == addr->size && is_loopback(&own) == is_loopback(addr);
+}
+
 void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error)
 {
     const struct br_core *core = &engine->core;
@@ -62,6 +79,8 @@ void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream
     forget_unheard(engine, &addr);
     /* After an open connection, any other error is an answer: an obstacle, or another cluster. */
     if (error == 0 || (stream->has_opened && error != BRUIT_ETIMEOUT) || is_address_of_member(core, &addr))
+        return;
+    if (error == BRUIT_EREFUSED && !is_in_our_network(core, &addr))
         return;
     struct br_unheard_seed *seed = make_unheard_room(engine);
     bruit_time round = br_time_add(core->config.stream_timeout, br_time_mul(core->config.retry_interval, 2));
@@ -91,7 +110,7 @@ static bool is_asking_seeds(const struct bruit_engine *engine)
     return false;
 }
 
-enum br_unheard br_host_unheard(const struct bruit_host *host)
+enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn is_given_up)
 {
     const struct bruit_engine *engine = host->engine;
     const struct br_unheard_seed *all = engine->search.unheard;
@@ -99,7 +118,7 @@ enum br_unheard br_host_unheard(const struct bruit_host *host)
     if (is_asking_seeds(engine) || br_search_obstacle(engine).until > engine->core.now)
         return BR_UNHEARD_SILENT;
     for (size_t i = 0; all != NULL && i < BR_UNHEARD_SEEDS_MAX; i++)
-        if (weight_of_seed(engine, &all[i]) > most)
+        if (weight_of_seed(engine, &all[i]) > most && !is_given_up(engine, &all[i].addr))
             most = weight_of_seed(engine, &all[i]);
     return most;
 }

@@ -168,8 +168,10 @@ static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_m
     if (status == BRUIT_EINVAL)
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
     else
-        br_kv_health_refused(kv, merged->refusal == BR_KV_ACCEPTED ? BRUIT_KV_LIMIT_DISK
-                                                                   : br_kv_limit_of(merged->refusal));
+        br_kv_health_refused(
+            kv, merged->refusal == BR_KV_ACCEPTED ? BRUIT_KV_LIMIT_DISK : br_kv_limit_of(merged->refusal),
+            change->write != NULL ? change->write : change->state->writes,
+            change->write != NULL ? 1 : change->state->write_count);
     br_kv_actor_renew_if_impersonated(kv);
     return status;
 }

@@ -46,6 +46,7 @@ struct br_kv_disk {
     enum br_kv_disk_state state;
     bool has_dropped_op; /* the host did not take an operation: the next tick treats that as a failure */
     bool needs_restart;  /* a pending deletion was lost for lack of memory, so recovery would be unsafe */
+    bool is_marked;      /* the records say that the store is incomplete */
 
     uint64_t token;    /* the last operation */
     uint64_t stored;   /* the last durable operation */
@@ -94,6 +95,9 @@ void br_kv_disk_after_change(struct br_kv_disk *disk, struct bruit_bytes key,
 /* Each writes one kind of record. The record of a key without siblings is deleted. */
 void br_kv_disk_save_key(struct br_kv_disk *disk, struct bruit_bytes key, uint32_t slot);
 void br_kv_disk_save_context(struct br_kv_disk *disk);
+/* Records that the store is incomplete, or that it no longer is. Without memory the next call tries again. */
+void br_kv_disk_mark_incomplete(struct br_kv_disk *disk);
+void br_kv_disk_mark_complete(struct br_kv_disk *disk);
 /* A record of the module, named by one letter. `value.data` NULL deletes it. */
 void br_kv_disk_save_note(struct br_kv_disk *disk, char name, struct bruit_bytes value);
 /* Writes unsaved buckets of the archive until the disk is busy. */

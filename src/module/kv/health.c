@@ -3,6 +3,14 @@
  *
  * A writer cannot see that a peer refuses its writes, so a full store broadcasts a notice as long as it is full.
  * Claims of peers expire, because the peer may have lost its disk or may lie.
+ *
+ * A store that has refused keys is incomplete until it has them. A peer that has taken its own keys from this store
+ * proves nothing about that, so it takes one of these:
+ *
+ *     a finished comparison with a complete peer that we knew before, or that brings the writes which we refused
+ *     finished comparisons with all peers, unless a member has failed meanwhile that may hold what we still lack
+ *
+ * The second way is for clusters in which every store has been full.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -13,6 +21,7 @@
 /* Longer than two intervals of notices, and than two of comparisons. */
 #define CLAIM_LIFETIME (25 * BRUIT_SECOND)
 #define LOG_INTERVAL (60 * BRUIT_SECOND)
+#define NEXT_PEER_DELAY (100 * BRUIT_MILLISECOND)
 
 /* ------------------------------------------------------------------ limits */
 
@@ -54,18 +63,104 @@ static void broadcast_notice(struct br_kv *kv, struct bruit_bytes name, enum bru
     (void)br_kv_broadcast(kv, br_writer_bytes(&w)); /* lost: the next notice follows */
 }
 
-void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit)
+static bool is_lacking(const struct br_kv *kv, struct br_kv_dot refused)
+{
+    return refused.actor != 0 && !br_kv_context_covers_all(&kv->store.context, refused);
+}
+
+static bool lacks_refused_write(const struct br_kv *kv)
+{
+    for (size_t i = 0; i < BR_KV_REFUSED_MAX; i++)
+        if (is_lacking(kv, kv->health.refused[i]))
+            return true;
+    return false;
+}
+
+static void note_refused_write(struct br_kv *kv, struct br_kv_dot dot)
+{
+    struct br_kv_dot *all = kv->health.refused, *place = NULL;
+    for (size_t i = 0; i < BR_KV_REFUSED_MAX; i++)
+        if (all[i].actor == dot.actor)
+            place = &all[i];
+    for (size_t i = 0; i < BR_KV_REFUSED_MAX && place == NULL; i++)
+        if (!is_lacking(kv, all[i]))
+            place = &all[i];
+    if (place == NULL)
+        kv->health.has_refused_more = true;
+    else if (place->actor != dot.actor || place->counter < dot.counter)
+        *place = dot;
+}
+
+void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
+                          uint32_t count)
 {
     BR_ASSERT(limit != BRUIT_KV_LIMIT_NONE);
+    kv->health.has_refused_more |= count == 0;
+    for (uint32_t i = 0; i < count; i++)
+        note_refused_write(kv, writes[i].dot);
+    if (kv->health.limit == BRUIT_KV_LIMIT_NONE)
+        kv->health.refused_since = br_kv_now(kv);
     kv->health.limit = limit;
+    kv->health.compared_up_to = 0;
+    br_kv_disk_mark_incomplete(&kv->disk);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_FULL);
 }
 
-void br_kv_health_synced(struct br_kv *kv, bruit_node node)
+/* A write may reach us some time after its writer has failed. */
+bool br_kv_health_has_lost_keys(const struct br_kv *kv)
 {
-    kv->health.limit = BRUIT_KV_LIMIT_NONE;
-    if (node == kv->health.keys_node)
-        kv->health.keys_until = 0;
+    return (kv->health.has_refused_more || lacks_refused_write(kv)) &&
+           br_kv_has_failed_member(kv, br_time_since(CLAIM_LIFETIME, kv->health.refused_since));
+}
+
+/* The peer with the lowest number above `compared_up_to`, or 0. */
+static bruit_node first_uncompared_peer(const struct br_kv *kv)
+{
+    bruit_node first = 0;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        if (node > kv->health.compared_up_to && (first == 0 || node < first))
+            first = node;
+    return first;
+}
+
+/* Counts the comparison with `node`, and plans the next one. Returns whether no peer is left. */
+static bool count_compared_peer(struct br_kv *kv, bruit_node node)
+{
+    if (node == first_uncompared_peer(kv))
+        kv->health.compared_up_to = node;
+    bruit_node next = first_uncompared_peer(kv);
+    if (next != 0)
+        br_kv_sync_soon(kv, next, NEXT_PEER_DELAY);
+    return next == 0;
+}
+
+static bool was_peer_before_refusal(const struct br_kv *kv, bruit_node node)
+{
+    struct bruit_member member;
+    return bruit_member_get(bruit_host_engine(kv->host), node, &member) == 0 &&
+           member.since <= kv->health.refused_since;
+}
+
+void br_kv_health_synced(struct br_kv *kv, bruit_node node, bool is_peer_complete)
+{
+    struct br_kv_health *health = &kv->health;
+    BR_ASSERT(node != 0);
+    if (node == health->keys_node)
+        health->keys_until = 0;
+    if (health->limit == BRUIT_KV_LIMIT_NONE)
+        return;
+    bool is_proven = is_peer_complete && (!lacks_refused_write(kv) || was_peer_before_refusal(kv, node));
+    if (!is_proven && (!count_compared_peer(kv, node) || br_kv_health_has_lost_keys(kv)))
+        return;
+    health->limit = BRUIT_KV_LIMIT_NONE;
+    health->has_refused_more = false;
+    memset(health->refused, 0, sizeof health->refused);
+}
+
+void br_kv_health_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+{
+    if (changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED) && node <= kv->health.compared_up_to)
+        kv->health.compared_up_to = node - 1;
 }
 
 /* A member whose disk has failed keeps the writes of others in memory, but confirms none of them. */
@@ -81,6 +176,8 @@ static void report_own_limit(struct br_kv *kv)
     bruit_time now = br_kv_now(kv);
     health->notice_at = br_time_add(now, NOTICE_INTERVAL);
     broadcast_notice(kv, br_kv_own_name(kv), limit_to_report(kv), NOTICE_HOPS);
+    if (health->limit != BRUIT_KV_LIMIT_NONE) /* there may have been no memory for it at the refusal */
+        br_kv_disk_mark_incomplete(&kv->disk);
     if (health->log_at > now || health->limit == BRUIT_KV_LIMIT_NONE)
         return; /* a disk has its own line */
     health->log_at = br_time_add(now, LOG_INTERVAL);

@@ -8,8 +8,15 @@
 
 struct br_kv;
 
+/* Nothing special about 8. Beyond it, only the failures of members tell whether refused keys may be lost. */
+#define BR_KV_REFUSED_MAX 8
+
 struct br_kv_health {
-    enum bruit_kv_limit limit; /* why we have refused a write since the last complete comparison */
+    enum bruit_kv_limit limit; /* why we have refused a write that we may still lack */
+    bruit_time refused_since;  /* with a limit: the first refusal */
+    struct br_kv_dot refused[BR_KV_REFUSED_MAX]; /* the newest refused write of some actors; {0, 0}: free */
+    bool has_refused_more;                       /* than these stand for */
+    bruit_node compared_up_to; /* since the last refusal we have taken all from the peers up to this one */
     bruit_time notice_at;      /* with a limit: when we tell the others again */
     bruit_time log_at;         /* no log line about our limit before this */
 
@@ -30,12 +37,16 @@ struct br_kv_health {
 };
 
 enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
-/* We have refused data of a peer. Counts and logs that, and tells the others. */
-void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit);
+/* We have refused `count` writes of a peer, or other data if that is 0. Counts and logs that, and tells the others. */
+void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
+                          uint32_t count);
 /* A peer lacks a large value, and cannot hold it. It counts as a member that refuses writes. */
 void br_kv_health_withheld(struct br_kv *kv, bruit_node peer);
-/* A comparison with `node` is complete. */
-void br_kv_health_synced(struct br_kv *kv, bruit_node node);
+/* A comparison with `node` is complete, and its context is merged. */
+void br_kv_health_synced(struct br_kv *kv, bruit_node node, bool is_peer_complete);
+void br_kv_health_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+/* Have we refused keys that only a failed member may hold? */
+bool br_kv_health_has_lost_keys(const struct br_kv *kv);
 
 /* What peers announce: a write, their number of keys, their wall time (0: unknown), BR_KV_CLOCK and BR_KV_FULL. */
 void br_kv_health_on_dot(struct br_kv *kv, struct br_kv_dot dot);

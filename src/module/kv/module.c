@@ -76,6 +76,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     }
     br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
+    br_kv_health_on_member(kv, node, changes);
     br_kv_expiry_on_member(kv, node, changes);
     br_kv_disks_on_member(kv, node, changes);
     br_kv_handover_on_member(kv, changes);

@@ -9,6 +9,7 @@
  *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/search.c      comparison with a peer: finds one that answers
  *     replication/catchup.c     the first comparisons after a start; when the store is synced
+ *     replication/doubt.c       signs of a store that we could not compare with
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/sync_archive.c  comparison with a peer: the archives
@@ -49,9 +50,8 @@ enum {
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
     BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
-    BR_KV_IN_DOUBT =
-        16,             /* only in the answer to a ping: it knows of a store that it could not compare with */
-    BR_KV_GAVE_UP = 32, /* and serves all the same */
+    BR_KV_IN_DOUBT = 16,    /* only in the answer to a ping: it knows of a store that it could not compare with */
+    BR_KV_LOST_SOURCE = 32, /* and that store belongs to a member that has failed */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -64,6 +64,8 @@ bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
 bruit_node br_kv_random_peer(struct br_kv *kv);
 /* Do we reach at most half of the members that count? Unlike a cut, that has no time limit. */
 bool br_kv_is_in_minority(const struct br_kv *kv);
+/* Is any member listed as failed that failed at `since` or later? */
+bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since);
 /* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 
@@ -375,8 +377,8 @@ struct br_kv_catchup {
     bool is_expected;     /* the program still has seeds to ask */
     bool is_searching;    /* the engine still has members to ask (module/search.h) */
     bool is_unanswered;   /* and has asked each of them once */
-    bool is_among_doubters; /* a peer serves in doubt, so our disk may be from a life that did too */
     bool has_members;     /* it has had some to ask */
+    bool was_incomplete;  /* the disk had the mark, and we have not been complete since */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
@@ -411,10 +413,19 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
-/* The same with BR_KV_IN_DOUBT and BR_KV_GAVE_UP. */
-uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
+
+/* ---- doubt.c ---- */
+
+/* Is the store empty, or is there no proof that its disk was ever complete? */
+bool br_kv_is_newcomer(const struct br_kv *kv);
+/* Do doubts, ours or those of peers, keep this store from founding the cluster? */
+bool br_kv_can_doubt(const struct br_kv *kv);
+/* Our own doubt: 0, BR_KV_IN_DOUBT, or that with BR_KV_LOST_SOURCE. */
+uint8_t br_kv_doubt_flags(const struct br_kv *kv);
+/* Does the doubt that a peer has told us concern us? */
+bool br_kv_shares_doubt(const struct br_kv *kv, uint8_t flags);
 
 /* ---- mirror.c ---- */
 

@@ -1,4 +1,5 @@
 /* A member that has just started must not take its empty store for the state of the cluster. */
+#include "module/remembered.h"
 #include "support/kv.h"
 
 #include <bruit/seeds.h>
@@ -6,6 +7,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -170,18 +172,189 @@ static void test_a_silent_seed_counts_also_if_it_is_asked_only_once(void **state
     world_free(w);
 }
 
-/* At a first start, the seed that is still down makes nobody wait. */
-static void test_newcomers_found_a_cluster_while_a_seed_is_down(void **state)
+static bool is_complete(const struct world *w, uint32_t node)
 {
-    (void)state;
+    return is_synced(w, node) && !kv_stat(w, node).has_given_up && !kv_stat(w, node).is_incomplete;
+}
+
+static void force_leave(struct world *w, uint32_t node, const char *name)
+{
+    uint32_t request;
+    assert_int_equal(bruit_force_leave(w->nodes[node].engine, world_bytes(name), false, &request, w->now), 0);
+    world_settle(w, node);
+}
+
+/* n1 and n2 are empty, and have each other and n0 as seeds. n0 is down. */
+static struct world *start_without_n0(bool start_empty)
+{
     struct world *w = kv_cluster(1, 1);
     world_kill(w, 0);
+    w->config.start_empty = start_empty;
     uint32_t a = start_expecting(w), b = start_expecting(w);
     keep_seed_n0_and(w, a, b);
     keep_seed_n0_and(w, b, a);
+    return w;
+}
+
+/* They cannot tell a first start from a cluster that is down, until the last seed is there and is empty too. */
+static void test_newcomers_found_a_cluster_when_the_last_seed_is_up(void **state)
+{
+    (void)state;
+    struct world *w = start_without_n0(false);
+    world_run(w, 20 * S);
+    assert_false(is_synced(w, 1) || is_synced(w, 2));
+    assert_int_equal(world_start(w, 0), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    assert_int_equal(world_join(w, 0, 1), 0);
     world_run(w, 2 * S);
-    assert_true(is_synced(w, a) && !kv_stat(w, a).has_given_up);
-    assert_true(is_synced(w, b) && !kv_stat(w, b).has_given_up);
+    assert_true(is_complete(w, 0) && is_complete(w, 1) && is_complete(w, 2));
+    world_free(w);
+}
+
+static void test_start_empty_founds_a_cluster_while_a_seed_is_down(void **state)
+{
+    (void)state;
+    struct world *w = start_without_n0(true);
+    world_run(w, 2 * S);
+    assert_true(is_complete(w, 1) && is_complete(w, 2));
+    world_free(w);
+}
+
+static void test_the_loopback_address_of_a_seed_makes_nobody_wait(void **state)
+{
+    (void)state;
+    struct world *w = kv_world(1);
+    uint32_t a = start_expecting(w), b = start_expecting(w), nobody = world_add(w);
+    w->nodes[nobody].addr = (struct bruit_addr){.ip = {127, 0, 1, 1}, .size = 4, .port = 7946};
+    struct bruit_seed seeds[] = {{w->nodes[a].addr, true}, {w->nodes[nobody].addr, true}};
+    assert_int_equal(bruit_seeds_set(w->nodes[b].engine, seeds, 2, 0, w->now), 0);
+    world_settle(w, b);
+    world_run(w, 2 * S);
+    assert_true(is_complete(w, a) && is_complete(w, b));
+    world_free(w);
+}
+
+static void remember(struct world *w, uint32_t node, const char *name, uint32_t other)
+{
+    struct br_remembered member = {.name = world_bytes(name), .addr = w->nodes[other].addr};
+    assert_int_equal(br_remembered_begin(w->nodes[node].engine, 0, w->now), 0);
+    assert_int_equal(br_remembered_add(w->nodes[node].engine, &member), 0);
+}
+
+/* n1 and n2 start from disks without members, as after a leave. At their next start they remember only each other. */
+static void test_an_incomplete_group_that_restarts_keeps_the_keys_of_strangers(void **state)
+{
+    (void)state;
+    struct bruit_kv_write owned = {.struct_size = sizeof owned, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    assert_int_equal(kv_put_how(w, 0, "lease", "x", &owned, NULL), 0);
+    world_run(w, S);
+    world_cut(w, 0, 1, true);
+    world_cut(w, 0, 2, true);
+    for (int start = 0; start < 2; start++) {
+        world_kill(w, 1);
+        world_kill(w, 2);
+        for (uint32_t i = 1; i <= 2; i++) {
+            kv_restart(w, i, 3 - i);
+            if (start > 0)
+                remember(w, i, i == 1 ? "n2" : "n1", 3 - i);
+            assert_int_equal(bruit_kv_expect_join(w->nodes[i].engine, true, w->now), 0);
+            keep_seed_n0_and(w, i, 3 - i);
+        }
+        world_run(w, 200 * S);
+        assert_true(kv_has(w, 1, "lease", "x") && kv_has(w, 2, "lease", "x"));
+    }
+    world_free(w);
+}
+
+/* Its former members are also its seeds. With a key on its disk it does not count them; without one it does. */
+static void test_force_leave_makes_a_lone_member_complete(void **state)
+{
+    (void)state;
+    for (int has_key = 0; has_key <= 1; has_key++) {
+        struct world *w = kv_cluster_with(1, 3, NULL, true);
+        if (has_key)
+            kv_put(w, 0, "db", "up");
+        world_run(w, S);
+        for (uint32_t i = 0; i < 3; i++)
+            world_kill(w, i);
+        kv_restart(w, 0, 1);
+        struct bruit_engine *engine = w->nodes[0].engine;
+        struct bruit_seed seeds[] = {{w->nodes[1].addr, true}, {w->nodes[2].addr, true}};
+        remember(w, 0, "n1", 1);
+        remember(w, 0, "n2", 2);
+        assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
+        assert_int_equal(bruit_seeds_set(engine, seeds, 2, 0, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 40 * S);
+        force_leave(w, 0, "n1");
+        world_run(w, 20 * S);
+        assert_true(kv_stat(w, 0).has_given_up);
+        force_leave(w, 0, "n2");
+        world_run(w, 2 * S);
+        assert_true(is_complete(w, 0));
+        world_free(w);
+    }
+}
+
+/* n1 has room for half of the keys of n0, which then dies. */
+static struct world *lose_the_complete_member(void)
+{
+    struct world *w = kv_cluster(1, 2);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[1].engine, 10, 1 << 20), 0);
+    kv_put_many(w, 0, 0, 20, 10);
+    world_run(w, 5 * S);
+    world_kill(w, 0);
+    world_run(w, 60 * S);
+    return w;
+}
+
+static void test_a_full_store_and_a_newcomer_stay_incomplete_until_a_force_leave(void **state)
+{
+    (void)state;
+    struct world *w = lose_the_complete_member();
+    assert_int_equal(world_join(w, start_expecting(w), 1), 0);
+    assert_all_wait_and_give_up(w, 2, 29 * S, 200 * S);
+    assert_true(kv_stat(w, 1).is_incomplete && kv_all_equal(w));
+    force_leave(w, 1, "n0");
+    world_run(w, 30 * S);
+    assert_true(is_complete(w, 1) && is_complete(w, 2));
+    world_free(w);
+}
+
+/* An empty member that has waited for nobody calls itself complete. */
+static void test_a_complete_peer_without_the_refused_keys_proves_nothing(void **state)
+{
+    (void)state;
+    struct world *w = lose_the_complete_member();
+    uint32_t empty = world_add(w);
+    assert_int_equal(world_start(w, empty), 0);
+    assert_int_equal(world_join(w, 1, empty), 0);
+    world_run(w, 200 * S);
+    assert_true(kv_stat(w, 1).is_incomplete && kv_all_equal(w));
+    world_free(w);
+}
+
+static void test_a_cluster_of_full_stores_is_complete_after_deletes(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.keys_max = 30;
+    struct world *w = kv_cluster_with(1, 8, &options, true);
+    for (uint32_t i = 0; i < 8; i++)
+        kv_put_many(w, i, 10 * i, 10, 10);
+    world_run(w, 100 * S);
+    for (uint32_t i = 0; i < 8; i++)
+        assert_true(kv_stat(w, i).is_incomplete);
+    for (uint32_t i = 0; i < 60; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "key-%07u", i);
+        kv_delete(w, i / 10, key);
+    }
+    world_run(w, 300 * S);
+    for (uint32_t i = 0; i < 8; i++)
+        assert_true(is_complete(w, i) && kv_stat(w, i).keys == 20);
     world_free(w);
 }
 
@@ -189,7 +362,6 @@ static void test_newcomers_found_a_cluster_while_a_seed_is_down(void **state)
 static void test_newcomers_that_lose_their_source_stay_incomplete(void **state)
 {
     (void)state;
-    uint32_t request;
     struct bruit_kv_options options;
     bruit_kv_options_default(&options);
     options.sync_budget = 20000;
@@ -201,8 +373,7 @@ static void test_newcomers_that_lose_their_source_stay_incomplete(void **state)
     world_cut(w, 0, 1, true);
     world_cut(w, 0, 2, true);
     assert_all_wait_and_give_up(w, 1, 25 * S, 200 * S);
-    assert_int_equal(bruit_force_leave(w->nodes[1].engine, world_bytes("n0"), false, &request, w->now), 0);
-    world_settle(w, 1);
+    force_leave(w, 1, "n0");
     world_run(w, 20 * S);
     assert_false(kv_stat(w, 1).has_given_up || kv_stat(w, 2).has_given_up);
     world_free(w);
@@ -587,7 +758,14 @@ int main(void)
         cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
         cmocka_unit_test(test_newcomers_stay_incomplete_while_a_seed_is_silent),
         cmocka_unit_test(test_a_silent_seed_counts_also_if_it_is_asked_only_once),
-        cmocka_unit_test(test_newcomers_found_a_cluster_while_a_seed_is_down),
+        cmocka_unit_test(test_newcomers_found_a_cluster_when_the_last_seed_is_up),
+        cmocka_unit_test(test_start_empty_founds_a_cluster_while_a_seed_is_down),
+        cmocka_unit_test(test_the_loopback_address_of_a_seed_makes_nobody_wait),
+        cmocka_unit_test(test_an_incomplete_group_that_restarts_keeps_the_keys_of_strangers),
+        cmocka_unit_test(test_force_leave_makes_a_lone_member_complete),
+        cmocka_unit_test(test_a_full_store_and_a_newcomer_stay_incomplete_until_a_force_leave),
+        cmocka_unit_test(test_a_complete_peer_without_the_refused_keys_proves_nothing),
+        cmocka_unit_test(test_a_cluster_of_full_stores_is_complete_after_deletes),
         cmocka_unit_test(test_newcomers_that_lose_their_source_stay_incomplete),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
         cmocka_unit_test(test_members_that_start_together_compare_with_each_other),

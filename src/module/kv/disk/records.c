@@ -13,6 +13,9 @@
  * brought a write that is not shown (a delete that left nothing), its dot is written after the record. When loading,
  * all writes in records of keys are added to the context. So a new write needs only the record of its key.
  *
+ * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
+ * this one, and deletes it with its next c.
+ *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */
 #include "base/bytes.h"
@@ -170,6 +173,8 @@ static struct bruit_bytes delta_key(uint8_t key[3], uint32_t index)
     return br_bytes(key, 3);
 }
 
+static const uint8_t incomplete_mark[] = {BR_KV_VERSION};
+
 void br_kv_disk_save_context(struct br_kv_disk *disk)
 {
     uint8_t key[3];
@@ -181,8 +186,37 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
     br_kv_context_encode(&disk->store->context, &record.w, true);
     queue_record(disk, br_bytes_text("c"), &record);
     br_kv_context_saved(&disk->store->context);
-    while (disk->deltas > 0)
+    uint32_t kept = disk->is_marked ? 1 : 0;
+    if (disk->is_marked) /* before the old mark goes */
+        queue_op(disk, delta_key(key, 0), br_bytes(incomplete_mark, sizeof incomplete_mark));
+    while (disk->deltas > kept)
         queue_op(disk, delta_key(key, --disk->deltas), br_bytes(NULL, 0));
+    disk->deltas = kept;
+}
+
+/* The store may be incomplete for lack of memory, which must not pass for a failed disk here. */
+void br_kv_disk_mark_incomplete(struct br_kv_disk *disk)
+{
+    uint8_t key[3];
+    struct bruit_bytes mark = br_bytes(incomplete_mark, sizeof incomplete_mark);
+    if (disk->is_marked || disk->state == BR_KV_DISK_NONE)
+        return;
+    if (disk->state == BR_KV_DISK_WORKING && takes_ops(disk)) { /* else the recovery writes it */
+        if (bruit_host_store(disk->host, delta_key(key, disk->deltas), mark, &disk->token) != 0)
+            return;
+        count_op(disk, 0, sizeof key + mark.size);
+        disk->deltas++;
+    }
+    disk->is_marked = true;
+}
+
+void br_kv_disk_mark_complete(struct br_kv_disk *disk)
+{
+    if (!disk->is_marked)
+        return;
+    disk->is_marked = false;
+    br_kv_disk_save_context(disk);
+    disk->is_marked = disk->state == BR_KV_DISK_WORKING && disk->deltas > 0; /* no memory for the context */
 }
 
 /* Writes a record "d" with those covered dots that neither the key nor the record "c" has. */

@@ -8,11 +8,10 @@
  *     it has compared with every peer that answers, all of them are catching up, and there is no doubt
  *     it has joined members, and each has answered that it lacks the module
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
+ *     it is alone without a doubt, and all members that it knew have left
  *
- * A *doubt* is a sign of a store that we could not compare with: a peer that has failed too early, or a seed that has
- * not answered. A store with its own keys and members on its disk doubts only after a complete peer has failed, or
- * once it meets a peer that serves in doubt. The others also share the doubts of their peers. No doubt lasts longer
- * than reconnect_timeout.
+ * doubt.c says what a doubt is. A newcomer that has company marks its disk until it is complete, so that a restart
+ * does not make it the equal of a member that has had the whole state.
  *
  * The program waits until the store is complete, or until GIVE_UP has passed without progress, not counting the time
  * in which we were stalled, or our name was held at another address. A store that has given up still catches up, and
@@ -34,8 +33,6 @@
 #include "base/text.h"
 #include "module/kv/core.h"
 #include "module/search.h"
-
-#include <bruit/status.h>
 
 #define GIVE_UP (30 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
@@ -60,7 +57,7 @@ struct br_kv_contact {
     bool has_answered;
     bool is_synced;
     bool has_source; /* it is catching up, and has found a synced peer */
-    bool has_doubt;
+    uint8_t doubt;   /* its BR_KV_IN_DOUBT and BR_KV_LOST_SOURCE */
     bool is_compared;
     bool has_failed;  /* a comparison with it has ended incomplete */
     bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
@@ -108,6 +105,7 @@ static void begin_catchup(struct br_kv *kv)
         return;
     *c =
         (struct br_kv_catchup){.has_met_current = c->has_met_current,
+                               .was_incomplete = c->was_incomplete,
                                .is_active = true,
                                .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
                                .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
@@ -140,11 +138,21 @@ static void end_wait(struct br_kv *kv)
     kv->catchup.is_awaited = false;
 }
 
+/* Before the start, not all records may be loaded. The first comparison then takes the mark away. */
+static void unmark_if_complete(struct br_kv *kv)
+{
+    if (kv->catchup.is_active || kv->health.limit != BRUIT_KV_LIMIT_NONE || !kv->is_started)
+        return;
+    kv->catchup.was_incomplete = false;
+    br_kv_disk_mark_complete(&kv->disk);
+}
+
 static void end_catchup(struct br_kv *kv)
 {
     br_kv_catchup_fini(kv);
     end_wait(kv);
     kv->catchup.is_active = kv->catchup.has_given_up = false;
+    unmark_if_complete(kv);
 }
 
 /* Having nobody left to ask does not make a store complete that has given up. */
@@ -264,8 +272,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     contact->has_answered = true;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
-    contact->has_doubt = !contact->is_synced && (flags & BR_KV_IN_DOUBT);
-    kv->catchup.is_among_doubters |= contact->has_doubt && (flags & BR_KV_GAVE_UP);
+    contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
     bool is_held = !contact->is_synced && (flags & BR_KV_HELD_BACK);
     if (is_held || kv->catchup.held_peer == from) {
         kv->catchup.held_peer = is_held ? from : 0;
@@ -287,6 +294,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->has_met_current = true;
     if (!c->is_active) {
         c->is_done |= is_complete && is_source;
+        unmark_if_complete(kv);
         return;
     }
     /* A source that falls silent in the middle has used up GIVE_UP, and the other peers need time too. */
@@ -302,8 +310,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
     struct br_kv_contact *contact = is_source ? NULL : contact_of(kv, kv->sync.node);
-    if (contact != NULL)
-        contact->has_answered = contact->is_compared = true;
+    if (contact != NULL) /* it has not answered thereby: only the answer to a ping tells its doubts */
+        contact->is_compared = true;
     if (is_source)
         complete_catchup(kv);
     else
@@ -328,47 +336,6 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     /* Only our own obstacle counts, or two peers would hold each other back for ever. */
     bool is_held = c->is_ignorant && br_host_obstacle(kv->host).until > br_kv_now(kv);
     return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
-}
-
-/* ------------------------------------------------------------------ doubts */
-
-/* A store that the program has never waited for has founded a cluster of its own before. */
-static bool can_doubt(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    return (c->is_awaited || c->has_given_up) &&
-           br_time_since(c->begun_at, br_kv_now(kv)) <
-               bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
-}
-
-/* It is empty, or its disk may never have been complete: it has no members after a leave, or as a copy. */
-static bool is_newcomer(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->is_among_doubters);
-    return c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty);
-}
-
-/* Seeds are down at every first start. But keys on the disk prove that this is none. */
-static bool has_own_doubt(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    struct bruit_status_member lost;
-    if (!can_doubt(kv))
-        return false;
-    if (c->lost_peer != NULL &&
-        bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(c->lost_peer), &lost) == 0 &&
-        lost.status == BRUIT_STATUS_FAILED)
-        return true;
-    return is_newcomer(kv) &&
-           br_host_unheard(kv->host) >= (c->is_ignorant ? BR_UNHEARD_SILENT : BR_UNHEARD_DOWN);
-}
-
-/* As with obstacles, only our own doubt counts. */
-uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv)
-{
-    uint8_t doubt = kv->catchup.has_given_up ? BR_KV_IN_DOUBT | BR_KV_GAVE_UP : BR_KV_IN_DOUBT;
-    return br_kv_catchup_flags(kv) | (has_own_doubt(kv) ? doubt : 0);
 }
 
 /* ------------------------------------------------------------------ obstacles */
@@ -440,7 +407,7 @@ static bool has_nobody_to_ask(const struct br_kv *kv)
 /* When a store counts as synced that has nobody to ask, and no peer that knows more. */
 static bruit_time alone_synced_at(const struct br_kv *kv)
 {
-    return has_own_doubt(kv) ? BRUIT_NEVER : obstacle_of(kv).until;
+    return br_kv_doubt_flags(kv) != 0 ? BRUIT_NEVER : obstacle_of(kv).until;
 }
 
 /* The seeds get their whole time after an obstacle, because they could not answer before. */
@@ -470,11 +437,10 @@ static bool is_only_store(const struct br_kv *kv)
 
 static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
 {
-    bool heeds_doubts = is_newcomer(kv) && can_doubt(kv);
     if (contact->has_answered)
         return contact->is_compared && !contact->is_synced && !contact->has_source &&
-               !(heeds_doubts && contact->has_doubt);
-    return !heeds_doubts && !contact->is_seed && contact->pings > PINGS_MAX;
+               !br_kv_shares_doubt(kv, contact->doubt);
+    return !br_kv_shares_doubt(kv, BR_KV_IN_DOUBT) && !contact->is_seed && contact->pings > PINGS_MAX;
 }
 
 /* Compares with the next peer that has answered. Returns whether all peers are compared or out of reach. */
@@ -546,14 +512,25 @@ static void give_up(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     kv->has_joined = false;
-    if (!c->is_awaited) {
+    if (!c->is_awaited && !c->is_ignorant) {
         end_catchup(kv);
         return;
     }
     BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
     c->has_given_up = true;
     c->source = 0;
+    c->round_at = br_time_min(c->round_at, br_time_add(br_kv_now(kv), ROUND));
     end_wait(kv);
+}
+
+/* No hook tells us of the force-leave of a member that only the disk knew, so we look once in a while. */
+static void review_alone(struct br_kv *kv)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    bool has_lost_all = c->has_given_up && !c->is_awaited && (c->has_members || c->contacts != NULL);
+    c->round_at = has_lost_all ? br_time_add(br_kv_now(kv), HELD_ROUND) : BRUIT_NEVER;
+    if (has_lost_all && !br_kv_has_failed_member(kv, 0) && br_kv_doubt_flags(kv) == 0)
+        end_catchup(kv);
 }
 
 static bruit_time time_of_round(const struct br_kv *kv)
@@ -573,12 +550,14 @@ void br_kv_catchup_tick(struct br_kv *kv)
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
         c->give_up_at = br_time_add(now, GIVE_UP);
     warn_of_obstacle(kv);
+    if (br_kv_is_newcomer(kv) && br_kv_next_peer(kv, 0) != 0)
+        br_kv_disk_mark_incomplete(&kv->disk);
     if (is_only_store(kv)) {
         end_as_only_store(kv);
     } else if (given_up_at(kv) <= now) {
         give_up(kv);
     } else if (!knows_others(kv)) {
-        c->round_at = BRUIT_NEVER;
+        review_alone(kv);
     } else if (compare_with_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
     } else if (c->round_at <= now) {

@@ -44,6 +44,15 @@ bruit_node br_kv_random_peer(struct br_kv *kv)
     return chosen;
 }
 
+bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since)
+{
+    struct bruit_status_member member;
+    for (size_t position = 0; bruit_status_next(bruit_host_engine(kv->host), &position, &member);)
+        if (member.status == BRUIT_STATUS_FAILED && member.leave_time >= since)
+            return true;
+    return false;
+}
+
 /* No member has the empty name, and an unknown member is in doubt exactly while we are in a minority. */
 bool br_kv_is_in_minority(const struct br_kv *kv)
 {

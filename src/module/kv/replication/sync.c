@@ -267,7 +267,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         if (status == BRUIT_EFORMAT && actors == sync->ours.actors)
             bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         if (status == BRUIT_EFULL && sync->digest.key_count <= s->limits.keys_max)
-            br_kv_health_refused(kv, BRUIT_KV_LIMIT_WRITERS);
+            br_kv_health_refused(kv, BRUIT_KV_LIMIT_WRITERS, NULL, 0);
         finish_sync(kv, false, "peer's context cannot be read");
         return;
     }
@@ -509,7 +509,8 @@ static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
     return true;
 }
 
-static void join_contexts(struct br_kv *kv)
+/* Returns false if our context has no room for the peer's. */
+static bool join_contexts(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     BR_ASSERT(!sync->is_incomplete);
@@ -519,18 +520,18 @@ static void join_contexts(struct br_kv *kv)
     uint64_t before = br_kv_context_digest(&kv->store.context);
     int status = br_kv_store_join(&kv->store, &sync->theirs);
     if (status != 0)
-        br_kv_health_refused(kv, status == BRUIT_EFULL ? BRUIT_KV_LIMIT_WRITERS : BRUIT_KV_LIMIT_MEMORY);
+        br_kv_health_refused(kv, status == BRUIT_EFULL ? BRUIT_KV_LIMIT_WRITERS : BRUIT_KV_LIMIT_MEMORY, NULL, 0);
     br_kv_actor_renew_if_impersonated(kv);
     if (br_kv_context_digest(&kv->store.context) != before)
         br_kv_disk_save_context(&kv->disk);
+    return status == 0;
 }
 
 static void note_complete(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    br_kv_health_synced(kv, sync->node);
-    if (has_context(sync))
-        join_contexts(kv);
+    if (!has_context(sync) || join_contexts(kv))
+        br_kv_health_synced(kv, sync->node, !(sync->peer_flags & BR_KV_UNSYNCED));
     br_kv_upgrade_on_compared(kv, sync->peer_flags);
     br_kv_context_compared(&kv->store.context);
     sync->equal_at = br_kv_now(kv);

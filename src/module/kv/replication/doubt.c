@@ -1,0 +1,78 @@
+/*
+ * A *doubt* is a sign of a store that we could not compare with. It keeps a store that catches up from founding the
+ * cluster (catchup.c). There are two kinds:
+ *
+ *     sign                                                     whose doubt      shared by peers that are
+ *     a member that may have keys which we lack has failed     any store's      catching up
+ *     a seed has not answered                                  a newcomer's     newcomers
+ *
+ * A store with its own keys and members on its disk is no newcomer, so a cluster restarts without all of its seeds.
+ * A store tells its peers only its own doubts, or two of them would keep each other waiting for ever. No doubt lasts
+ * longer than reconnect_timeout, or beyond the force-leave of its member.
+ */
+#include "codec/addr.h"
+#include "module/kv/core.h"
+#include "module/search.h"
+
+#include <bruit/status.h>
+
+/* A disk has no members after a leave, or as a copy. */
+bool br_kv_is_newcomer(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->was_incomplete);
+    return c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty);
+}
+
+/* A store with keys that the program has never waited for has founded a cluster of its own before. */
+bool br_kv_can_doubt(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_active && (c->is_awaited || c->has_given_up || c->is_ignorant) &&
+           br_time_since(c->begun_at, br_kv_now(kv)) <
+               bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
+}
+
+/* The mark on a disk does not say whose keys were missing, so each failed member counts then. */
+static bool has_lost_source(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    struct bruit_status_member lost;
+    if (c->was_incomplete)
+        return br_kv_has_failed_member(kv, 0);
+    return c->lost_peer != NULL &&
+           bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(c->lost_peer), &lost) == 0 &&
+           lost.status == BRUIT_STATUS_FAILED;
+}
+
+static bool has_member_left_at(const struct bruit_engine *engine, const struct bruit_addr *addr)
+{
+    struct bruit_status_member member;
+    for (size_t position = 0; bruit_status_next(engine, &position, &member);)
+        if (member.status == BRUIT_STATUS_LEFT && member.addr.port == addr->port &&
+            br_addr_same_host(&member.addr, addr))
+            return true;
+    return false;
+}
+
+/* A program that has stopped asking a seed that is down, and has met nobody, has decided to begin alone. */
+static bool has_unheard_seed(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    bool may_begin_alone =
+        c->is_ignorant && !c->has_given_up && bruit_member_alive_count(bruit_host_engine(kv->host)) == 1;
+    return br_host_unheard(kv->host, has_member_left_at) >= (may_begin_alone ? BR_UNHEARD_SILENT : BR_UNHEARD_DOWN);
+}
+
+uint8_t br_kv_doubt_flags(const struct br_kv *kv)
+{
+    if (br_kv_health_has_lost_keys(kv) || (br_kv_can_doubt(kv) && has_lost_source(kv)))
+        return BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE;
+    return br_kv_can_doubt(kv) && br_kv_is_newcomer(kv) && has_unheard_seed(kv) ? BR_KV_IN_DOUBT : 0;
+}
+
+bool br_kv_shares_doubt(const struct br_kv *kv, uint8_t flags)
+{
+    return (flags & BR_KV_IN_DOUBT) && br_kv_can_doubt(kv) &&
+           ((flags & BR_KV_LOST_SOURCE) || br_kv_is_newcomer(kv));
+}
