@@ -46,7 +46,8 @@
     X(lifetimes) \
     X(handover) \
     X(replication) \
-    X(synced)
+    X(synced) \
+    X(complete)
 
 enum br_check_id {
 #define BR_CHECK_ID(name) br_check_id_##name,

@@ -37,6 +37,9 @@ enum bug {
     TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
     SAYS_STORES_EQUAL,   /* comparisons find no difference, so what gossip has missed stays missing */
     SYNCED_AT_ONCE,      /* a store counts as synced from its start */
+    HAS_NO_DOUBTS,       /* newcomers found a cluster whatever their seeds do */
+    MARKS_NO_DISK,       /* a restart makes a store forget that it is incomplete */
+    FORGETS_REFUSALS,    /* any comparison makes a store complete that has refused keys */
 };
 
 static bool has_had_absence; /* in this run */
@@ -131,6 +134,24 @@ PLANT(bool, bruit_kv_is_synced, const struct bruit_engine *engine)
     return planted_bug == SYNCED_AT_ONCE || __real_bruit_kv_is_synced(engine);
 }
 
+PLANT(uint8_t, br_kv_doubt_flags, const struct br_kv *kv)
+{
+    return planted_bug == HAS_NO_DOUBTS ? 0 : __real_br_kv_doubt_flags(kv);
+}
+
+PLANT(void, br_kv_disk_mark_incomplete, struct br_kv_disk *disk)
+{
+    if (planted_bug != MARKS_NO_DISK)
+        __real_br_kv_disk_mark_incomplete(disk);
+}
+
+PLANT(void, br_kv_health_synced, struct br_kv *kv, bruit_node node, bool is_peer_complete)
+{
+    if (planted_bug == FORGETS_REFUSALS)
+        kv->health.limit = BRUIT_KV_LIMIT_NONE;
+    __real_br_kv_health_synced(kv, node, is_peer_complete);
+}
+
 /* ------------------------------------------------------------------ finding them */
 
 struct proof {
@@ -159,6 +180,12 @@ static const struct proof proofs[] = {
     {STOPS_AT_ONCE, "topics", "at 11s bandwidth n0 375kB\nat 12s publish n0 rules 1MiB\nat 12s stop n0"},
     {SAYS_STORES_EQUAL, "replication", "at 12s partition n0 for 20s\nat 13s put n1 colour red"},
     {SYNCED_AT_ONCE, "synced", "at 5s put n1 colour red\nat 11999ms restart n0 without state"},
+    {HAS_NO_DOUBTS, "complete", "at 5s put n0 colour red\nat 10s kill all\nat 12s restart n1 without state join n0\n"
+                                "at 13s restart n2 without state join n1"},
+    {MARKS_NO_DISK, "complete", "at 5s put n0 colour red\nat 10s partition n0\nat 12s restart n1,n2 without state\n"
+                                "at 50s put n1 size 1\nat 60s restart n1,n2"},
+    {FORGETS_REFUSALS, "complete", "at 2s kill n2\nat 4s memory n1 100% for 5s\nat 5s put n0 colour red\n"
+                                   "at 8s kill n0\nat 12s restart n2 without state join n1"},
 };
 
 /* A bug often trips several checks, and the first would end the run. So only the one of the proof is heard. */

@@ -9,15 +9,17 @@
  * The same holds for its last holder, whoever wrote it, and whatever that holder believes of the others.
  * Replication: it reaches all nodes that are in touch with one that holds it.
  * Synced: a new process that says it is synced has what all its possible sources had at its start.
+ * Complete: see complete.c.
  *
- * One ledger serves all five, so `without keys` ends the other four too. It judges the keys that a scenario writes
+ * One ledger serves all six, so `without keys` ends the other five too. It judges the keys that a scenario writes
  * once; `bruit sim state` judges overwrites and deletes.
  */
 #include "base/bytes.h"
 #include "base/time.h"
-#include "sim/scenario/truth.h"
+#include "sim/scenario/checks/values.h"
 
 #include <bruit/kv.h>
+#include <bruit/service.h>
 #include <bruit/status.h>
 
 #include <stdlib.h>
@@ -34,28 +36,6 @@
 /* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
 #define RECENT (55 * BRUIT_SECOND)
 
-/* One value at one node. */
-struct copy {
-    bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
-    bool is_owed;           /* it must show the value from now on */
-    bool is_durable;
-    bool is_owed_when_synced;
-    bool could_be_heir; /* when the writer stopped */
-    bool was_held_at_stop;
-};
-
-struct value {
-    const struct br_statement *put;
-    uint32_t writer, writer_starts, owner;
-    bruit_time written;
-    bool is_overwritten;
-    bool may_end;
-    bool is_reported; /* by the stop of a node that held it */
-    bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
-    bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
-    struct copy copies[BR_TRUTH_NODES_MAX];
-};
-
 struct ledger {
     uint32_t count;
     bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
@@ -68,30 +48,6 @@ struct ledger {
     bruit_time *gone_since;
     struct value *values[VALUES_MAX];
 };
-
-static struct bruit_bytes key_of(const struct value *value)
-{
-    return br_bytes(value->put->text, (size_t)value->put->size);
-}
-
-static enum bruit_kv_lifetime lifetime_of(const struct value *value)
-{
-    return (enum bruit_kv_lifetime)value->put->number;
-}
-
-static bool has_store(const struct br_run *run, uint32_t node)
-{
-    return br_run_is_member(run, node) && br_run_has_module(run, node, &bruit_kv_module);
-}
-
-static void find(struct br_run *run, const struct br_check *check, const struct value *value, uint32_t node,
-                 const char *what)
-{
-    static const char *const kinds[] = {"key", "expiring key", "owned key"};
-    br_run_find(run, check, "n%u %s: the %s \"%.*s\", which n%u wrote at %.3f s", (unsigned)node, what,
-                kinds[lifetime_of(value)], (int)key_of(value).size, (const char *)key_of(value).data,
-                (unsigned)value->writer, (double)value->written / 1e9);
-}
 
 /* ------------------------------------------------------------------ the ledger */
 
@@ -217,11 +173,16 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     ledger->has_stopped[node] = false;
     ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
+    bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         struct copy *copy = &value->copies[node];
         bool is_kept = has_disk && copy->is_owed && copy->is_durable;
-        *copy = (struct copy){.shown_since = BRUIT_NEVER, .is_owed = is_kept, .is_durable = is_kept};
+        *copy = (struct copy){.shown_since = BRUIT_NEVER,
+                              .is_owed = is_kept,
+                              .is_durable = is_kept,
+                              .is_awaited = has_disk ? copy->is_awaited : waits,
+                              .is_refused = has_disk && copy->is_refused};
         for (uint32_t other = 0; other < run->count && !has_contact; other++)
             value->copies[other].is_owed_when_synced = false;
         copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
@@ -516,8 +477,10 @@ static void look(struct br_run *run, void *state)
         value->may_end |= may_have_ended(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, value, node);
-        if (!value->is_overwritten)
-            judge_handover(run, value);
+        if (value->is_overwritten)
+            continue;
+        judge_handover(run, value);
+        br_judge_completeness(run, value);
     }
 }
 

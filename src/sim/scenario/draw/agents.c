@@ -136,5 +136,7 @@ void br_draw_agents(struct br_draw *d)
             br_draw_write(&f, below(d, f.count));
         f.now += draw_pause(d);
     }
+    if (f.now % 8 == 0 && f.count <= 8)
+        br_draw_loss_of_disks(&f);
     draw_end(&f);
 }

@@ -23,6 +23,8 @@ struct br_fleet {
 
 /* Writes one incident, which begins at `now`. It moves `now` on, though not always to the end of the incident. */
 void br_draw_incident(struct br_fleet *f);
+/* All agents but one lose their disks while that one is away. */
+void br_draw_loss_of_disks(struct br_fleet *f);
 /* Lets the agent at `place` write a key of any lifetime, or publish, at `now`. */
 void br_draw_write(struct br_fleet *f, uint32_t place);
 void br_draw_messages(struct br_fleet *f, uint32_t place);

@@ -331,6 +331,30 @@ static void isolate_for_long(struct br_fleet *f)
     isolate(f, between(f->draw, 60000, 240000));
 }
 
+/* Each newcomer joins the one before it, and the first the agent that still has the state. */
+void br_draw_loss_of_disks(struct br_fleet *f)
+{
+    uint32_t holder = pick(f), length = between(f->draw, 20000, 90000);
+    bool is_killed = one_in(f->draw, 2);
+    say_act(f, "put", holder);
+    say(f->draw, " last v%u\n", f->writes++);
+    f->now += 3000;
+    say_act(f, is_killed ? "kill" : "partition", holder);
+    if (!is_killed)
+        say(f->draw, " for %ums", length);
+    say(f->draw, "\n");
+    f->is_down[holder] |= is_killed;
+    for (uint32_t i = 1; i < f->count; i++)
+        end_process(f, "kill", (holder + i) % f->count);
+    for (uint32_t i = 1; i < f->count; i++) {
+        f->now += between(f->draw, 1, 500);
+        say_act(f, "restart", (holder + i) % f->count);
+        say(f->draw, " without state join n%u\n", f->nodes[(holder + i - 1) % f->count]);
+        f->is_down[(holder + i) % f->count] = false;
+    }
+    f->now += length;
+}
+
 /* ---- all of them ---- */
 
 static void meet_any_fault(struct br_fleet *f)

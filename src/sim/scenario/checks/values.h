@@ -1,0 +1,61 @@
+/* What the checks of replicated values know of each value. keys.c keeps it. */
+#ifndef BR_SIM_SCENARIO_CHECKS_VALUES_H
+#define BR_SIM_SCENARIO_CHECKS_VALUES_H
+
+#include "base/bytes.h"
+#include "sim/scenario/truth.h"
+
+#include <bruit/kv.h>
+
+/* One value at one node. */
+struct copy {
+    bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
+    bool is_owed;           /* it must show the value from now on */
+    bool is_durable;
+    bool is_owed_when_synced;
+    bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
+    bool is_refused;    /* likewise, but it was at a limit */
+    bool could_be_heir; /* when the writer stopped */
+    bool was_held_at_stop;
+};
+
+struct value {
+    const struct br_statement *put;
+    uint32_t writer, writer_starts, owner;
+    bruit_time written;
+    bool is_overwritten;
+    bool may_end;
+    bool is_reported; /* by the stop of a node that held it */
+    bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
+    bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
+    struct copy copies[BR_TRUTH_NODES_MAX];
+};
+
+/* complete.c. Call it at each look, after the copies are up to date. */
+void br_judge_completeness(struct br_run *run, struct value *value);
+
+static inline struct bruit_bytes key_of(const struct value *value)
+{
+    return br_bytes(value->put->text, (size_t)value->put->size);
+}
+
+static inline enum bruit_kv_lifetime lifetime_of(const struct value *value)
+{
+    return (enum bruit_kv_lifetime)value->put->number;
+}
+
+static inline bool has_store(const struct br_run *run, uint32_t node)
+{
+    return br_run_is_member(run, node) && br_run_has_module(run, node, &bruit_kv_module);
+}
+
+static inline void find(struct br_run *run, const struct br_check *check, const struct value *value,
+                        uint32_t node, const char *what)
+{
+    static const char *const kinds[] = {"key", "expiring key", "owned key"};
+    br_run_find(run, check, "n%u %s: the %s \"%.*s\", which n%u wrote at %.3f s", (unsigned)node, what,
+                kinds[lifetime_of(value)], (int)key_of(value).size, (const char *)key_of(value).data,
+                (unsigned)value->writer, (double)value->written / 1e9);
+}
+
+#endif
