@@ -41,6 +41,7 @@ package engine
 // #include "engine/seeds.c"
 // #include "engine/shared.c"
 // #include "engine/standard.c"
+// #include "engine/stop/ended.c"
 // #include "engine/stop/handover.c"
 // #include "engine/stop/stages.c"
 // #include "engine/store.c"
