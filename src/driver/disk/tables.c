@@ -15,6 +15,11 @@
  * while it is folded, and it is held in memory then.
  */
 #define LOG_SIZE_MAX (2u << 20)
+/*
+ * Scattered keys make every fold rewrite the whole table, and look up each record for the seal. After a fold that has
+ * written this many times its log, the next log may be twice as large.
+ */
+#define SCATTERED_FOLD_FACTOR 3
 #define LOG_OPS_MAX 32768
 /* A batch of so many bytes, with values this large on average, fills its pages itself. It skips the log. */
 #define DIRECT_SIZE_MIN 65536
@@ -251,6 +256,8 @@ static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, s
         code = SQLITE_CORRUPT; /* the file was changed under us, and a new seal must not cover that */
     if (code == SQLITE_OK)
         code = write_to_table(store, log.merged.ops, log.merged.count, log.total != 0);
+    store->is_scattered = log.rows.size >= LOG_SIZE_MAX / 2 &&
+                          store->wal.commit_size > SCATTERED_FOLD_FACTOR * (uint64_t)log.rows.size;
     release_log(&log);
     return code;
 }
@@ -363,7 +370,8 @@ int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += BR_BATCH_HEAD_SIZE + ops[i].space.size + ops[i].key.size + ops[i].value.size;
-    bool fits_log = store->log_size + size <= LOG_SIZE_MAX && store->log_ops + count <= LOG_OPS_MAX &&
+    size_t log_size_max = store->is_scattered ? 2 * LOG_SIZE_MAX : LOG_SIZE_MAX;
+    bool fits_log = store->log_size + size <= log_size_max && store->log_ops + count <= LOG_OPS_MAX &&
                     store->log_size + size <= store->wal.room / LOG_SHARE_OF_ROOM;
     bool is_direct = size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
     int code = fits_log && !is_direct ? append_to_log(store, ops, count, size) : fold_log(store, ops, count);

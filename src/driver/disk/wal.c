@@ -154,7 +154,10 @@ static int on_wal_commit(void *context, sqlite3 *database, const char *name, int
 {
     (void)database;
     (void)name;
-    ((struct br_wal *)context)->frames = frames;
+    struct br_wal *wal = context;
+    int before = wal->has_header && frames > wal->frames ? wal->frames : 0;
+    wal->commit_size = (uint64_t)((frames - before) * wal->page_size);
+    wal->frames = frames;
     return SQLITE_OK;
 }
 

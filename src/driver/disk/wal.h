@@ -25,6 +25,7 @@ struct br_wal {
     bool can_allocate; /* the file system has once given room in advance */
     int file;          /* a descriptor of state.db with which to give it room, or -1 */
     int64_t page_size;
+    uint64_t commit_size; /* of the pages that the last commit has written, roughly */
     uint64_t room; /* by which state.db could still grow when it last did */
 };
 

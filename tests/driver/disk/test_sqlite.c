@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/bytes.h"
-#include "driver/disk/sqlite.h"
+#include "driver/disk/database.h"
 
 /* The compiler refuses a declaration of ours that differs from the real one. */
 #include <sqlite3.h>
@@ -138,6 +138,34 @@ static void test_the_log_wins_over_the_table(void **state)
     br_sqlite_close(store);
     store = open_store();
     assert_string_equal(all_of(store), "kv.a=2 kv.b=3 kv.f=old kv.g=1 ");
+    br_sqlite_close(store);
+}
+
+/* Writes 10,000 values of 1 kB, whose keys are `step` apart. Returns the most bytes that the log has held. */
+static size_t write_round(struct br_sqlite *store, unsigned step)
+{
+    static char keys[100][8], value[1000];
+    struct bruit_store_op ops[100];
+    size_t most = 0;
+    memset(value, 'a' + (int)(step % 26), sizeof value - 1);
+    for (unsigned i = 0; i < 10000; i++) {
+        (void)snprintf(keys[i % 100], sizeof keys[0], "%05u", i * step % 10000);
+        ops[i % 100] = put("kv", keys[i % 100], value);
+        if (i % 100 == 99)
+            assert_int_equal(br_sqlite_write(store, ops, 100, why), 0);
+        most = store->log_size > most ? store->log_size : most;
+    }
+    return most;
+}
+
+/* A fold of scattered keys rewrites the whole table, so fewer folds are worth the memory. */
+static void test_only_scattered_keys_get_a_longer_log(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = open_store();
+    assert_in_range(write_round(store, 1), 1 << 20, 2 << 20);
+    assert_in_range(write_round(store, 1), 1 << 20, 2 << 20);
+    assert_in_range(write_round(store, 6181), 3 << 20, 4 << 20);
     br_sqlite_close(store);
 }
 
@@ -581,6 +609,7 @@ int main(void)
         TEST(test_what_was_written_is_read_after_a_restart),
         TEST(test_the_last_operation_of_a_batch_wins),
         TEST(test_the_log_wins_over_the_table),
+        cmocka_unit_test_setup_teardown(test_only_scattered_keys_get_a_longer_log, setup_in_memory, teardown),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
         TEST(test_a_kill_loses_nothing_and_tears_nothing),
