@@ -1,0 +1,427 @@
+/* The rules of the roll call, and of the lists of verdicts (src/detect/watch), with the scene of test_watch_rules.c. */
+#include "engine/actors.h"
+
+static uint32_t slot_of(const struct actor *a)
+{
+    return bruit_member_find(engine, bruit_text(a->name));
+}
+
+static unsigned count_absent(void)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < actor_count; i++)
+        count += br_watch_is_absent(&engine->watch, slot_of(&actors[i]));
+    return count;
+}
+
+static unsigned pinged(void)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < actor_count; i++) {
+        count += actors[i].pings > 0;
+        actors[i].pings = 0;
+    }
+    return count;
+}
+
+/* No witness answers, so n0 calls the roll. Returns in the moment in which it begins. */
+static void provoke_call(int dial_result, int link_error)
+{
+    lose_subject(dial_result, link_error);
+    for (int steps = 0; engine->watch.roll.stage == BR_ROLL_CALL_IDLE; steps++) {
+        assert_true(steps < 100);
+        (void)pinged();
+        play(10 * MS);
+    }
+}
+
+/* All but the asker, and `present` more. */
+static void silence_most(unsigned present, int dial_result)
+{
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (a != asker && (is_watched(a) || present == 0 || present-- == 0))
+            silence(a, dial_result);
+}
+
+/* ---- the call ---- */
+
+static void test_above_128_members_a_sample_that_answers_spares_the_call_of_all(void **state)
+{
+    (void)state;
+    begin(128);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW / 2);
+    assert_in_range(pinged(), BR_PICK_MAX, BR_PICK_MAX + 1);
+    assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+}
+
+static void test_up_to_128_members_all_are_called(void **state)
+{
+    (void)state;
+    begin(127);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    assert_int_equal(pinged(), 127);
+}
+
+static void test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128(void **state)
+{
+    (void)state;
+    unsigned called;
+    begin(ACTORS_MAX);
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(4 * STEP - 10 * MS);
+    assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
+    play(10 * MS);
+    assert_int_equal(notes_of(BR_NOTE_CALL, &called), 128);
+    play(10 * MS);
+    assert_int_equal(notes_of(BR_NOTE_CALL, &called), ACTORS_MAX - 128);
+    play(STEP - 10 * MS);
+    assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
+    play(2 * STEP);
+    assert_in_range(engine->watch.dials - BR_WATCH_DIALS_MAX / 2, 0, 1); /* the others are for examinations */
+}
+
+static void test_a_member_whose_kernel_accepts_a_connection_is_present(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, 0);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    for (int step = 0; step < 4; step++) {
+        play(STEP);
+        for (size_t i = 0; i < w->line_count; i++)
+            if (w->lines[i].is_open[1] && !is_watched(actor_at(&w->lines[i].to)))
+                world_line_close(w, &w->lines[i], BRUIT_ETIMEOUT);
+    }
+    play(WINDOW);
+    assert_int_equal(count_absent(), 0);
+}
+
+static void close_links(int error)
+{
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (a != subject && is_watched(a))
+            world_line_close(w, &w->lines[a->link - 1], error);
+}
+
+static void test_refusals_after_closed_links_are_a_mass_crash_and_no_cut(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    asker->finding = BR_FOUND_REFUSED;
+    silence_most(0, BRUIT_EREFUSED);
+    close_links(0);
+    provoke_call(BRUIT_EREFUSED, 0);
+    play(2 * WINDOW);
+    assert_int_equal(count_absent(), 0);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), MEMBERS - 1);
+}
+
+static void test_refusals_beside_a_link_that_is_still_open_are_a_firewall(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, BRUIT_EREFUSED);
+    provoke_call(BRUIT_EREFUSED, 0);
+    play(2 * WINDOW);
+    assert_int_equal(count_absent(), MEMBERS - 1);
+}
+
+static void test_refusals_within_three_windows_after_a_broken_link_are_a_firewall(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, BRUIT_EREFUSED);
+    br_watch_link_closed(&engine->watch);
+    close_links(BRUIT_ETIMEOUT);
+    provoke_call(BRUIT_EREFUSED, 0);
+    play(2 * WINDOW);
+    assert_int_equal(count_absent(), MEMBERS - 1);
+}
+
+static void test_our_own_stall_does_not_count_as_the_time_of_a_call(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    world_pause(w, 0);
+    world_run(w, 5 * S + STEP);
+    world_resume(w, 0);
+    play(WINDOW - 2 * STEP);
+    assert_int_equal(count_absent(), 0);
+    play(2 * STEP);
+    assert_int_equal(count_absent(), MEMBERS - 1);
+}
+
+static void test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call(void **state)
+{
+    (void)state;
+
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    const struct br_watch *watch = &engine->watch;
+    assert_false(br_watch_vouches_for(watch, slot_of(asker)) ||
+                 br_watch_awaits_roll_call(watch, slot_of(asker)));
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    assert_true(br_watch_awaits_roll_call(watch, slot_of(subject)));
+    for (int turn = 0; turn < 2; turn++, play(WINDOW + STEP))
+        assert_true(br_watch_vouches_for(watch, slot_of(asker)) &&
+                    !br_watch_vouches_for(watch, slot_of(subject)));
+    say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
+    play(STEP);
+    assert_false(br_watch_awaits_roll_call(watch, slot_of(subject)));
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE); /* we know that already */
+}
+
+static void test_refutations_alone_end_a_cut(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW + STEP);
+    for (unsigned back = 1, i = 0; back < 4; i++) {
+        if (&actors[i] == asker)
+            continue;
+        assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
+        actors[i].acks = ++back == 4;
+        announce(&actors[i], 5, LIFE);
+        play(0);
+    }
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_ALL);
+    for (unsigned i = 0; i < 4; i++)
+        actors[i].acks = true;
+    play(5 * STEP);
+    assert_int_equal(count_absent(), 0);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
+}
+
+static void test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    w->config.suspicion_mult = 2;
+    begin(MEMBERS);
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW);
+    assert_int_equal(count_absent(), MEMBERS - 1);
+    assert_int_equal(engine->watch.roll.fail_at, w->now + (2 + 6) * RARELY);
+}
+
+/* Returns whether n0 goes on with its own call. */
+static bool outlasts_call_of(const char *name, bool is_minority)
+{
+    begin(MEMBERS);
+    actors[MEMBERS] = actors[asker - actors];
+    struct actor *rival = &actors[actor_count++];
+    rival->name[0] = name[0];
+    rival->addr.ip[3] = MEMBERS + 1;
+    announce(rival, 1, LIFE & ~(uint32_t)BR_TRAIT_PATIENCE);
+    play(S);
+    for (struct actor *a = actors; a <= rival; a++)
+        subject = is_watched(a) ? a : subject;
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    say(rival, (struct br_note){.kind = BR_NOTE_CALL, .flag = is_minority});
+    play(0);
+    (void)notes_of(BR_NOTE_CALL, NULL);
+    play(2 * STEP);
+    return notes_of(BR_NOTE_CALL, NULL) > 0;
+}
+
+static void test_of_two_callers_the_smaller_name_goes_on(void **state)
+{
+    (void)state;
+    assert_true(outlasts_call_of("z", false));
+}
+
+static void test_of_two_callers_the_larger_name_gives_way(void **state)
+{
+    (void)state;
+    assert_false(outlasts_call_of("m", false));
+}
+
+static void test_nobody_gives_way_to_a_caller_in_a_minority(void **state)
+{
+    (void)state;
+    assert_true(outlasts_call_of("m", true));
+}
+
+static void test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_and_a_half_windows(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    cut_off(3);
+    while (engine->watch.roll.stage != BR_ROLL_CALL_MAJORITY)
+        play(10 * MS);
+    bruit_time started = engine->watch.roll.started;
+    play(STEP);
+    (void)notes_of(BR_NOTE_ASK, NULL);
+    play(2 * STEP);
+    for (struct actor *a = actors; a < actors + MEMBERS; a++)
+        assert_int_equal(a->counts[BR_NOTE_ASK] > 0, a->acks);
+    play(started + WINDOW + WINDOW / 2 - w->now);
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+    play(STEP);
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
+}
+
+/* ---- examinations ---- */
+
+static void test_a_witness_begins_only_so_many_examinations_a_second(void **state)
+{
+    (void)state;
+    begin(4);
+    for (int second = 0; second < 2; second++, play(10 * S)) {
+        uint64_t drops = world_stats(w, 0).drops[BRUIT_DROP_WATCH_FULL];
+        subject->pings = 0;
+        for (uint64_t asks = 0; asks < engine->watch.asks.burst + 3; asks++)
+            ask(false);
+        assert_int_equal(subject->pings, engine->watch.asks.burst);
+        assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_WATCH_FULL], drops + 3);
+    }
+}
+
+static void test_three_members_a_step_relay_the_ping_of_an_examination(void **state)
+{
+    (void)state;
+    unsigned relayed = 0;
+    begin(20);
+    let_witnesses_find(BR_FOUND_NOTHING_YET);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(3 * STEP);
+    for (unsigned i = 0; i < actor_count; i++)
+        relayed += actors[i].relayed;
+    assert_int_equal(relayed, 2 * 3);
+}
+
+static void test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    let_witnesses_find(BR_FOUND_NOTHING_YET);
+    lose_subject(HANGS, 0);
+    assert_int_equal(subject->pings, 2);
+    play(4 * STEP);
+    assert_int_equal(subject->pings, 2 + 4 + 2);
+    assert_int_equal(world_traced(w, 0, "link closed by its kernel"), 1);
+}
+
+static void test_icmp_that_comes_last_gives_the_verdict_at_once(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    let_witnesses_find(BR_FOUND_REFUSED);
+    lose_subject(BRUIT_EREFUSED, 0);
+    assert_int_equal(subject->pings, 3);
+    assert_int_equal(member(subject).state, BRUIT_ALIVE);
+    report_no_port();
+    assert_int_equal(member(subject).state, BRUIT_DEAD);
+}
+
+/* ---- verdicts ---- */
+
+static void confirm_verdicts(struct actor *a)
+{
+    say(a, (struct br_note){.kind = BR_NOTE_RECEIPT, .number = a->notes[BR_NOTE_VERDICTS].number});
+    play(0);
+}
+
+static struct actor *unwatched_after(struct actor *a)
+{
+    do
+        a++;
+    while (is_watched(a));
+    return a;
+}
+
+static void test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed(void **state)
+{
+    (void)state;
+    begin(20);
+    struct actor *about = is_watched(actors) ? unwatched_after(actors) : actors;
+    for (uint32_t number = 1; number <= 4; number++, about = unwatched_after(about)) {
+        tell_verdict(about, BRUIT_CAUSE_CRASHED);
+        for (struct actor *a = actors; a < actors + actor_count; a++) {
+            if (!is_watched(a))
+                continue;
+            assert_true(a->counts[BR_NOTE_VERDICTS] == 1 && a->verdicts == 1);
+            assert_int_equal(a->notes[BR_NOTE_VERDICTS].number, number);
+            confirm_verdicts(a);
+        }
+        assert_in_range(notes_of(BR_NOTE_VERDICTS, NULL), 2, 3);
+        play(number == 2 ? 4 * WINDOW : STEP); /* the numbers go on after the list has expired */
+        assert_int_equal(subject->counts[BR_NOTE_VERDICTS], 0);
+        (void)notes_of(BR_NOTE_VERDICTS, NULL);
+    }
+}
+
+static void test_a_random_target_that_does_not_answer_twice_is_replaced(void **state)
+{
+    (void)state;
+    unsigned receivers;
+    begin(100);
+    tell_verdict(asker, BRUIT_CAUSE_CRASHED);
+    play(STEP);
+    assert_true(notes_of(BR_NOTE_VERDICTS, &receivers) == 6 && receivers == 3);
+    play(4 * STEP);
+    assert_true(notes_of(BR_NOTE_VERDICTS, &receivers) == 12 && receivers == 4);
+}
+
+static void test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt(void **state)
+{
+    (void)state;
+    unsigned told = 0, heard = 0;
+    begin(ACTORS_MAX);
+    for (struct actor *a = actors; a < actors + ACTORS_MAX && told < 100; a++)
+        if (!is_watched(a) && ++told > 0)
+            tell_verdict(a, BRUIT_CAUSE_CRASHED);
+    play(STEP);
+    assert_in_range(subject->verdicts, 60, 80);
+    for (int notes = 0; notes < 2; notes++) {
+        heard += subject->verdicts;
+        assert_int_equal(subject->notes[BR_NOTE_VERDICTS].number, heard);
+        confirm_verdicts(subject);
+    }
+    assert_int_equal(heard, 100);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_above_128_members_a_sample_that_answers_spares_the_call_of_all),
+        TEST(test_up_to_128_members_all_are_called),
+        TEST(test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128),
+        TEST(test_a_member_whose_kernel_accepts_a_connection_is_present),
+        TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),
+        TEST(test_refusals_beside_a_link_that_is_still_open_are_a_firewall),
+        TEST(test_refusals_within_three_windows_after_a_broken_link_are_a_firewall),
+        TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),
+        TEST(test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call),
+        TEST(test_refutations_alone_end_a_cut),
+        TEST(test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them),
+        TEST(test_of_two_callers_the_smaller_name_goes_on),
+        TEST(test_of_two_callers_the_larger_name_gives_way),
+        TEST(test_nobody_gives_way_to_a_caller_in_a_minority),
+        TEST(test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_and_a_half_windows),
+        TEST(test_a_witness_begins_only_so_many_examinations_a_second),
+        TEST(test_three_members_a_step_relay_the_ping_of_an_examination),
+        TEST(test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps),
+        TEST(test_icmp_that_comes_last_gives_the_verdict_at_once),
+        TEST(test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed),
+        TEST(test_a_random_target_that_does_not_answer_twice_is_replaced),
+        TEST(test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
