@@ -1,0 +1,209 @@
+/* Links (docs/internals/wire/links.md) when bytes come in any pieces, frames are short, or memory is. */
+#include "engine/link_end.h"
+#include "support/puppet.h"
+
+/* Writes a record with one whole message at `at`, and returns its size. */
+static size_t put_record(uint8_t *at, size_t size)
+{
+    struct br_writer out;
+    br_writer_init(&out, at, 2 * (size_t)BR_LINK_HEAD_SIZE + size);
+    br_write_u32(&out, (uint32_t)(BR_LINK_HEAD_SIZE + size));
+    br_link_frame_write(&out, &(struct br_link_frame){BR_LINK_LAST, THEIR_CHANNEL, br_bytes(filler, size)});
+    return br_writer_size(&out);
+}
+
+static void test_records_are_read_wherever_the_stream_is_cut(void **state)
+{
+    (void)state;
+    uint8_t bytes[64];
+    struct end e = linked();
+    size_t first = put_record(bytes, 3), size = first + put_record(bytes + first, 5);
+    for (size_t cut = 1; cut < size; cut++)
+        for (size_t second = cut; second < size; second++) {
+            told.messages = 0;
+            write_bytes(&e, bytes, cut);
+            write_bytes(&e, bytes + cut, second - cut);
+            assert_int_equal(told.messages, second >= first);
+            write_bytes(&e, bytes + second, size - second);
+            assert_true(told.messages == 2 && told.size == 5);
+        }
+}
+
+static void test_the_answer_to_our_hello_may_come_byte_by_byte(void **state)
+{
+    (void)state;
+    want_link();
+    struct end e = accepted();
+    size_t size = encode_hello();
+    for (size_t i = 0; i < size; i++)
+        write_bytes(&e, buffer + i, 1);
+    EXPECT_FLAG(&e, BR_LINK_WANT, 1);
+    assert_int_equal(world_stats(w, 0).streams_out, 1);
+}
+
+static void expect_malformed(const struct end *e)
+{
+    assert_false(is_open(e));
+    assert_int_equal(drops(BRUIT_DROP_MALFORMED), 1);
+    engine->core.stats.drops[BRUIT_DROP_MALFORMED] = 0;
+}
+
+static void test_a_frame_that_is_short_or_beyond_what_we_have_sent_ends_the_link(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    say(&e, BR_LINK_CREDIT, THEIR_CHANNEL, filler, 3);
+    expect_malformed(&e);
+
+    e = linked();
+    assert_int_equal(send_message(100), 0);
+    say_number(&e, BR_LINK_CREDIT, BR_LINK_HEAD_SIZE + 100, 0);
+    assert_true(is_open(&e));
+    say_number(&e, BR_LINK_CREDIT, 1, 0);
+    expect_malformed(&e);
+
+    e = linked();
+    say_number(&e, BR_LINK_RECEIPT, e.records_read + 1, 0);
+    expect_malformed(&e);
+    e = linked();
+    say(&e, BR_LINK_LAST, THEIR_CHANNEL + 1, filler, 1);
+    expect_malformed(&e);
+    e = linked();
+    write_bytes(&e, (const uint8_t[]){0, 0, 0, 5, BR_LINK_LAST, THEIR_CHANNEL, 0, 2, 'x'}, 9);
+    expect_malformed(&e);
+    e = greeted();
+    say(&e, BR_LINK_RESUME, 0, filler, 10);
+    expect_malformed(&e);
+}
+
+static void test_a_want_without_its_byte_is_no_want(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    write_bytes(&e, (const uint8_t[]){0, 0, 0, 8, BR_LINK_WANT, 0, 0, 0, 1, THEIR_CHANNEL, 0, 0}, 12);
+    pass(11 * S);
+    assert_false(is_open(&e));
+}
+
+static void test_a_message_arrives_whole_or_its_link_ends_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    uint8_t bytes[64];
+    size_t size = put_record(bytes, 5);
+    for (uint64_t failing = 1; failing <= 4; failing++) {
+        struct end e = linked();
+        told.messages = 0;
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + failing;
+        say(&e, BR_LINK_PIECE, THEIR_CHANNEL, filler, 10);
+        write_bytes(&e, bytes, 6);
+        write_bytes(&e, bytes + 6, size - 6);
+        w->nodes[0].memory.fail_at = 0;
+        assert_true(told.messages == 1 ? told.size == 15 : !is_open(&e) && told.error == BRUIT_ENOMEM);
+        world_line_close(w, &w->lines[e.line], BRUIT_ERESET);
+    }
+}
+
+static void test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    for (uint64_t failing = 1; failing <= 12; failing++) {
+        struct end e = linked();
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + failing;
+        int status = send_message(MESSAGE_MAX);
+        w->nodes[0].memory.fail_at = 0;
+        pass(MS);
+        if (is_open(&e))
+            EXPECT(&e, BR_LINK_LAST, status == 0);
+        else
+            assert_int_equal(told.error, BRUIT_ENOMEM);
+        world_line_close(w, &w->lines[e.line], BRUIT_ERESET);
+    }
+}
+
+static void test_a_dial_is_repeated_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    for (uint64_t failing = 1; failing <= 8; failing++) {
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + failing;
+        int status = bruit_host_link_open(host_now(), them());
+        pass(0);
+        struct world_line *line = world_line_to(w, &peer->addr);
+        if (line != NULL)
+            world_line_opened(w, line);
+        w->nodes[0].memory.fail_at = 0;
+        line = world_line_to(w, &peer->addr);
+        assert_true(status == BRUIT_ENOMEM ||
+                    (line != NULL ? line->size > 0 : time_until_dial(5 * S) < 5 * S));
+        bruit_host_link_close(host_now(), them());
+        while ((line = world_line_to(w, &peer->addr)) != NULL)
+            world_line_close(w, line, BRUIT_ERESET);
+        pass(60 * S);
+    }
+}
+
+static void test_each_hello_has_a_nonce_of_its_own(void **state)
+{
+    (void)state;
+    uint8_t first[BR_LINK_NONCE_SIZE];
+    struct end e = greeted();
+    memcpy(first, e.hello.nonce.data, sizeof first);
+    e = greeted();
+    assert_memory_not_equal(first, e.hello.nonce.data, 8);
+    assert_memory_not_equal(first + 8, e.hello.nonce.data + 8, 8);
+}
+
+static void test_with_keys_both_ends_seal_with_both_nonces(void **state)
+{
+    (void)state;
+    static const struct bruit_bytes key = {(const uint8_t *)"0123456789abcdef", 16};
+    struct world *sealed = world_new(1);
+    struct bruit_bytes message;
+    sealed->config.keys = &key;
+    sealed->config.key_count = 1;
+    puppets_start(sealed, w->config.modules[0], 1);
+    puppet_say(sealed, 1, bruit_text("there"));
+    bruit_host_input(told.host, sealed->now);
+    bruit_node other = bruit_member_find(sealed->nodes[0].engine, bruit_text("n1"));
+    assert_int_equal(bruit_host_link_send(told.host, other, bruit_text("back")), 0);
+    world_settle(sealed, 0);
+    world_run(sealed, 5 * MS);
+    assert_true(told.messages == 1 && puppet_hear(sealed, 1, &message) && message.size == 4);
+    world_free(sealed);
+}
+
+static void test_a_member_that_leaves_takes_no_link(void **state)
+{
+    (void)state;
+    world_leave(w, 0, 10 * S);
+    while (!engine->core.leaving)
+        pass(10 * MS);
+    assert_int_equal(greeted().hello.refusal, BR_LINK_UNWANTED);
+}
+
+static void test_the_driver_is_told_that_a_stream_is_a_link(void **state)
+{
+    (void)state;
+    struct bruit_stream_op op;
+    (void)linked();
+    assert_int_equal(bruit_host_link_send(host_now(), them(), br_bytes(filler, 1)), 0);
+    assert_true(bruit_next_stream_op(engine, &op));
+    assert_true(op.type == BRUIT_STREAM_SEND && op.is_link && !op.is_watched);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_records_are_read_wherever_the_stream_is_cut),
+        TEST(test_the_answer_to_our_hello_may_come_byte_by_byte),
+        TEST(test_a_frame_that_is_short_or_beyond_what_we_have_sent_ends_the_link),
+        TEST(test_a_want_without_its_byte_is_no_want),
+        TEST(test_a_message_arrives_whole_or_its_link_ends_whichever_allocation_fails),
+        TEST(test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allocation_fails),
+        TEST(test_a_dial_is_repeated_whichever_allocation_fails),
+        TEST(test_each_hello_has_a_nonce_of_its_own),
+        TEST(test_with_keys_both_ends_seal_with_both_nonces),
+        TEST(test_a_member_that_leaves_takes_no_link),
+        TEST(test_the_driver_is_told_that_a_stream_is_a_link),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
