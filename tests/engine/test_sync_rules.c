@@ -1,0 +1,381 @@
+/* The rules of streams: partial syncs (spread/partial.h), what a merge takes from a header, and broken messages. */
+#include "engine/recorder.h"
+
+static uint8_t buffer[30000];
+static struct br_writer out;
+static struct peer_answer answer;
+
+static struct br_entry entry_of(unsigned number, uint32_t incarnation, uint8_t state)
+{
+    return peer_entry(peer, name_of(number), (uint8_t)number, incarnation, state);
+}
+
+/* A push/pull with the members from `first` on, all in this state. */
+static struct bruit_bytes state_with(struct br_pushpull_header header, unsigned first, uint8_t state)
+{
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_pushpull_header_encode(&out, &header);
+    for (unsigned number = first; number < first + header.nodes; number++) {
+        struct br_entry entry = entry_of(number, 1, state);
+        br_entry_encode(&out, &entry);
+    }
+    return br_writer_bytes(&out);
+}
+
+static void sync_with(struct br_pushpull_header header, unsigned first, uint8_t state)
+{
+    peer_ask(peer, state_with(header, first, state), &answer, NULL);
+}
+
+static struct bruit_bytes our_sums(void)
+{
+    static uint8_t sums[BR_SUM_SIZE];
+    br_sums_write(&engine->core.view, sums, 1);
+    return br_bytes(sums, sizeof sums);
+}
+
+static uint64_t drops(enum bruit_drop reason)
+{
+    return world_stats(w, 0).drops[reason];
+}
+
+/* ---- partial syncs ---- */
+
+static void test_the_answer_to_a_partial_sync_follows_the_merge_and_has_only_what_still_differs(void **state)
+{
+    (void)state;
+    uint8_t after[BR_SUM_SIZE];
+    begin();
+    announce(1, 0);
+    announce(2, 0);
+    memcpy(after, our_sums().data, sizeof after);
+    peer_dead(peer, "m2", 1, "m2");
+    say();
+    sync_with((struct br_pushpull_header){.sums = br_bytes(after, sizeof after)}, 1, BR_ENTRY_ALIVE);
+    assert_true(answer.type == BR_PUSHPULL && answer.count == 3 && answer.closed);
+    assert_true(br_bytes_equal(answer.header.sums, our_sums()));
+
+    struct br_entry back = entry_of(2, 2, BR_ENTRY_ALIVE);
+    uint32_t term =
+        (uint32_t)(engine->core.roster->records[engine->core.view.record[slot_of(2)]].identity >> 32) | 1;
+    br_store_u32(after, br_load_u32(after) + term);
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_pushpull_header_encode(
+        &out, &(struct br_pushpull_header){.nodes = 1, .sums = br_bytes(after, sizeof after)});
+    br_entry_encode(&out, &back);
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    assert_true(answer.type == BR_PUSHPULL && answer.count == 0 && world_state_of(w, 0, "m2") == BRUIT_ALIVE);
+
+    sync_with((struct br_pushpull_header){.sums = our_sums(), .join = true}, 1, BR_ENTRY_ALIVE);
+    assert_true(answer.count == 3 && answer.header.sums.size == 0); /* a join is never partial */
+}
+
+static void serve(struct bruit_bytes message)
+{
+    (void)newest_line();
+    assert_true(peer_serve(peer, message, &answer));
+}
+
+static void test_our_partial_sync_has_a_second_stream_only_if_the_sums_still_differ(void **state)
+{
+    (void)state;
+    static const uint8_t other[BR_SUM_SIZE] = {1};
+    w->config.early_sync_budget = 0;
+    begin();
+    announce(1, 0);
+    announce(2, 0);
+    for (int differ = 0; differ <= 1; differ++) {
+        struct bruit_bytes theirs = differ ? br_bytes(other, sizeof other) : our_sums();
+        uint64_t connections = w->connections;
+        assert_int_equal(br_stream_partial(engine, slot_of(2), 1, br_bytes(NULL, 0)), 0);
+        world_settle(w, 0);
+        serve(state_with((struct br_pushpull_header){.sums = theirs}, 1, BR_ENTRY_ALIVE));
+        assert_true(answer.count == 1 && answer.header.sums.size == BR_SUM_SIZE);
+        assert_true(br_bytes_equal(answer.entries[0].alive.node, bruit_text("m2")));
+        assert_int_equal(w->connections, connections + 1 + (unsigned)differ);
+    }
+    serve(state_with((struct br_pushpull_header){.sums = br_bytes(other, sizeof other)}, 1, BR_ENTRY_ALIVE));
+    assert_true(answer.count == 3 && w->connections == 3 && engine->streams.count == 0);
+}
+
+static void test_a_sync_whose_addressee_has_failed_meanwhile_sends_nothing(void **state)
+{
+    (void)state;
+    begin();
+    announce(1, 0);
+    assert_int_equal(br_stream_sync_with(engine, slot_of(1)), 0);
+    peer_dead(peer, "m1", 1, "m2");
+    say();
+    struct world_line *line = newest_line();
+    world_line_opened(w, line);
+    assert_true(line->size == 0 && !line->is_open[0]);
+    assert_int_equal(world_stats(w, 0).streams_out, 1);
+}
+
+/* ---- merging ---- */
+
+static void test_the_header_gives_each_entry_its_capabilities_and_traits_also_in_a_run_that_agrees(
+    void **state)
+{
+    (void)state;
+    uint8_t capabilities[6] = {1, 1, 1, 1, 1, 1}, lives[6 * 4], mores[6] = {1, 1, 1, 1, 1, 1};
+    struct br_pushpull_header header = {.nodes = 6,
+                                        .capabilities = br_bytes(capabilities, 6),
+                                        .lives = br_bytes(lives, sizeof lives),
+                                        .mores = br_bytes(mores, 6)};
+    begin();
+    for (size_t i = 0; i < 6; i++)
+        br_store_u32(lives + 4 * i, BR_TRAIT_LINKS);
+    mores[1] |= BR_MORE_DISK;
+    for (int turn = 0; turn < 2; turn++, capabilities[4] = 3) {
+        sync_with(header, 1, BR_ENTRY_ALIVE);
+        for (unsigned number = 1; number <= 6; number++) {
+            assert_int_equal(engine->core.view.capabilities[slot_of(number)], capabilities[number - 1]);
+            assert_int_equal(bruit_member_has_trait(engine, slot_of(number), BRUIT_TRAIT_DISK), number == 2);
+        }
+    }
+    header.nodes = 7; /* a new member behind the run */
+    header.capabilities.size = header.lives.size = header.mores.size = 0;
+    sync_with(header, 1, BR_ENTRY_ALIVE);
+    assert_int_not_equal(slot_of(7), 0);
+}
+
+static void test_a_member_that_watches_takes_over_the_suspects_of_a_join_but_not_of_a_sync(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin();
+    sync_with((struct br_pushpull_header){.nodes = 1}, 1, BR_ENTRY_SUSPECT);
+    assert_int_equal(slot_of(1), 0);
+    sync_with((struct br_pushpull_header){.nodes = 1, .join = true}, 1, BR_ENTRY_SUSPECT);
+    assert_int_equal(world_state_of(w, 0, "m1"), BRUIT_SUSPECT);
+}
+
+static void test_a_join_that_a_sync_brings_is_late_and_one_that_gossip_brings_is_not(void **state)
+{
+    (void)state;
+    begin();
+    sync_with((struct br_pushpull_header){.nodes = 1, .join = true}, 1, BR_ENTRY_ALIVE);
+    assert_int_equal(engine->sync.early_owed, 1);
+    sync_with((struct br_pushpull_header){.nodes = 1}, 1, BR_ENTRY_ALIVE);
+    announce(2, 0);
+    assert_int_equal(engine->sync.early_owed, 2);
+    sync_with((struct br_pushpull_header){.nodes = 1}, 3, BR_ENTRY_ALIVE);
+    assert_int_equal(engine->sync.early_owed, BR_SYNC_EARLY_MAX);
+}
+
+static void test_the_members_of_a_state_with_32_more_than_ours_are_not_gossiped(void **state)
+{
+    (void)state;
+    uint8_t lives[4 * 40];
+    begin();
+    for (size_t i = 0; i < 40; i++)
+        br_store_u32(lives + 4 * i, BR_TRAIT_LINKS);
+    sync_with((struct br_pushpull_header){.nodes = 33, .lives = br_bytes(lives, (size_t)4 * 33)}, 1,
+              BR_ENTRY_ALIVE);
+    assert_int_equal(engine->gossip.join_count, 0);
+    announce(34, BR_TRAIT_LINKS);
+    assert_int_equal(engine->gossip.join_count, 1);
+}
+
+static void test_a_join_checks_the_path_to_the_successor(void **state)
+{
+    (void)state;
+    struct br_ping ping;
+    w->config.probe_interval = 3600 * S;
+    begin();
+    sync_with((struct br_pushpull_header){.nodes = 1, .join = true}, 1, BR_ENTRY_ALIVE);
+    pass(0);
+    assert_true(w->letter_count == 1 && w->letters[0]->size == 1400 + 5);
+    peer_hear_at(peer, NULL);
+    assert_true(peer_heard_ping(peer, "m1", &ping));
+}
+
+static void test_versions_that_a_dead_member_does_not_understand_hinder_no_merge(void **state)
+{
+    (void)state;
+    static const uint8_t newer[6] = {3, 5, 3, 2, 5, 5};
+    begin();
+    for (int is_alive = 0; is_alive <= 1; is_alive++) {
+        struct br_entry entry = entry_of(1, 1, is_alive ? BR_ENTRY_ALIVE : BR_ENTRY_DEAD);
+        entry.alive.vsn = br_bytes(newer, sizeof newer);
+        peer_sync(peer, false, &entry, 1, &answer);
+        assert_int_equal(drops(BRUIT_DROP_VERSIONS), is_alive);
+    }
+}
+
+static void test_another_datacenter_is_refused_and_counted_whichever_side_has_dialled(void **state)
+{
+    (void)state;
+    struct br_pushpull_header header = {.nodes = 1, .join = true};
+    struct bruit_join_target target = {.addr = address_of(1)};
+    w->config.datacenter = bruit_text("there");
+    begin();
+    uint8_t mark[BR_DATACENTER_MARK_MAX];
+    header.datacenter = br_datacenter_mark(engine, mark);
+    w->config.datacenter = bruit_text("here");
+    world_kill(w, 0);
+    w->nodes[0].config.datacenter = w->config.datacenter;
+    assert_int_equal(world_start(w, 0), 0);
+    engine = w->nodes[0].engine;
+
+    sync_with(header, 1, BR_ENTRY_ALIVE);
+    assert_true(answer.type == BR_ERR && drops(BRUIT_DROP_VETOED) == 1);
+    assert_int_equal(bruit_join(engine, &target, 1, 0, &(uint32_t){0}, w->now), 0);
+    world_settle(w, 0);
+    serve(state_with(header, 1, BR_ENTRY_ALIVE));
+    assert_true(drops(BRUIT_DROP_VETOED) == 2 && slot_of(1) == 0);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_JOIN_DONE)->error, BRUIT_EREFUSED);
+}
+
+/* ---- pings over streams ---- */
+
+static struct world_line *await_stream_ping(void)
+{
+    w->config.probe_interval = S;
+    w->config.early_sync_budget = 0;
+    begin();
+    announce(1, 0);
+    while (w->connections == 0)
+        world_run(w, 10 * MS);
+    struct world_line *line = newest_line();
+    world_line_opened(w, line);
+    return line;
+}
+
+static void ack_on_stream(struct world_line *line, uint32_t offset)
+{
+    struct br_ping ping;
+    assert_int_equal(br_ping_decode(&ping, br_bytes(line->bytes + 1, line->size - 1)), 0);
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_ack_encode(&out, &(struct br_ack){.seq = ping.seq + offset});
+    for (size_t i = 0; i < br_writer_size(&out); i++)
+        world_line_write(w, line, br_bytes(buffer + i, 1));
+}
+
+static void test_an_ack_over_a_stream_saves_the_member_and_begins_a_check_of_its_datagrams(void **state)
+{
+    (void)state;
+    ack_on_stream(await_stream_ping(), 0);
+    assert_int_equal(engine->path.check, BR_PATH_SILENCE);
+    pass(600 * MS);
+    assert_int_equal(world_state_of(w, 0, "m1"), BRUIT_ALIVE);
+}
+
+static void test_an_ack_with_another_number_over_a_stream_saves_nobody(void **state)
+{
+    (void)state;
+    ack_on_stream(await_stream_ping(), 1);
+    assert_int_equal(engine->path.check, BR_PATH_IDLE);
+    pass(600 * MS);
+    assert_int_equal(world_state_of(w, 0, "m1"), BRUIT_SUSPECT);
+}
+
+/* ---- broken messages, and lack of memory ---- */
+
+static void test_a_malformed_ping_or_indirect_ping_is_counted(void **state)
+{
+    (void)state;
+    begin();
+    peer_ask(peer, br_bytes((const uint8_t[]){BR_PING, 0x81, 0xa5, 'S', 'e', 'q', 'N', 'o', 0xa1, 'x'}, 10),
+             &answer, NULL);
+    assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_MALFORMED) == 1);
+    peer_raw(peer, br_bytes((const uint8_t[]){BR_INDIRECT_PING, 0x81}, 2));
+    say();
+    assert_int_equal(drops(BRUIT_DROP_MALFORMED), 2);
+}
+
+static void test_a_message_that_is_cut_off_within_its_frame_is_counted(void **state)
+{
+    (void)state;
+    begin();
+    peer->wire->wire.compression = true; /* so the frame says where it ends */
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_user_header_encode(&out, &(struct br_user_header){.size = 3});
+    br_write_bytes(&out, bruit_text("ab"));
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_STREAM_TRUNCATED) == 1);
+    br_write_u8(&out, 'c');
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    assert_true(engine->core.counters.user_in == 1 && engine->core.counters.user_bytes_in == 3);
+}
+
+static void test_a_broken_state_of_heartbeats_is_counted(void **state)
+{
+    (void)state;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    begin();
+    peer->wire->wire.compression = true;
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_heartbeat_state_encode(&out, &(struct br_heartbeat_header){.document_size = 1});
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_STREAM_TRUNCATED) == 1);
+    buffer[1] = 9; /* the format */
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_MALFORMED) == 1);
+}
+
+static void test_a_request_gets_its_answer_or_a_close_at_once_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    static const uint8_t sums[BR_SUM_SIZE];
+    w->config.compression = true;
+    begin();
+    announce(1, 0);
+    for (unsigned run = 0; run < 3 * 12; run++) {
+        if (run % 3 == 2) {
+            br_writer_init(&out, buffer, sizeof buffer);
+            br_ping_encode(&out, &(struct br_ping){.seq = 1});
+        } else {
+            (void)state_with((struct br_pushpull_header){.sums = br_bytes(sums, run % 3 * sizeof sums)}, 1,
+                             0);
+        }
+        int line = world_dial(w, 0, &peer->addr);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1 + run / 3;
+        world_line_write(w, &w->lines[line], br_writer_bytes(&out));
+        w->nodes[0].memory.fail_at = 0;
+        assert_false(w->lines[line].is_open[1]);
+    }
+}
+
+static void test_a_large_message_of_a_module_is_not_compressed_and_leaves_in_chunks(void **state)
+{
+    (void)state;
+    static const uint8_t message[BR_STREAM_CHUNK + 1] = {200};
+    w->config.compression = true;
+    begin();
+    for (int turn = 0; turn < 2; turn++) {
+        uint64_t sends = w->stream_sends;
+        assert_int_equal(
+            bruit_host_send(plain_host, &peer->addr, br_bytes(message, turn ? sizeof message : 8000)), 0);
+        world_settle(w, 0);
+        struct world_line *line = newest_line();
+        world_line_opened(w, line);
+        assert_int_equal(line->bytes[0] == BR_USER, turn);
+        assert_int_equal(w->stream_sends - sends, 1 + turn);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_the_answer_to_a_partial_sync_follows_the_merge_and_has_only_what_still_differs),
+        TEST(test_our_partial_sync_has_a_second_stream_only_if_the_sums_still_differ),
+        TEST(test_a_sync_whose_addressee_has_failed_meanwhile_sends_nothing),
+        TEST(test_the_header_gives_each_entry_its_capabilities_and_traits_also_in_a_run_that_agrees),
+        TEST(test_a_member_that_watches_takes_over_the_suspects_of_a_join_but_not_of_a_sync),
+        TEST(test_a_join_that_a_sync_brings_is_late_and_one_that_gossip_brings_is_not),
+        TEST(test_the_members_of_a_state_with_32_more_than_ours_are_not_gossiped),
+        TEST(test_a_join_checks_the_path_to_the_successor),
+        TEST(test_versions_that_a_dead_member_does_not_understand_hinder_no_merge),
+        TEST(test_another_datacenter_is_refused_and_counted_whichever_side_has_dialled),
+        TEST(test_an_ack_over_a_stream_saves_the_member_and_begins_a_check_of_its_datagrams),
+        TEST(test_an_ack_with_another_number_over_a_stream_saves_nobody),
+        TEST(test_a_malformed_ping_or_indirect_ping_is_counted),
+        TEST(test_a_message_that_is_cut_off_within_its_frame_is_counted),
+        TEST(test_a_broken_state_of_heartbeats_is_counted),
+        TEST(test_a_request_gets_its_answer_or_a_close_at_once_whichever_allocation_fails),
+        TEST(test_a_large_message_of_a_module_is_not_compressed_and_leaves_in_chunks),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
