@@ -190,6 +190,14 @@ static void test_the_driver_is_told_that_a_stream_is_a_link(void **state)
     assert_true(op.type == BRUIT_STREAM_SEND && op.is_link && !op.is_watched);
 }
 
+static void test_a_hello_tells_the_traits_of_its_sender(void **state)
+{
+    (void)state;
+    hello.more = BR_MORE_RELEASE_0_4 | BR_MORE_DISK;
+    (void)greeted();
+    assert_true(bruit_member_has_trait(engine, them(), BRUIT_TRAIT_DISK));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +212,7 @@ int main(void)
         TEST(test_with_keys_both_ends_seal_with_both_nonces),
         TEST(test_a_member_that_leaves_takes_no_link),
         TEST(test_the_driver_is_told_that_a_stream_is_a_link),
+        TEST(test_a_hello_tells_the_traits_of_its_sender),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

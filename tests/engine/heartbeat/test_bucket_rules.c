@@ -236,6 +236,35 @@ static void test_a_ping_of_swim_is_counted_as_that_of_another_detector(void **st
     assert_int_equal(world_drops(w, 0), 1);
 }
 
+static void test_a_new_member_and_a_new_version_are_news(void **state)
+{
+    (void)state;
+    br_digest_forget_news(&engine->digest);
+    tell(entry("m", 5, 101, 3));
+    assert_false(is_news("m"));
+    tell(with_item(entry("m", 5, 102, 4), "key"));
+    tell(whole("new", 1, 1, 1, 3));
+    assert_true(is_news("m") && is_news("new"));
+}
+
+static void test_an_answer_is_paid_from_the_budget_of_answers(void **state)
+{
+    (void)state;
+    struct reply reply = ask_with_budget(1000);
+    assert_in_range(br_digest_afford(&engine->digest, w->now), 1000 - reply.size - 20, 1000 - reply.size);
+}
+
+static void test_the_items_of_other_members_outlast_one_that_is_forgotten(void **state)
+{
+    (void)state;
+    tell(with_item(entry("m", 5, 101, 4), "first"));
+    tell(with_item(entry("p", 1, 2, 2), "second"));
+    br_items_forget(&engine->core.items, node_of("m"));
+    assert_true(!has_item("m", "first") && !has_item("m", "second") && has_item("p", "second"));
+    tell(with_item(entry("m", 5, 102, 5), "third"));
+    assert_true(has_item("p", "second") && !has_item("p", "third"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +277,9 @@ int main(void)
         TEST(test_a_member_that_leaves_tells_three_rounds_a_quarter_interval_apart),
         TEST(test_the_slot_of_a_forgotten_member_brings_nothing_to_the_next),
         TEST(test_a_ping_of_swim_is_counted_as_that_of_another_detector),
+        TEST(test_a_new_member_and_a_new_version_are_news),
+        TEST(test_an_answer_is_paid_from_the_budget_of_answers),
+        TEST(test_the_items_of_other_members_outlast_one_that_is_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
