@@ -1,7 +1,8 @@
 /*
  * The state of the local registry, for this folder and for the feature that owns it.
  *
- *     local.c    requests and reloads: validates a set of definitions, and then applies it
+ *     local.c    registrations and reloads: validates a set of definitions, and then applies it
+ *     update.c   deregistrations, reports and maintenance
  *     entry.c    adds, removes and publishes services and checks
  *     health.c   results, thresholds, TTLs, aliases, and the one timer
  *     process.c  checks that tie a service to its process
@@ -126,12 +127,14 @@ int br_local_rehearse(json_t *known, struct bruit_bytes body, const struct br_op
                       char why[BR_WHY_MAX]);
 int br_local_rehearse_limits(const json_t *known, char why[BR_WHY_MAX]);
 
-/* Begins the maintenance of an existing service, without publishing it. Returns false without memory. */
-bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason);
-
 /* Stops the checks while the loop still runs; and frees all after it has ended. */
 void br_local_stop(struct br_local *local);
 void br_local_fini(struct br_local *local);
+
+/* ------------------------------------------------------------------ update.c */
+
+/* Begins the maintenance of an existing service, without publishing it. Returns false without memory. */
+bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason);
 
 /* ------------------------------------------------------------------ entry.c */
 

@@ -1,0 +1,117 @@
+/* Requests about a service or check that exists: deregistration, reports and maintenance; see local.h. */
+#include "agent/service/state.h"
+
+#include "text/json.h"
+
+#define REASON_MAX 256
+
+static int refuse_unknown(const char *noun, const char *id, char *why)
+{
+    return br_why(why, BRUIT_ENOENT,
+                  "Unknown %s ID \"%s\". Ensure that the %s ID is passed, not the %s name.", noun,
+                  BR_ESCAPED(br_bytes_string(id)), noun, noun);
+}
+
+int br_local_deregister_service(struct br_local *local, const char *id, char why[BR_WHY_MAX])
+{
+    struct br_local_service *service = br_local_service(local, id);
+    if (service == NULL || id[0] == 0)
+        return refuse_unknown("service", id, why);
+    for (size_t i = 0; i < service->view.check_count; i++)
+        br_local_dismiss_absent_wrapper(br_local_check(local, service->checks[i].id));
+    br_local_drop_service(local, service);
+    br_local_publish(local);
+    return 0;
+}
+
+int br_local_deregister_check(struct br_local *local, const char *id, char why[BR_WHY_MAX])
+{
+    struct br_local_check *check = br_local_check(local, id);
+    if (check == NULL)
+        return refuse_unknown("check", id, why);
+    br_local_dismiss_absent_wrapper(check);
+    br_local_drop_check(check);
+    br_local_publish(local);
+    return 0;
+}
+
+int br_local_report(struct br_local *local, const char *id, enum bruit_health health, const char *output,
+                    char why[BR_WHY_MAX])
+{
+    struct br_local_check *check = br_local_check(local, id);
+    if (check == NULL)
+        return refuse_unknown("check", id, why);
+    if (!br_schema_has(check->definition, "ttl"))
+        return br_why(why, BRUIT_ENOSYS, "CheckID \"%s\" does not have associated TTL",
+                      BR_ESCAPED(br_bytes_string(id)));
+    br_local_renew_check(check, health, output == NULL ? "" : output);
+    br_local_publish(local);
+    return 0;
+}
+
+int br_local_report_body(struct br_local *local, const char *id, struct bruit_bytes body,
+                         char why[BR_WHY_MAX])
+{
+    struct br_json_file file;
+    struct br_schema_reader reader = {
+        .file = &file, .error = br_definitions_parse_body(&file, body, why), .why = why};
+    json_t *report = br_schema_read(&reader, BR_SCHEMA_REPORT, file.root);
+    if (!br_schema_has(report, "status"))
+        br_schema_fail(&reader, "Invalid check status: '': write passing, warning or critical");
+    if (reader.error == 0)
+        reader.error = br_local_report(local, id, br_check_definition_health(report),
+                                       br_schema_text(report, "output"), why);
+    json_decref(report);
+    br_json_file_release(&file);
+    return reader.error;
+}
+
+/* ------------------------------------------------------------------ maintenance */
+
+struct maintenance_id {
+    char text[sizeof BR_CHECK_SERVICE_MAINTENANCE + BRUIT_SERVICE_ID_MAX];
+};
+
+static struct maintenance_id maintenance_id_of(const char *service)
+{
+    struct maintenance_id id = {BR_CHECK_NODE_MAINTENANCE};
+    BR_ASSERT(strlen(service) <= BRUIT_SERVICE_ID_MAX);
+    if (service[0] != 0)
+        (void)snprintf(id.text, sizeof id.text, BR_CHECK_SERVICE_MAINTENANCE "%s", service);
+    return id;
+}
+
+bool br_local_put_maintenance(struct br_local *local, const char *id, const char *reason)
+{
+    struct bruit_bytes given =
+        br_bytes_string(reason == NULL || reason[0] == 0 ? "No reason was given" : reason);
+    char notes[REASON_MAX + 1] = "";
+    size_t size = br_local_cut_output(given, REASON_MAX);
+    memcpy(notes, given.data, size);
+    for (size_t i = 0; i < size; i += br_rune_size(br_bytes(notes + i, size - i)))
+        if (br_rune_size(br_bytes(notes + i, size - i)) == 0 || (uint8_t)notes[i] < ' ')
+            notes[i] = ' '; /* the saved file takes only UTF-8, and has no room for long escapes */
+    json_t *check =
+        json_pack("{ssssssss}", "id", maintenance_id_of(id).text, "service_id", id, "notes", notes, "name",
+                  id[0] == 0 ? "Node Maintenance Mode" : "Service Maintenance Mode");
+    bool is_done = check != NULL && br_local_put_check(local, check, BR_FROM_CLIENT);
+    json_decref(check);
+    return is_done;
+}
+
+int br_local_set_maintenance(struct br_local *local, const char *id, bool is_enabled, const char *reason,
+                             char why[BR_WHY_MAX])
+{
+    if (br_local_service(local, id) == NULL)
+        return refuse_unknown("service", id, why);
+    struct br_local_check *check = br_local_check(local, maintenance_id_of(id).text);
+    if (is_enabled && !br_local_put_maintenance(local, id, reason))
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    if (is_enabled == (check == NULL))
+        BR_LOG(local->agent, INFO, "Maintenance of %s%s %s", id[0] == 0 ? "this node" : "service ",
+               BR_ESCAPED(br_bytes_string(id)), is_enabled ? "begins" : "ends");
+    if (!is_enabled && check != NULL)
+        br_local_drop_check(check);
+    br_local_publish(local);
+    return 0;
+}
