@@ -57,7 +57,7 @@ static const struct {
     {BR_SCHEMA_CHECK, TEXT,
      "id check_id=id name notes service_id http method body tcp grpc tls_server_name alias_service alias_node"},
     {BR_SCHEMA_CHECK, PROCESS, "pid"},
-    {BR_SCHEMA_CHECK, TEXT, "pid_file pid_identity"},
+    {BR_SCHEMA_CHECK, TEXT, "pid_file pid_identity wrapper_token"},
     {BR_SCHEMA_CHECK, SWITCH, "wrapper"},
     {BR_SCHEMA_CHECK, TEXTS, "args script_args=args"},
     {BR_SCHEMA_CHECK, NUMBER,

@@ -11,6 +11,12 @@ void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, s
     br_list_init(&caller->calls);
 }
 
+void br_caller_watch_closely(struct br_caller *caller)
+{
+    if (caller->ops->watch_closely != NULL)
+        caller->ops->watch_closely(caller);
+}
+
 void br_caller_fini(struct br_caller *caller)
 {
     br_caller_cancel_calls(caller, NULL);

@@ -18,6 +18,7 @@ struct br_caller_ops {
     void (*closed)(struct br_call *call); /* frees the call, now or after its queued records */
     void (*reject)(struct br_caller *caller, enum br_rejection rejection, const char *reason);
     void (*postpone)(struct br_request *request, bruit_time patience); /* optional */
+    void (*watch_closely)(struct br_caller *caller);                   /* optional */
 };
 
 struct br_caller {
@@ -34,6 +35,9 @@ void br_caller_fini(struct br_caller *caller);
 
 /* Closes all calls of a caller. Unanswered ones get `error`, unless that is NULL. */
 void br_caller_cancel_calls(struct br_caller *caller, const char *error);
+
+/* For a caller whose life means something: its calls are cancelled within seconds if its host falls silent. */
+void br_caller_watch_closely(struct br_caller *caller);
 
 /* The caller has taken all its output: calls the `resume` hooks of its streams. */
 void br_caller_resume_calls(struct br_caller *caller);

@@ -1,6 +1,8 @@
 /* An RPC connection as the caller of commands; see caller.h. */
 #include "agent/rpc/client.h"
 
+#include "driver/uv/sock.h"
+
 #include <stdlib.h>
 
 /* The bytes of a filter that count as held for its client. The number of streams bounds the short ones. */
@@ -60,6 +62,13 @@ static void postpone_command(struct br_request *request, bruit_time patience)
     client->is_postponed = request->is_postponed = now - client->postponed_at < patience;
 }
 
+static void watch_client_closely(struct br_caller *caller)
+{
+    uv_os_fd_t fd;
+    if (uv_fileno((uv_handle_t *)&BR_CLIENT_OF(caller)->tcp, &fd) == 0)
+        br_socket_watch_closely(fd);
+}
+
 const struct br_caller_ops br_client_ops = {
     .opened = on_call_opened,
     .answer = answer_call,
@@ -68,4 +77,5 @@ const struct br_caller_ops br_client_ops = {
     .closed = on_call_closed,
     .reject = reject_client,
     .postpone = postpone_command,
+    .watch_closely = watch_client_closely,
 };

@@ -2,6 +2,7 @@
 #include "agent/service/feature.h"
 
 #include "agent/catalog/feature.h"
+#include "agent/rpc/caller.h"
 #include "agent/service/state.h"
 
 /* Longer than any ID, so a longer one is still unknown after the cut. */
@@ -16,8 +17,8 @@ struct services {
 };
 
 struct services_args {
-    struct bruit_bytes id, text, status;
-    bool is_enabled, resumes, runs;
+    struct bruit_bytes id, text, status, token;
+    bool is_enabled, returns, resumes, runs;
 };
 
 static const struct br_mp_field register_fields[] = {
@@ -25,6 +26,12 @@ static const struct br_mp_field register_fields[] = {
 static const struct br_mp_field wrap_fields[] = {
     BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0),
     BR_RPC_FIELD(services_args, resumes, "Resume", FLAG, 1),
+    BR_RPC_FIELD(services_args, returns, "Return", FLAG, 2),
+    BR_RPC_FIELD(services_args, token, "Token", BYTES, 3),
+};
+static const struct br_mp_field unwrap_fields[] = {
+    BR_RPC_FIELD(services_args, id, "ID", BYTES, 0),
+    BR_RPC_FIELD(services_args, token, "Token", BYTES, 1),
 };
 static const struct br_mp_field process_fields[] = {
     BR_RPC_FIELD(services_args, text, "Output", BYTES, 0),
@@ -105,15 +112,19 @@ static const char *execute_service_wrap(struct br_request *request)
     struct services *services = request->state;
     const struct services_args *args = request->args;
     struct br_local_check *check = NULL;
+    struct br_local_claim claim = {ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), args->returns,
+                                   args->resumes};
     json_t *set;
     if (find_wrapped_check(&services->local, request->client) != NULL)
         return "A connection holds one service: open another";
     int error = br_local_read(&set, NULL, args->text, request->why);
     if (error == 0)
-        error = br_local_wrap(&services->local, set, args->resumes, &check, request->why);
+        error = br_local_wrap(&services->local, set, &claim, &check, request->why);
     json_decref(set);
-    if (error == 0)
+    if (error == 0) {
+        br_caller_watch_closely(request->client);
         check->wrapper = br_call_open(request, &services->wrappers, BR_CALL_STREAM, request->seq);
+    }
     br_local_wake(&services->local, 0); /* the timer publishes, so that no record precedes the answer */
     return error == 0 ? NULL : request->why;
 }
@@ -134,6 +145,15 @@ static const char *execute_service_process(struct br_request *request)
     check->service->publish_at = 0;
     br_local_publish(local);
     return NULL;
+}
+
+/* A slow disk must not hold up the drain. If a crash loses the removal, the service returns as critical. */
+static const char *execute_service_unwrap(struct br_request *request)
+{
+    const struct services_args *args = request->args;
+    int error = br_local_unwrap(br_agent_local(request->agent), ARGUMENT(args->id, ID_ROOM),
+                                ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), request->why);
+    return error == 0 ? NULL : request->why;
 }
 
 static const char *execute_service_deregister(struct br_request *request)
@@ -214,6 +234,7 @@ static const struct br_rpc_command commands[] = {
     {"service-register", execute_service_register, BR_RPC_BODY(register_fields)},
     {"service-deregister", execute_service_deregister, BR_RPC_BODY(deregister_fields)},
     {"service-wrap", execute_service_wrap, BR_RPC_BODY(wrap_fields), .cancel = cancel_service_wrap},
+    {"service-unwrap", execute_service_unwrap, BR_RPC_BODY(unwrap_fields)},
     {"service-process", execute_service_process, BR_RPC_BODY(process_fields)},
     {"check-update", execute_check_update, BR_RPC_BODY(update_fields)},
     {"maintenance", execute_maintenance, BR_RPC_BODY(maintenance_fields)},

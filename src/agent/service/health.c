@@ -223,7 +223,7 @@ void br_local_start_check(struct br_local_check *check)
     br_runner_stop(check->runner);
     check->runner = NULL;
     check->streak = 0;
-    if (check->wrapper == NULL || !br_schema_has(check->definition, "wrapper"))
+    if (check->wrapper == NULL || !br_local_is_wrapped(check))
         br_local_end_process(check);
     restart_ttl(check);
     schedule_deregistration(check, br_local_check_view(check)->health);

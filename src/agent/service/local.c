@@ -35,17 +35,13 @@ const struct bruit_service *br_local_find_service(const struct br_local *local, 
 struct change {
     json_t *services, *checks, *places;
     enum br_origin origin;
-    bool replaces_checks, resumes;
+    bool replaces_checks;
 };
 
 static struct change make_change(const json_t *set, enum br_origin origin, bool replaces_checks)
 {
-    return (struct change){json_object_get(set, "services"),
-                           json_object_get(set, "checks"),
-                           json_object_get(set, "places"),
-                           origin,
-                           replaces_checks,
-                           false};
+    return (struct change){json_object_get(set, "services"), json_object_get(set, "checks"),
+                           json_object_get(set, "places"), origin, replaces_checks};
 }
 
 static bool is_maintenance(const struct br_local_check *check)
@@ -56,6 +52,8 @@ static bool is_maintenance(const struct br_local_check *check)
 /* Whether the change removes a check that it does not name. */
 static bool drops_check(const struct change *change, const struct br_local_check *check)
 {
+    if (br_local_is_wrapped(check) && br_schema_has(change->services, check->service->view.id))
+        return true;
     if (change->origin == BR_FROM_FILE)
         return check->origin == BR_FROM_FILE;
     return change->replaces_checks && br_schema_has(change->services, check->service->view.id) &&
@@ -187,6 +185,8 @@ static int validate_check_owner(const struct br_local *local, const struct chang
 {
     const struct br_local_check *old = br_local_check(local, br_schema_text(check, "id"));
     const char *owner = old == NULL ? NULL : old->service->view.id;
+    if (old != NULL && br_local_is_wrapped(old) && !drops_check(change, old))
+        return br_local_refuse_untying(old, why);
     if (old == NULL || strcmp(owner, br_schema_text(check, "service_id")) == 0 || drops_check(change, old) ||
         (drops_service(change, old->service) && !br_schema_has(change->services, owner)))
         return 0;
@@ -270,10 +270,11 @@ int br_local_validate_options(const struct br_local *local, const struct br_opti
 
 static void drop_unnamed_check(const struct change *change, struct br_local_check *check)
 {
-    if (!drops_check(change, check) || br_schema_has(change->checks, check->id))
+    if (!drops_check(change, check))
         return;
-    br_local_dismiss_absent_wrapper(check);
-    br_local_drop_check(check);
+    br_local_dismiss_wrapper(check);
+    if (!br_schema_has(change->checks, check->id))
+        br_local_drop_check(check);
 }
 
 static void drop_unnamed_entries(struct br_local *local, const struct change *change)
@@ -297,23 +298,6 @@ static void drop_unnamed_entries(struct br_local *local, const struct change *ch
             br_local_drop_service(local, local->services[i]);
 }
 
-static bool put_changed_check(struct br_local *local, const struct change *change, json_t *definition)
-{
-    const char *id = br_schema_text(definition, "id");
-    struct br_local_check *check = br_local_check(local, id);
-    if (!change->resumes || check == NULL || !br_schema_has(check->definition, "ttl"))
-        return br_local_put_check(local, definition, change->origin);
-    bruit_time expires_at = check->expires_at, valid_until = check->valid_until,
-               deregister_at = check->deregister_at;
-    if (!br_local_put_check(local, definition, change->origin))
-        return false;
-    check = br_local_check(local, id);
-    check->expires_at = br_time_min(check->expires_at, expires_at);
-    check->valid_until = br_time_min(check->valid_until, valid_until);
-    check->deregister_at = br_time_min(check->deregister_at, deregister_at);
-    return true;
-}
-
 /* The caller publishes afterwards, so no member sees a service without its checks. */
 static int apply_change(struct br_local *local, const struct change *change, char *why)
 {
@@ -327,7 +311,7 @@ static int apply_change(struct br_local *local, const struct change *change, cha
     }
     json_object_foreach(change->checks, id, value)
     {
-        is_complete = is_complete && put_changed_check(local, change, value);
+        is_complete = is_complete && br_local_put_check(local, value, change->origin);
     }
     if (is_complete)
         return 0;
@@ -473,11 +457,9 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
     return reader.error;
 }
 
-int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, bool resumes,
-                   char why[BR_WHY_MAX])
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
 {
     struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
-    change.resumes = resumes;
     int error = br_local_identify_processes(set, why);
     if (error == 0)
         error = validate_change(local, &change, &local->agent->options, why);
@@ -492,7 +474,7 @@ int br_local_register(struct br_local *local, const char *key, struct bruit_byte
     json_t *set;
     int error = br_local_read(&set, key, body, why);
     if (error == 0)
-        error = br_local_apply(local, set, replaces_checks, false, why);
+        error = br_local_apply(local, set, replaces_checks, why);
     if (error == 0 || error == BRUIT_ENOMEM)
         br_local_publish(local);
     json_decref(set);

@@ -2,23 +2,14 @@
  * Checks of the type "process", which tie a service to its process; see state.h. There are two kinds:
  *
  *     `pid`, `pid_file`   the agent watches the process (agent/check/tie.h)
- *     `wrapper`           the client that started the process reports on it, and holds a connection as long as it lives
+ *     `wrapper`           the client that started the process reports on it, and holds a connection (wrapper.c)
  *
  * The results of the service's other checks belong to one process. They end with it, and are fetched in a hurry for the
  * next. Otherwise a restarted server would pass on the strength of its predecessor, before it listens.
  */
 #include "agent/service/state.h"
 
-#include "agent/rpc/call.h"
-#include "codec/service.h"
-
 #include <unistd.h>
-
-/* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
-#define WRAPPER_DEREGISTER_AFTER "10m0s"
-
-/* Crashed wrappers never return, so the oldest dismissal is forgotten. Nothing is special about this number. */
-#define DISMISSED_MAX 1024
 
 /* In the place of an identity. A wrapper has one command, and br_local_wrap() tells one wrapper from the next. */
 #define WRAPPED_PROCESS "wrapped"
@@ -86,6 +77,11 @@ void br_local_report_process(struct br_local_check *check, bool runs, const char
     set_process(check, runs ? WRAPPED_PROCESS : "", output);
 }
 
+void br_local_void_results(struct br_local_check *check)
+{
+    void_other_results(check, false);
+}
+
 void br_local_compare_process(struct br_local_check *check, const char *identity)
 {
     if (strcmp(identity, check->process) != 0)
@@ -144,7 +140,7 @@ void br_local_start_process(struct br_local_check *check)
 {
     const json_t *definition = check->definition;
     BR_ASSERT(check->tie == NULL);
-    if (br_schema_has(definition, "wrapper")) {
+    if (br_local_is_wrapped(check)) {
         if (check->wrapper == NULL)
             br_local_report_process(check, false,
                                     "\"bruit service run\" has not reported since the agent started");
@@ -160,6 +156,13 @@ void br_local_start_process(struct br_local_check *check)
     check->tie = br_tie_start(&check->local->agent->loop, &config, on_tie_result, check);
     if (check->tie == NULL)
         br_local_report_process(check, false, "The agent has no memory to watch the process");
+}
+
+void br_local_end_process(struct br_local_check *check)
+{
+    br_tie_stop(check->tie);
+    check->tie = NULL;
+    br_local_release_wrapper(check);
 }
 
 int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX])
@@ -188,152 +191,4 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX])
             return br_why(why, BRUIT_ENOMEM, "out of memory");
     }
     return 0;
-}
-
-/* ------------------------------------------------------------------ wrappers */
-
-static struct br_local_check *find_wrapper_check(struct br_local *local,
-                                                 const struct br_local_service *service)
-{
-    for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
-        if (br_schema_has(check_at(local, service, i)->definition, "wrapper"))
-            return check_at(local, service, i);
-    return NULL;
-}
-
-static void tell_wrapper(struct br_call *wrapper, const char *state)
-{
-    struct br_blob record = BR_BLOB_EMPTY;
-    br_pack_map(&record, NULL, 1);
-    br_pack_string(&record, "State", state);
-    br_call_send(wrapper, &record);
-    br_blob_release(&record);
-}
-
-/* Adds the check of a wrapper to a set with one service. Returns its ID, or NULL with a sentence in `why`. */
-static const char *define_wrapper_check(json_t *set, char *why)
-{
-    json_t *services = json_object_get(set, "services"), *checks = json_object_get(set, "checks");
-    if (json_object_size(services) != 1) {
-        (void)br_why(why, BRUIT_EINVAL, "A process has one service: define exactly one");
-        return NULL;
-    }
-    json_t *check = br_process_check_new(json_object_iter_value(json_object_iter(services)));
-    const char *id = br_schema_text(check, "id");
-    if (br_schema_has(checks, id)) {
-        (void)br_why(why, BRUIT_EINVAL,
-                     "The service is tied to its command already: leave out pid and pid_file");
-        json_decref(check);
-        return NULL;
-    }
-    int error = json_object_set_new(check, "wrapper", json_true());
-    error |= json_object_set_new(check, "deregister_critical_service_after",
-                                 json_string(WRAPPER_DEREGISTER_AFTER));
-    if (json_object_set_new(checks, id, check) == 0 && error == 0)
-        return id;
-    (void)br_why(why, BRUIT_ENOMEM, "out of memory");
-    return NULL;
-}
-
-/* The "status" of a definition holds at the start of the command, not at each start of the agent. */
-static void forget_first_states(json_t *set)
-{
-    const char *id;
-    json_t *check;
-    json_object_foreach(json_object_get(set, "checks"), id, check)
-    {
-        (void)json_object_del(check, "status"); /* most have none */
-    }
-}
-
-int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_local_check **out,
-                  char why[BR_WHY_MAX])
-{
-    const char *id = define_wrapper_check(set, why);
-    if (id == NULL)
-        return BRUIT_EINVAL;
-    const char *service_id = json_object_iter_key(json_object_iter(json_object_get(set, "services")));
-    const struct br_local_service *old = br_local_service(local, service_id);
-    const struct br_local_check *rival = find_wrapper_check(local, old);
-    bool is_new = old == NULL;
-    if (rival != NULL && rival->wrapper != NULL)
-        return br_why(
-            why, BRUIT_EBUSY,
-            "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
-            BR_ESCAPED(br_bytes_string(service_id)));
-    if (resumes && br_schema_has(local->dismissed, service_id))
-        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
-    if (resumes)
-        forget_first_states(set);
-    /* Checks that others have added to the service stay as long as its command runs. */
-    int error = br_local_apply(local, set, !resumes, resumes, why);
-    if (error != 0)
-        return error;
-    (void)json_object_del(local->dismissed, service_id); /* it is seldom there */
-    struct br_local_check *check = *out = br_local_check(local, id);
-    check->service->is_starting = is_new;
-    check->service->publish_at = 0;
-    br_local_report_process(check, resumes, resumes ? "The command runs" : "The command is starting");
-    if (!resumes && !is_new)
-        void_other_results(check, false);
-    return 0;
-}
-
-bool br_local_is_starting(struct br_local_service *service)
-{
-    service->is_starting &= br_checks_health(service->checks, service->view.check_count,
-                                             BRUIT_HEALTH_PASSING) == BRUIT_HEALTH_CRITICAL;
-    return service->is_starting;
-}
-
-void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service)
-{
-    struct br_local_check *check = find_wrapper_check(local, service);
-    if (check == NULL || check->wrapper == NULL || check->is_confirmed ||
-        br_checks_health(service->checks, service->view.check_count, BRUIT_HEALTH_PASSING) ==
-            BRUIT_HEALTH_CRITICAL)
-        return;
-    check->is_confirmed = true;
-    tell_wrapper(check->wrapper, "registered");
-}
-
-void br_local_lose_wrapper(struct br_local_check *check)
-{
-    struct br_local *local = check->local;
-    BR_ASSERT(check->wrapper != NULL);
-    check->wrapper = NULL;
-    check->is_confirmed = false;
-    if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
-        return;
-    if (check->service->is_starting)
-        br_local_drop_service(local, check->service);
-    else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
-        br_local_report_process(check, false, "\"bruit service run\" has ended, or has lost its connection");
-    br_local_publish(local);
-}
-
-void br_local_dismiss_absent_wrapper(const struct br_local_check *check)
-{
-    struct br_local *local = check->local;
-    if (check->wrapper != NULL || !br_schema_has(check->definition, "wrapper"))
-        return;
-    if (local->dismissed == NULL)
-        local->dismissed = json_object();
-    /* Without memory, the wrapper registers again. */
-    (void)json_object_set_new(local->dismissed, check->service->view.id, json_true());
-    if (json_object_size(local->dismissed) > DISMISSED_MAX)
-        (void)json_object_del(local->dismissed, json_object_iter_key(json_object_iter(local->dismissed)));
-}
-
-void br_local_end_process(struct br_local_check *check)
-{
-    br_tie_stop(check->tie);
-    check->tie = NULL;
-    if (check->wrapper == NULL)
-        return;
-    tell_wrapper(check->wrapper, "removed");
-    br_call_close(check->wrapper);
-    check->wrapper = NULL;
-    check->is_confirmed = false;
-    check->service->is_starting = false;
 }

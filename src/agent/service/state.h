@@ -6,6 +6,7 @@
  *     entry.c    adds, removes and publishes services and checks
  *     health.c   results, thresholds, TTLs, aliases, and the one timer
  *     process.c  checks that tie a service to its process
+ *     wrapper.c  who owns the service of a wrapper
  *     saved.c    the definitions of clients in -data-dir
  *     resume.c   the states of checks in -data-dir
  */
@@ -29,6 +30,9 @@
 
 /* Replaced processes of one check whose end is awaited. A handover has one; beyond this the oldest is forgotten. */
 #define BR_LOCAL_PREDECESSORS_MAX 4
+
+/* Characters of the token of a wrapper. */
+#define BR_LOCAL_TOKEN_MAX 32
 
 #define BR_LOCAL_TTL_EXPIRED "TTL expired"
 
@@ -60,6 +64,7 @@ struct br_local_check {
     struct br_tie *tie;       /* or NULL */
     struct br_call *wrapper;  /* the client that reports on the process, or NULL */
     bool is_confirmed;        /* that client knows that its service is published and healthy */
+    bool has_met_wrapper;     /* such a client has connected since the agent started */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
     bool is_pending;                      /* its first result after a restart decides what is published */
@@ -87,7 +92,7 @@ struct br_local {
     size_t service_count, check_count, alias_count;
     size_t definitions_size;        /* the sum of their `size` */
     json_t *sources;                /* owned; that part of the files' set of definitions */
-    json_t *dismissed;              /* owned; keys: services that clients took from an absent wrapper */
+    json_t *dismissed;              /* owned; keys: the tokens of dismissed wrappers, oldest first */
     struct br_runners *runners;     /* NULL until a check needs them */
     struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
@@ -111,13 +116,9 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
                       char why[BR_WHY_MAX]);
 
-/*
- * The same in steps: reads `body` into a new set, and applies a client's set without publishing it. With `resumes` the
- * client only repeats itself for an agent that has restarted, which is no sign of health: no deadline moves.
- */
+/* The same in steps: reads `body` into a new set, and applies a client's set without publishing it. */
 int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX]);
-int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, bool resumes,
-                   char why[BR_WHY_MAX]);
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX]);
 
 /*
  * Judges a definition file as br_local_register() would in an agent with `options` and the definitions of the set
@@ -186,12 +187,9 @@ bool br_local_is_process(const struct br_local_check *check);
 /* Notes in each check with "pid" which process has that number now. Refuses a number that the agent cannot follow. */
 int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
 
-/* Begins and ends the watch of a process check. The second also dismisses a wrapper, and accepts any check. */
+/* Begins and ends the watch of a process check. The second also releases a wrapper, and accepts any check. */
 void br_local_start_process(struct br_local_check *check);
 void br_local_end_process(struct br_local_check *check);
-
-/* Call it before a client removes a check. If that belongs to a wrapper that is away, its return will be refused. */
-void br_local_dismiss_absent_wrapper(const struct br_local_check *check);
 
 /* Ends the watch of replaced processes, which outlasts a new definition. It accepts any check. */
 void br_local_forget_predecessors(struct br_local_check *check);
@@ -199,18 +197,45 @@ void br_local_forget_predecessors(struct br_local_check *check);
 /* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
 void br_local_compare_process(struct br_local_check *check, const char *identity);
 
+/* Voids the results of the other checks of this process check's service. */
+void br_local_void_results(struct br_local_check *check);
+
 /* Takes the report of a wrapper. */
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output);
 
 /* If the service is tied to a process that runs, its critical checks run in a hurry. */
 void br_local_hurry_checks(struct br_local *local, const struct br_local_service *service);
 
+/* ------------------------------------------------------------------ wrapper.c */
+
+/* Whether this is the process check of a wrapper, which may be away. */
+bool br_local_is_wrapped(const struct br_local_check *check);
+
+struct br_local_claim {
+    const char *token;
+    bool returns; /* an agent has accepted this token before, so the wrapper displaces nobody */
+    bool resumes; /* its process has been reported to run, so the results of its checks still hold */
+};
+
 /*
- * Applies a set with one service, and adds the check `out` for a wrapper. With `resumes`, its process has been
- * registered before, and the results of its checks still hold. The caller sets `wrapper`, and publishes.
+ * Finds the wrapper's check `out`, or applies a set with one service and adds that check. The caller sets `wrapper`,
+ * and publishes.
  */
-int br_local_wrap(struct br_local *local, json_t *set, bool resumes, struct br_local_check **out,
-                  char why[BR_WHY_MAX]);
+int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_claim *claim,
+                  struct br_local_check **out, char why[BR_WHY_MAX]);
+
+/* Deregisters the service if it carries `token`. It is no error if nothing has the ID. */
+int br_local_unwrap(struct br_local *local, const char *id, const char *token, char why[BR_WHY_MAX]);
+
+/* Call it for each check of a service that somebody registers or deregisters. Its wrapper's return will be refused. */
+void br_local_dismiss_wrapper(struct br_local_check *check);
+void br_local_dismiss_token(struct br_local *local, const char *token);
+
+/* Tells a connected wrapper that its service is removed. It accepts any check. */
+void br_local_release_wrapper(struct br_local_check *check);
+
+/* The error for a request that would remove or replace only the check of a wrapper. */
+int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_MAX]);
 
 /* The connection of the check's wrapper has ended. This may remove the service. */
 void br_local_lose_wrapper(struct br_local_check *check);

@@ -18,7 +18,7 @@ int br_local_deregister_service(struct br_local *local, const char *id, char why
     if (service == NULL || id[0] == 0)
         return refuse_unknown("service", id, why);
     for (size_t i = 0; i < service->view.check_count; i++)
-        br_local_dismiss_absent_wrapper(br_local_check(local, service->checks[i].id));
+        br_local_dismiss_wrapper(br_local_check(local, service->checks[i].id));
     br_local_drop_service(local, service);
     br_local_publish(local);
     return 0;
@@ -29,7 +29,8 @@ int br_local_deregister_check(struct br_local *local, const char *id, char why[B
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
         return refuse_unknown("check", id, why);
-    br_local_dismiss_absent_wrapper(check);
+    if (br_local_is_wrapped(check))
+        return br_local_refuse_untying(check, why);
     br_local_drop_check(check);
     br_local_publish(local);
     return 0;

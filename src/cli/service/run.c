@@ -4,16 +4,20 @@
  *     from        to          when
  *     STARTING    SERVING     the port accepts; at once if the service has a check, which the agent then awaits
  *     STARTING    STOPPING    SIGTERM or SIGINT
- *     SERVING     DRAINING    the same: the instance is removed
+ *     SERVING     DRAINING    the same: the instance is removed, and from then on -drain counts
  *     DRAINING    STOPPING    -drain is over, or a second signal comes: the command gets the signal
  *
  * The agent is told each step, and takes the end of the connection for the end of the command. Without an agent the
- * command runs all the same, and the wrapper dials until one answers.
+ * command runs all the same, and the wrapper dials until one answers. Its token keeps it from undoing what others
+ * have done to the service meanwhile (agent/service/wrapper.c).
  */
 #include "cli/service/child.h"
 #include "cli/service/definition.h"
 
 #include "cli/dial.h"
+#include "driver/uv/sock.h"
+
+#include <bruit/cipher.h>
 
 #include <signal.h>
 #include <unistd.h>
@@ -27,6 +31,12 @@
 
 /* After this time the user hears why the service is not registered yet. */
 #define START_PATIENCE (10 * BRUIT_SECOND)
+
+/*
+ * How much longer a drain lasts if no agent confirms that the instance is out. It is the default grace of a small
+ * cluster, after which the others drop the instance themselves. With the default drain it fits into `docker stop`.
+ */
+#define REMOVAL_PATIENCE (4 * BRUIT_SECOND)
 
 struct options {
     struct br_service_flags service;
@@ -52,12 +62,14 @@ struct wrapper {
     struct br_child child;
     struct br_blob definitions;
     const char *id;
+    char token[17]; /* 64 random bits */
     char port[300]; /* "host:port" to wait for, or "" */
     enum phase phase;
     int stops_passed;
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
     bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
+    bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
     bool was_known;  /* to this agent or an earlier one, so clients may have found the instance */
     bool is_removed; /* by us or by somebody else; we do not register again */
@@ -73,10 +85,21 @@ static bruit_time next_attempt(bruit_time since)
 
 /* ------------------------------------------------------------------ the agent */
 
+/* `how` is a clause about the service. */
+static void start_drain(struct wrapper *w, const char *how)
+{
+    const struct options *options = w->cli->options;
+    char drain[32];
+    br_duration_format(options->drain, drain);
+    br_cli_warn(w->cli, "%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
+    w->drained_at = br_time_add(br_clock_now(), options->drain);
+}
+
 static void accept_removal(struct wrapper *w)
 {
-    if (w->phase < DRAINING)
-        br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running", w->id);
+    if (w->phase >= DRAINING) /* the answer to service-unwrap says whose doing it was */
+        return;
+    br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running", w->id);
     w->is_removed = true;
 }
 
@@ -97,6 +120,11 @@ static int call_agent(struct wrapper *w, const char *command, struct br_reply *r
     return br_session_request(&w->cli->session, command, &w->cli->request, reply);
 }
 
+static bool is_refused_with(const struct wrapper *w, int error, const char *sentence)
+{
+    return error == BRUIT_EREMOTE && strcmp(w->cli->session.why, sentence) == 0;
+}
+
 static int connect_to_agent(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
@@ -104,19 +132,41 @@ static int connect_to_agent(struct wrapper *w)
         br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + AGENT_PATIENCE);
     if (error != 0)
         return error;
+    br_socket_watch_closely(cli->session.fd); /* as the agent does, so that both give up together */
     cli->session.on_record = on_agent_record;
     cli->session.context = w;
+    if (w->phase >= DRAINING)
+        return 0;
     w->agent_knows = w->was_known && w->phase == SERVING;
-    br_pack_map(&cli->request, NULL, 2);
+    br_pack_map(&cli->request, NULL, 4);
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
     br_pack_bool(&cli->request, "Resume", w->agent_knows);
-    return call_agent(w, "service-wrap", NULL);
+    br_pack_bool(&cli->request, "Return", w->was_accepted);
+    br_pack_string(&cli->request, "Token", w->token);
+    error = call_agent(w, "service-wrap", NULL);
+    w->was_accepted |= error == 0;
+    return error;
+}
+
+static int remove_service(struct wrapper *w)
+{
+    br_pack_map(&w->cli->request, NULL, 2);
+    br_pack_string(&w->cli->request, "ID", w->id);
+    br_pack_string(&w->cli->request, "Token", w->token);
+    int error = call_agent(w, "service-unwrap", NULL);
+    bool is_replaced = is_refused_with(w, error, BR_DEFINITION_DISMISSED);
+    if (error != 0 && !is_replaced)
+        return error;
+    w->is_removed = true;
+    if (w->phase == DRAINING)
+        start_drain(w, is_replaced ? "was replaced at the agent, and stays" : "is taken out");
+    return 0;
 }
 
 static void lose_agent(struct wrapper *w)
 {
     struct br_session *session = &w->cli->session;
-    if (!w->is_removed && strcmp(session->why, w->last_trouble) != 0)
+    if (!w->is_removed && w->phase < DRAINING && strcmp(session->why, w->last_trouble) != 0)
         br_cli_warn(w->cli, "the agent at %s does not have %s (%s); trying again until it does",
                     w->cli->rpc_addr, w->id, session->why);
     memcpy(w->last_trouble, session->why, sizeof w->last_trouble);
@@ -140,12 +190,10 @@ static void update_agent(struct wrapper *w)
     if (w->is_removed || (!is_connected && br_clock_now() < w->redial_at))
         return;
     int error = is_connected ? 0 : connect_to_agent(w);
-    if (error == BRUIT_EREMOTE && strcmp(w->cli->session.why, BR_DEFINITION_DISMISSED) == 0)
+    if (is_refused_with(w, error, BR_DEFINITION_DISMISSED))
         accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
-        br_pack_map(&w->cli->request, NULL, 1);
-        br_pack_string(&w->cli->request, "ID", w->id);
-        error = call_agent(w, "service-deregister", NULL);
+        error = remove_service(w);
     } else if (error == 0 && w->phase == SERVING && !w->agent_knows) {
         error = report_process(w, true, "The command runs");
         w->was_known |= w->agent_knows = error == 0;
@@ -198,22 +246,39 @@ static void complain_of_slow_start(struct wrapper *w)
                     w->id);
 }
 
+static void take_instance_out(struct wrapper *w)
+{
+    const struct options *options = w->cli->options;
+    char patience[32];
+    w->phase = DRAINING;
+    if (w->is_removed) {
+        start_drain(w, "was deregistered or replaced before");
+        return;
+    }
+    w->redial_at = 0;
+    update_agent(w);
+    if (w->is_removed)
+        return;
+    bruit_time limit = br_time_add(REMOVAL_PATIENCE, options->drain);
+    br_duration_format(limit, patience);
+    br_cli_warn(w->cli,
+                "cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
+                "command gets the signal in %s, or at the next one",
+                w->id, w->last_trouble, w->cli->rpc_addr, patience);
+    w->drained_at = br_time_add(br_clock_now(), limit);
+}
+
 static void follow_stop_signals(struct wrapper *w)
 {
     const struct options *options = w->cli->options;
     if (w->child.stop_count == w->stops_passed)
         return;
-    if (w->phase == SERVING && w->was_known && options->drain > 0) {
-        char drain[32];
-        br_duration_format(options->drain, drain);
-        br_cli_warn(w->cli, "taking %s out; the command gets the signal in %s, or at the next one", w->id,
-                    drain);
-        w->phase = DRAINING;
-        update_agent(w);
-        w->drained_at = br_time_add(br_clock_now(), options->drain);
-    }
+    if (w->phase == SERVING && w->was_known && options->drain > 0)
+        take_instance_out(w);
     if (w->phase == DRAINING && w->child.stop_count == 1 && br_clock_now() < w->drained_at)
         return;
+    if (w->phase == DRAINING && !w->is_removed)
+        br_cli_warn(w->cli, "no agent has confirmed that %s is out; the command gets the signal now", w->id);
     w->phase = STOPPING;
     w->drained_at = BRUIT_NEVER;
     w->stops_passed = w->child.stop_count;
@@ -272,17 +337,20 @@ static int run_command(struct wrapper *w)
 
 /* ------------------------------------------------------------------ the command line */
 
-/* A file may also have checks of the node, which say nothing about the command. */
-static bool has_service_check(const json_t *set, const char *service_id)
+/* Only the service ends with the wrapper. A check of the node would stay, and fail all its services. */
+static int refuse_foreign_checks(const json_t *set, const char *service_id, char *why)
 {
     const char *id;
     json_t *check;
     json_object_foreach(json_object_get(set, "checks"), id, check)
     {
-        if (strcmp(br_schema_text(check, "service_id"), service_id) == 0)
-            return true;
+        if (strcmp(br_schema_text(check, "service_id"), service_id) != 0)
+            return br_why(why, BRUIT_EINVAL,
+                          "The check in %s would outlive the command: move it into the service, or register "
+                          "it with \"bruit service register\"",
+                          br_schema_text(json_object_get(set, "places"), id));
     }
-    return false;
+    return 0;
 }
 
 static int read_service(struct wrapper *w, json_t **set, char *why)
@@ -300,9 +368,10 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     const char *host = br_schema_has(service, "address") ? br_schema_text(service, "address") : "localhost";
     uint16_t port = br_schema_number(service, "port");
     w->id = br_schema_text(service, "id");
-    if (port != 0 && !options->skips_port && !has_service_check(*set, w->id))
+    if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
-    return br_cli_print_definitions(&w->definitions, *set, why);
+    error = refuse_foreign_checks(*set, w->id, why);
+    return error != 0 ? error : br_cli_print_definitions(&w->definitions, *set, why);
 }
 
 static int run_service(struct br_cli *cli)
@@ -316,6 +385,10 @@ static int run_service(struct br_cli *cli)
     if (options->file == NULL ? options->service.name == NULL : br_cli_has_service_flags(&options->service))
         return br_cli_usage_error(
             cli, "Before the command, give either -file, or flags such as -name=web -port=8080.");
+    uint64_t random;
+    if (bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
+        return br_cli_error(cli, "Error reading random data: the operating system gave none");
+    (void)snprintf(w.token, sizeof w.token, "%016llx", (unsigned long long)random);
     int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w);
     br_blob_release(&w.definitions);
     json_decref(set);

@@ -165,6 +165,17 @@ void br_socket_keep_alive(int fd)
     keep_alive_every(fd, 15); /* Go's default */
 }
 
+void br_socket_watch_closely(int fd)
+{
+    const int probes = 4; /* a few lost packets must not end it */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    keep_alive_every(fd, 1);
+#ifdef TCP_USER_TIMEOUT
+    const int timeout_ms = (1 + probes) * 1000; /* no probe is sent while data is unacknowledged */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+#endif
+}
+
 void br_socket_make_link(int fd, bool is_watched)
 {
     const int probes = 1;

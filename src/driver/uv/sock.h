@@ -43,6 +43,8 @@ int br_socket_accept(int listener);
 
 /* Lets the kernel probe an idle connection and end it if the peer is gone. Accepted connections inherit this. */
 void br_socket_keep_alive(int fd);
+/* The same after 5 s of silence, for a connection that carries little. */
+void br_socket_watch_closely(int fd);
 /* Prepares the socket of a link: see `is_link` and `is_watched` of struct bruit_stream_op. */
 void br_socket_make_link(int fd, bool is_watched);
 

@@ -1,0 +1,273 @@
+/*
+ * The services of wrappers ("bruit service run"); see state.h.
+ *
+ * A registration has one owner. A wrapper has a random *token*, which the process check of its service carries, also in
+ * -data-dir. Any other registration of that ID, or its deregistration, *dismisses* the wrapper for good. So a wrapper
+ * resumes or removes only what carries its token. It registers anew only where nothing has the ID: the agent has
+ * restarted without a disk, or has removed the service after a long absence.
+ */
+#include "agent/service/state.h"
+
+#include "agent/rpc/caller.h"
+#include "codec/service.h"
+
+/* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
+#define WRAPPER_DEREGISTER_AFTER "10m0s"
+
+/* Crashed wrappers never return, so the oldest dismissal is forgotten. Nothing is special about this number. */
+#define DISMISSED_MAX 1024
+
+bool br_local_is_wrapped(const struct br_local_check *check)
+{
+    return br_schema_has(check->definition, "wrapper");
+}
+
+static struct br_local_check *find_wrapper_check(struct br_local *local,
+                                                 const struct br_local_service *service)
+{
+    for (size_t i = 0; service != NULL && i < service->view.check_count; i++) {
+        struct br_local_check *check = br_local_check(local, service->checks[i].id);
+        if (br_local_is_wrapped(check))
+            return check;
+    }
+    return NULL;
+}
+
+static bool carries_token(const struct br_local_check *check, const char *token)
+{
+    return check != NULL && token[0] != 0 &&
+           strcmp(br_schema_text(check->definition, "wrapper_token"), token) == 0;
+}
+
+static void tell_wrapper(struct br_call *wrapper, const char *state)
+{
+    struct br_blob record = BR_BLOB_EMPTY;
+    br_pack_map(&record, NULL, 1);
+    br_pack_string(&record, "State", state);
+    br_call_send(wrapper, &record);
+    br_blob_release(&record);
+}
+
+/* ------------------------------------------------------------------ registering */
+
+/* Adds the check of a wrapper to a set with one service. Returns its ID, or NULL with a sentence in `why`. */
+static const char *define_wrapper_check(json_t *set, const char *token, char *why)
+{
+    json_t *services = json_object_get(set, "services"), *checks = json_object_get(set, "checks");
+    json_t *check = br_process_check_new(json_object_iter_value(json_object_iter(services)));
+    const char *id = br_schema_text(check, "id");
+    if (br_schema_has(checks, id)) {
+        (void)br_why(why, BRUIT_EINVAL,
+                     "The service is tied to its command already: leave out pid and pid_file");
+        json_decref(check);
+        return NULL;
+    }
+    int error = json_object_set_new(check, "wrapper", json_true());
+    error |= json_object_set_new(check, "wrapper_token", json_string(token));
+    error |= json_object_set_new(check, "deregister_critical_service_after",
+                                 json_string(WRAPPER_DEREGISTER_AFTER));
+    if (json_object_set_new(checks, id, check) == 0 && error == 0)
+        return id;
+    (void)br_why(why, BRUIT_ENOMEM, "out of memory");
+    return NULL;
+}
+
+/* The "status" of a definition holds at the start of the command, not at each start of the agent. */
+static void forget_first_states(json_t *set)
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        (void)json_object_del(check, "status"); /* most have none */
+    }
+}
+
+/* Only the service ends with the wrapper, so nothing else may come with it. */
+static int validate_wrapped_set(json_t *set, const char *token, char *why)
+{
+    const char *id;
+    json_t *check, *services = json_object_get(set, "services");
+    size_t size = strlen(token);
+    if (size == 0 || size > BR_LOCAL_TOKEN_MAX || strspn(token, "0123456789abcdef") != size)
+        return br_why(why, BRUIT_EINVAL,
+                      "Invalid Token: give up to %d random hexadecimal digits in lower case",
+                      BR_LOCAL_TOKEN_MAX);
+    if (json_object_size(services) != 1)
+        return br_why(why, BRUIT_EINVAL, "A process has one service: define exactly one");
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        if (!br_schema_has(services, br_schema_text(check, "service_id")))
+            return br_why(why, BRUIT_EINVAL, "The check \"%s\" is not one of the service: register it apart",
+                          BR_ESCAPED(br_bytes_string(id)));
+    }
+    return 0;
+}
+
+/* Whether a wrapper may take an ID that does not carry its token. */
+static int validate_claim(struct br_local *local, const char *id, const struct br_local_claim *claim,
+                          char *why)
+{
+    const struct br_local_service *old = br_local_service(local, id);
+    const struct br_local_check *rival = find_wrapper_check(local, old);
+    /* A successor on the disk would have come with our dismissal. This is a predecessor: a crash lost our save. */
+    bool is_outdated = rival != NULL && !rival->has_met_wrapper;
+    if (br_schema_has(local->dismissed, claim->token) || (claim->returns && old != NULL && !is_outdated))
+        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
+    if (rival != NULL && rival->wrapper != NULL)
+        return br_why(
+            why, BRUIT_EBUSY,
+            "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
+            BR_ESCAPED(br_bytes_string(id)));
+    if (old != NULL && old->origin == BR_FROM_FILE) /* the next reload would take it back */
+        return br_why(
+            why, BRUIT_EBUSY,
+            "The agent's configuration defines the service \"%s\": remove it there, or give another -id",
+            BR_ESCAPED(br_bytes_string(id)));
+    return 0;
+}
+
+static int register_wrapped(struct br_local *local, json_t *set, const char *service_id,
+                            const struct br_local_claim *claim, struct br_local_check **out, char *why)
+{
+    bool is_new = br_local_service(local, service_id) == NULL;
+    const char *id = define_wrapper_check(set, claim->token, why);
+    if (id == NULL)
+        return BRUIT_EINVAL;
+    if (claim->resumes)
+        forget_first_states(set);
+    int error = validate_claim(local, service_id, claim, why);
+    if (error == 0)
+        error = br_local_apply(local, set, true, why);
+    if (error != 0)
+        return error;
+    *out = br_local_check(local, id);
+    (*out)->service->is_starting = is_new;
+    if (!is_new)
+        br_local_void_results(*out);
+    return 0;
+}
+
+/* The wrapper has given its last connection up before we noticed. If that was its newer one, it dials again. */
+static void close_old_connection(struct br_local_check *check)
+{
+    struct br_caller *client = check->wrapper->client;
+    br_call_close(check->wrapper);
+    check->wrapper = NULL;
+    check->is_confirmed = false;
+    br_caller_reject(client, BR_REJECT_INVALID, "its \"bruit service run\" has connected anew");
+}
+
+int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_claim *claim,
+                  struct br_local_check **out, char why[BR_WHY_MAX])
+{
+    int error = validate_wrapped_set(set, claim->token, why);
+    if (error != 0)
+        return error;
+    if (local->agent->state >= BR_AGENT_LEAVING)
+        return br_why(why, BRUIT_ECLOSED, BR_DEFINITION_AGENT_STOPS);
+    const char *id = json_object_iter_key(json_object_iter(json_object_get(set, "services")));
+    struct br_local_check *check = find_wrapper_check(local, br_local_service(local, id));
+    /* Its own registration stays as it is, with its deadlines and with what others have done to its checks. */
+    if (!carries_token(check, claim->token))
+        error = register_wrapped(local, set, id, claim, &check, why);
+    if (error != 0)
+        return error;
+    if (check->wrapper != NULL)
+        close_old_connection(check);
+    check->has_met_wrapper = true;
+    check->service->publish_at = 0;
+    br_local_report_process(check, claim->resumes,
+                            claim->resumes ? "The command runs" : "The command is starting");
+    *out = check;
+    return 0;
+}
+
+bool br_local_is_starting(struct br_local_service *service)
+{
+    service->is_starting &= br_checks_health(service->checks, service->view.check_count,
+                                             BRUIT_HEALTH_PASSING) == BRUIT_HEALTH_CRITICAL;
+    return service->is_starting;
+}
+
+void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service)
+{
+    struct br_local_check *check = find_wrapper_check(local, service);
+    if (check == NULL || check->wrapper == NULL || check->is_confirmed ||
+        br_checks_health(service->checks, service->view.check_count, BRUIT_HEALTH_PASSING) ==
+            BRUIT_HEALTH_CRITICAL)
+        return;
+    check->is_confirmed = true;
+    tell_wrapper(check->wrapper, "registered");
+}
+
+/* ------------------------------------------------------------------ ending */
+
+int br_local_unwrap(struct br_local *local, const char *id, const char *token, char why[BR_WHY_MAX])
+{
+    struct br_local_service *service = br_local_service(local, id);
+    if (local->agent->state >= BR_AGENT_LEAVING) /* the others might not hear of it any more */
+        return br_why(why, BRUIT_ECLOSED, BR_DEFINITION_AGENT_STOPS);
+    if (service != NULL && !carries_token(find_wrapper_check(local, service), token))
+        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
+    if (service != NULL)
+        br_local_drop_service(local, service);
+    br_local_publish(local);
+    if (!bruit_kv_is_synced(local->agent->engine)) /* the others may still name it from our earlier life */
+        return br_why(why, BRUIT_EBUSY, "This agent has not reached its cluster yet");
+    return 0;
+}
+
+void br_local_lose_wrapper(struct br_local_check *check)
+{
+    struct br_local *local = check->local;
+    BR_ASSERT(check->wrapper != NULL);
+    check->wrapper = NULL;
+    check->is_confirmed = false;
+    if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
+        return;
+    if (check->service->is_starting)
+        br_local_drop_service(local, check->service);
+    else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
+        br_local_report_process(check, false, "\"bruit service run\" has ended, or has lost its connection");
+    br_local_publish(local);
+}
+
+int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_MAX])
+{
+    return br_why(
+        why, BRUIT_EINVAL,
+        "The check \"%s\" ties its service to \"bruit service run\", and ends only with it: deregister "
+        "or replace the service",
+        BR_ESCAPED(br_bytes_string(check->id)));
+}
+
+void br_local_dismiss_token(struct br_local *local, const char *token)
+{
+    if (token == NULL || token[0] == 0 || strlen(token) > BR_LOCAL_TOKEN_MAX)
+        return;
+    if (local->dismissed == NULL)
+        local->dismissed = json_object();
+    /* Without memory, the wrapper registers again if its ID is free. */
+    (void)json_object_set_new(local->dismissed, token, json_true());
+    if (json_object_size(local->dismissed) > DISMISSED_MAX)
+        (void)json_object_del(local->dismissed, json_object_iter_key(json_object_iter(local->dismissed)));
+}
+
+/* A connected wrapper is noted too, because its connection may break before it has heard. */
+void br_local_dismiss_wrapper(struct br_local_check *check)
+{
+    br_local_dismiss_token(check->local, br_schema_text(check->definition, "wrapper_token"));
+    br_local_release_wrapper(check);
+}
+
+void br_local_release_wrapper(struct br_local_check *check)
+{
+    if (check->wrapper == NULL)
+        return;
+    tell_wrapper(check->wrapper, "removed");
+    br_call_close(check->wrapper);
+    check->wrapper = NULL;
+    check->is_confirmed = false;
+    check->service->is_starting = false;
+}

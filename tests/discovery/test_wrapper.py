@@ -1,0 +1,157 @@
+"""Who owns the service of `bruit service run`, and what holds while the wrapper or its agent is away."""
+import os
+import shutil
+import signal
+import subprocess
+from typing import Any
+
+from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
+from processes import Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states, tie
+from rig.rpc import Rpc
+from support import Skip
+
+
+def ports(node: Node) -> list[int]:
+    return [service["Port"] for service in node.read("agent/services").values()]
+
+
+def freeze(lab: Any, web: Wrapped) -> None:
+    """After the next restart of the agent, the wrapper is away until it gets SIGCONT."""
+    web.wrapper.send_signal(signal.SIGSTOP)
+    lab.cleanup.callback(web.wrapper.send_signal, signal.SIGCONT)
+
+
+@discovery({f"{how}_{disk}_{when}": {"how": how, "has_disk": disk == "disk", "is_stopped": when == "draining"}
+            for how, disk, when in (("pid", "disk", "serving"), ("http", "disk", "draining"),
+                                    ("http", "memory", "serving"), ("pid", "memory", "draining"))})
+def test_a_wrapper_that_was_away_spares_a_replacement_by(lab: Any, how: str, has_disk: bool, is_stopped: bool) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)] if has_disk else [])
+    web = Wrapped(lab, node, "-drain=50ms")
+    web.await_log("is registered")
+    freeze(lab, web)
+    restart(node)
+    node.register("web", Port=9090, **({"Pid": sleeper(lab).pid} if how == "pid" else {}))
+    if is_stopped:
+        web.wrapper.send_signal(signal.SIGTERM)
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.await_log("replaced")
+    web.stop()
+    same((ports(node), node.instances("web?passing")), ([9090], ["web"]))
+
+
+@discovery({"http": {"is_reload": False}, "reload": {"is_reload": True}})
+def test_a_connected_wrapper_is_dismissed_by(lab: Any, is_reload: bool) -> None:
+    path = write_file(lab, "services.json", "{}")
+    node = Node(lab, flags=["-config-file=" + path])
+    web = Wrapped(lab, node, "-drain=50ms")
+    await_passing(node)
+    if is_reload:
+        with open(path, "w", encoding="utf-8") as file:
+            file.write('{"service": {"name": "web", "port": 9090}}')
+        node.put("agent/reload")
+    else:
+        node.register("web", Port=9090)
+    web.await_log("deregistered or replaced")
+    web.stop()
+    same((ports(node), states(node), "taken out" in web.read("log")), ([9090], {}, False))
+    if is_reload:
+        refused([*command(node, "run"), "-name=web", "--", "true"], "remove it there")
+
+
+@discovery()
+def test_a_dismissal_outlasts_a_restart_of_the_agent(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node)
+    await_passing(node)
+    freeze(lab, web)
+    restart(node)
+    node.put("agent/service/deregister/web")
+    restart(node, signal.SIGKILL)
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.await_log("deregistered or replaced")
+    same(ports(node), [])
+
+
+@discovery()
+def test_a_wrapper_returns_though_a_crash_lost_its_registration(lab: Any) -> None:
+    """The disk still has that of its predecessor."""
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    first = Wrapped(lab, node)
+    await_passing(node)
+    os.kill(first.pid, signal.SIGKILL)
+    first.wrapper.wait(SECONDS)
+    node.put("agent/maintenance?enable=false")  # answered once all is saved
+    shutil.copy(data + "/services.state", data + "/old")
+    Wrapped(lab, node)
+    await_passing(node)
+    node.agent.kill()
+    os.rename(data + "/old", data + "/services.state")
+    node.start()
+    becomes(lambda: tie(node), ("passing", "The command runs"))
+
+
+@discovery()
+def test_a_wrapper_takes_over_from_its_own_old_connection(lab: Any) -> None:
+    node = Node(lab)
+    old, new = Rpc(node.rpc_address), Rpc(node.rpc_address)
+    request = {"Definitions": '{"service": {"name": "web"}}', "Token": "c0ffee", "Resume": True}
+    for connection in (old, new):
+        lab.cleanup.callback(connection.close)
+        connection.call("service-wrap", request)
+        await_passing(node)
+    old.close()
+    same(tie(node), ("passing", "The command runs"))
+    new.close()
+    becomes(lambda: states(node), {"process": "critical"})
+
+
+@discovery()
+def test_only_the_other_checks_of_a_wrapped_service_can_be_taken_away(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    rival = {"ID": "service:web:process", "Name": "x", "ServiceID": "web", "TTL": "1h"}
+    same(node.request("PUT", "agent/check/deregister/service:web:process").status, 400)
+    same(node.request("PUT", "agent/check/register", rival).status, 400)
+    node.put("agent/check/deregister/service:web")
+    web.await_log("is registered")
+    restart(node)
+    becomes(lambda: states(node), {"process": "passing"})
+
+
+@discovery()
+def test_the_drain_begins_when_the_agent_is_back(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-drain=500ms")
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_log("cannot take web out yet")
+    node.start()
+    same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
+    web.await_log("web is taken out")
+
+
+# The address of the connection goes, so that no packet tells the agent of the wrapper's end.
+SILENCE = """
+ip link set lo up && ip address add 10.9.0.1/32 dev lo || exit 77
+export BRUIT_RPC_ADDR=10.9.0.1:7373
+"$1" agent -node=a -bind=127.0.0.1 -rpc-addr=$BRUIT_RPC_ADDR >agent.log 2>&1 &
+"$1" wait -members=1
+"$1" service run -name=web -- sleep 1000 2>web.log & wrapper=$!
+until grep -q "is registered" web.log; do sleep 0.02; done
+ip address del 10.9.0.1/32 dev lo
+kill -9 $wrapper
+until grep -q "has lost its connection" agent.log; do sleep 0.1; done
+"""
+
+
+@discovery()
+def test_a_wrapper_that_dies_behind_a_silent_connection_is_noticed(lab: Any) -> None:
+    program = os.path.abspath(lab.binaries["ours"])
+    done = subprocess.run([*need_pid_namespaces(), "-n", "sh", "-c", SILENCE, "sh", program],
+                          cwd=folder(lab), capture_output=True, timeout=SECONDS, check=False)
+    if done.returncode == 77:
+        raise Skip("no network namespaces, or no ip")
+    same(done.returncode, 0)
