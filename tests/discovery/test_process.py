@@ -407,6 +407,15 @@ sleep 1000 &
 echo 1000 >/proc/sys/kernel/ns_last_pid
 start
 "$bruit" check list -format=json >after
+for round in 1 2; do    # the second start knows only what the first has saved of the end
+    kill $agent; wait $agent
+    touch a.json
+    start
+done
+"$bruit" check list -format=json >touched
+sed -i 's/"name": "number"/"id": "number", "name": "renamed"/' a.json
+"$bruit" reload >>log
+"$bruit" check list -format=json >edited
 """
 
 
@@ -428,6 +437,6 @@ def test_a_reused_number_is_not_taken_for_the_service(lab: Any) -> None:
                           cwd=place, capture_output=True, text=True, timeout=SECONDS, check=False)
     if done.returncode == 77:
         raise Skip("the next process number cannot be set")
-    for name, state in (("before", "passing"), ("after", "critical")):
+    for name, state in (("before", "passing"), ("after", "critical"), ("touched", "critical"), ("edited", "critical")):
         with open(os.path.join(place, name), encoding="utf-8") as file:
             same([check["status"] for check in json.load(file)["checks"]], [state] * 3)

@@ -44,7 +44,7 @@ struct br_tie {
     int number;                         /* of the running process, or 0 */
     int fd;                             /* its handle */
     uv_poll_t *poll;                    /* owned; watches `fd`; NULL if no process runs */
-    char identity[BR_PID_IDENTITY_MAX]; /* of the last process that was believed */
+    char identity[BR_PID_IDENTITY_MAX]; /* of the last process that was believed, or "NUMBER/ended" */
     struct entry_watch *watches;        /* owned */
     char path[];
 };
@@ -237,10 +237,14 @@ static int follow_pid_file(struct br_tie *tie, char *why)
 static int follow_number(struct br_tie *tie, char *why)
 {
     struct stat file;
+    if (tie->poll != NULL)
+        return 0;
     bool needs_file = tie->identity[0] == 0 && stat(tie->path, &file) == 0;
-    return tie->poll != NULL
-               ? 0
-               : adopt_process(tie, tie->fixed_number, needs_file ? latest_write(&file) : 0, why);
+    int error = adopt_process(tie, tie->fixed_number, needs_file ? latest_write(&file) : 0, why);
+    if (error == BRUIT_ENOENT &&
+        tie->identity[0] == 0) /* it ended before we met it; no process has this identity */
+        (void)snprintf(tie->identity, sizeof tie->identity, "%d/ended", tie->fixed_number);
+    return error;
 }
 
 /* A process that runs stays ours until it ends or the file names another, also if the file is empty or gone. */
@@ -276,15 +280,22 @@ struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config,
 
 void br_tie_recall(struct br_tie *tie, const char *identity)
 {
-    if (tie->poll != NULL)
-        return;
-    (void)snprintf(tie->identity, sizeof tie->identity, "%s", identity);
-    /* An identity begins with the number. That process stays ours also if its PID file has gone. */
-    long number = strtol(identity, NULL, 10);
-    if (tie->fixed_number == 0 && number > 0 && number <= INT_MAX)
+    long number = strtol(identity, NULL, 10); /* an identity begins with the number */
+    bool is_about_ours = tie->fixed_number == 0 ? tie->poll == NULL : number == tie->fixed_number;
+    if (is_about_ours && strcmp(identity, tie->identity) != 0) {
+        release_process(tie); /* only the time of a file spoke for it */
+        (void)snprintf(tie->identity, sizeof tie->identity, "%s", identity);
+    }
+    /* That process stays ours also if its PID file has gone. */
+    if (tie->fixed_number == 0 && tie->poll == NULL && number > 0 && number <= INT_MAX)
         (void)adopt_process(tie, (int)number, 0,
                             (char[BR_WHY_MAX]){0}); /* if it has ended, the file decides */
     review_tie(tie);
+}
+
+const char *br_tie_fixed_identity(const struct br_tie *tie)
+{
+    return tie->fixed_number == 0 ? "" : tie->identity;
 }
 
 void br_tie_stop(struct br_tie *tie)

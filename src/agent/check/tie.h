@@ -3,7 +3,8 @@
  * the end of the process and each change of the file, so nothing polls while the process runs.
  *
  * A number is believed in two cases only: the process has the identity that is known already, or it is older than the
- * file that names it. A process that merely reuses the number is neither.
+ * file that names it. A process that merely reuses the number is neither. A fixed number means one process for
+ * good: once that is known, or known to have ended, the time of the file no longer counts.
  */
 #ifndef BR_AGENT_CHECK_TIE_H
 #define BR_AGENT_CHECK_TIE_H
@@ -28,8 +29,14 @@ typedef void br_tie_fn(void *context, int number, const char *identity, const ch
 struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,
                             void *context);
 
-/* Takes an identity from before the agent's restart, and looks again. It counts even if the wall clock has jumped. */
+/*
+ * Takes an identity from before the agent's restart, and looks again. It counts even if the wall clock has jumped. A
+ * tie with another fixed number ignores it.
+ */
 void br_tie_recall(struct br_tie *tie, const char *identity);
+
+/* What the next tie of this fixed number must recall, also after the end of the process. "" for a PID file. */
+const char *br_tie_fixed_identity(const struct br_tie *tie);
 
 /* No result follows. The memory is freed on a later turn of the loop. NULL is allowed. */
 void br_tie_stop(struct br_tie *tie);

@@ -3,7 +3,8 @@
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
- *      "processes": {ID of a check: the identity of its process}}
+ *      "processes": {ID of a check: the identity of its process, or "" if none runs},
+ *      "ended": {ID of a check with "pid": the identity of its process, which has ended}}
  *
  * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
@@ -105,6 +106,13 @@ static void save_states(struct br_local_states *states)
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->tie != NULL)
             br_json_string(&json, local->checks[i]->id, local->checks[i]->process);
+    br_json_close(&json);
+    br_json_object(&json, "ended");
+    for (size_t i = 0; i < local->check_count; i++) {
+        const struct br_local_check *check = local->checks[i];
+        if (check->tie != NULL && check->process[0] == 0 && br_tie_fixed_identity(check->tie)[0] != 0)
+            br_json_string(&json, check->id, br_tie_fixed_identity(check->tie));
+    }
     br_json_close_all(&json);
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
@@ -233,6 +241,8 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     json_t *processes = error == 0 ? json_incref(json_object_get(file.root, "processes")) : NULL;
     for (size_t i = 0; i < local->check_count; i++) {
         const char *identity = br_schema_text(processes, local->checks[i]->id);
+        if (error == 0 && identity[0] == 0)
+            identity = br_schema_text(json_object_get(file.root, "ended"), local->checks[i]->id);
         if (local->checks[i]->tie != NULL && identity[0] != 0 &&
             !br_schema_has(local->checks[i]->definition, "pid_identity"))
             br_tie_recall(local->checks[i]->tie, identity);
