@@ -284,6 +284,66 @@ static void test_a_cut_changes_all_and_ends_some_seconds_after_the_healing(void 
     assert_string_equal(changes(), ": ");
 }
 
+static uint64_t writes_of(uint32_t node)
+{
+    struct bruit_kv_stat stat;
+    assert_int_equal(bruit_kv_stat(w->nodes[node].engine, &stat), 0);
+    return stat.counter;
+}
+
+static void test_a_service_is_written_once_and_a_settled_module_has_no_timer(void **state)
+{
+    (void)state;
+    put(0, "a", PASSING);
+    assert_int_equal(bruit_service_hold(engine, 0, w->now), 0);
+    put(1, "a", PASSING);
+    uint32_t node = world_add(w);
+    assert_true(world_start(w, node) == 0 && world_join(w, node, 0) == 0);
+    world_run(w, 200 * S);
+    assert_true(writes_of(0) == 1 && writes_of(1) == 1);
+    assert_int_equal(bruit_service_module.deadline(bruit_engine_module(engine, &bruit_service_module)),
+                     BRUIT_NEVER);
+}
+
+static void test_a_service_that_was_put_alone_is_written_again_for_the_first_peer(void **state)
+{
+    (void)state;
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    put(node, "a", PASSING);
+    world_run(w, 10 * S);
+    assert_true(writes_of(node) == 1 && world_join(w, node, 0) == 0);
+    world_run(w, 10 * S);
+    assert_true(writes_of(node) == 2 && find("n4", "a") != NULL);
+}
+
+static void test_a_record_that_others_remove_is_restored_at_once_and_then_once_a_second(void **state)
+{
+    struct br_service_key key;
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, 5 * S);
+    br_service_key_make(&key, bruit_text("n1"), "a");
+    for (uint64_t writes = 2; writes <= 3; writes++) {
+        assert_int_equal(bruit_tick(engine, w->now), 0);
+        assert_int_equal(
+            br_kv_reserved_write(br_kv_of(engine), br_service_key_bytes(&key), br_bytes(NULL, 0)), 0);
+        world_settle(w, 0);
+        world_run(w, 400 * MS);
+        assert_int_equal(writes_of(1), 2);
+    }
+    world_run(w, 700 * MS);
+    assert_int_equal(writes_of(1), 3);
+}
+
+static void test_members_that_left_or_are_unknown_are_absent(void **state)
+{
+    (void)state;
+    world_leave(w, 1, S);
+    assert_true(world_wait_state(w, 0, 1, BRUIT_LEFT, 10 * S));
+    assert_true(presence("n1") == BRUIT_ABSENT && presence("nobody") == BRUIT_ABSENT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -297,6 +357,10 @@ int main(void)
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
+        TEST(test_a_service_is_written_once_and_a_settled_module_has_no_timer),
+        TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),
+        TEST(test_a_record_that_others_remove_is_restored_at_once_and_then_once_a_second),
+        TEST(test_members_that_left_or_are_unknown_are_absent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

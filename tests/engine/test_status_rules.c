@@ -303,6 +303,163 @@ static void test_a_leave_waits_five_seconds_for_its_intent(void **state)
     assert_int_equal(world_state(w, 0, 0), BRUIT_LEFT);
 }
 
+static void test_a_leave_stops_waiting_for_its_intent_when_the_last_member_is_gone(void **state)
+{
+    (void)state;
+    w->config.gossip_interval = 0;
+    begin("a");
+    world_leave(w, 0, 20 * S);
+    world_run(w, 2 * S);
+    say_dead("a", 1, "a");
+    world_run(w, MS);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_LEFT);
+}
+
+static void test_each_removal_ends_with_its_own_broadcast_and_has_a_new_time(void **state)
+{
+    uint32_t request;
+    (void)state;
+    begin("a");
+    uint64_t time = counts().member_time;
+    for (unsigned i = 0; i < 2; i++, world_run(w, 250 * MS)) {
+        assert_int_equal(bruit_force_leave(engine, bruit_text("x"), false, &request, w->now), 0);
+        world_settle(w, 0);
+    }
+    for (unsigned i = 0; i < 500 && world_last_event(w, 0, BRUIT_EVENT_FORCE_LEAVE) == NULL; i++)
+        world_run(w, 10 * MS);
+    assert_true(world_events(w, 0, BRUIT_EVENT_FORCE_LEAVE, NULL, 0) == 1 &&
+                counts().member_time == time + 2);
+}
+
+static void test_a_forced_leave_is_logged_as_such_and_a_refuted_suspicion_is_no_join(void **state)
+{
+    (void)state;
+    begin("abc");
+    peer_suspect(peer, "b", 1, "c");
+    say_alive("b", 2, "");
+    say_dead("a", 1, "b");
+    assert_true(say_intent(LEAVE, "a", 5));
+    expect_told("a! a- ");
+    assert_int_equal(world_traced(w, 0, "EventMemberLeave (forced): a"), 1);
+}
+
+/* ---- syncs ---- */
+
+/* Syncs with a peer that knows `name` with this time. Returns n0's document, which is valid until the next sync. */
+static struct br_serf_state sync_with(bool join, const char *name, uint64_t time, bool has_left)
+{
+    static struct peer_answer answer;
+    uint8_t document[1024], message[2048];
+    struct br_serf_state theirs;
+    struct br_writer out;
+    br_writer_init(&out, document, sizeof document);
+    br_serf_state_begin(&out);
+    br_serf_state_write_key(&out, BR_SERF_STATE_EVENT_LTIME);
+    br_mp_write_uint(&out, 1);
+    br_serf_state_write_key(&out, BR_SERF_STATE_EVENTS);
+    br_serf_state_write_no_events(&out);
+    br_serf_state_write_key(&out, BR_SERF_STATE_LTIME);
+    br_mp_write_uint(&out, 1);
+    br_serf_state_write_key(&out, BR_SERF_STATE_LEFT_MEMBERS);
+    br_mp_write_array(&out, has_left);
+    if (has_left)
+        br_mp_write_str(&out, bruit_text(name));
+    br_serf_state_write_key(&out, BR_SERF_STATE_QUERY_LTIME);
+    br_mp_write_uint(&out, 1);
+    br_serf_state_write_key(&out, BR_SERF_STATE_STATUS_LTIMES);
+    br_mp_write_map(&out, 1);
+    br_mp_write_str(&out, bruit_text(name));
+    br_mp_write_uint(&out, time);
+    assert_false(out.failed);
+    struct br_entry sender = peer_entry(peer, "a", 1, 1, BR_ENTRY_ALIVE);
+    size_t size = peer_write_state(message, sizeof message, join, &sender, 1, br_writer_bytes(&out));
+    answer = (struct peer_answer){0};
+    peer_ask(peer, br_bytes(message, size), &answer, NULL);
+    assert_int_equal(br_serf_state_decode(&theirs, br_bytes(answer.state.data + 1, answer.state.size - 1)),
+                     0);
+    return theirs;
+}
+
+static uint64_t time_in_sync(const char *wanted)
+{
+    struct br_serf_state document = sync_with(false, "n0", 0, false);
+    struct bruit_bytes name;
+    uint64_t time;
+    while (br_serf_next_status(&document.status_ltimes, &name, &time))
+        if (br_bytes_equal(name, bruit_text(wanted)))
+            return time;
+    fail_msg("the sync lacks %s", wanted);
+    return 0;
+}
+
+static void test_a_sync_hides_the_time_of_a_leave_for_ten_seconds(void **state)
+{
+    (void)state;
+    begin("ab");
+    assert_true(say_intent(LEAVE, "a", 5) && say_intent(JOIN, "b", 6));
+    assert_int_equal(time_in_sync("b"), 6);
+    world_run_until(w, WORLD_START + 11 * S);
+    assert_int_equal(time_in_sync("a"), 0);
+    world_run(w, 1);
+    assert_int_equal(time_in_sync("a"), 5);
+}
+
+static void test_a_leave_with_the_time_of_a_join_counts_only_if_a_sync_alone_gave_that_time(void **state)
+{
+    (void)state;
+    begin("ab");
+    (void)sync_with(false, "a", 5, false);
+    (void)sync_with(false, "b", 5, false);
+    (void)sync_with(false, "a", 5, false);
+    assert_false(say_intent(JOIN, "b", 5) || say_intent(LEAVE, "b", 5) || say_intent(LEAVE, "a", 4));
+    assert_false(say_intent(PRUNE, "b", 4));
+    assert_true(say_intent(LEAVE, "a", 5));
+}
+
+static void test_an_old_left_list_moves_only_the_clock(void **state)
+{
+    (void)state;
+    begin("abc");
+    (void)sync_with(false, "a", 50, true);
+    assert_true(find("a").status == BRUIT_STATUS_ALIVE && counts().member_time == 52);
+    (void)sync_with(false, "b", 9, false);
+    say_dead("b", 1, "a");
+    (void)sync_with(false, "b", 8, true);
+    assert_int_equal(find("b").status, BRUIT_STATUS_FAILED);
+}
+
+static void test_a_member_that_leaves_repeats_its_intent_above_a_left_list(void **state)
+{
+    (void)state;
+    w->config.gossip_interval = 0;
+    begin("a");
+    world_leave(w, 0, 20 * S);
+    world_run(w, 2 * S);
+    size_t queued = bruit_status_queued(engine);
+    (void)sync_with(false, "n0", 50, true);
+    assert_true(find("n0").status_time == 52 && bruit_status_queued(engine) == queued + 1);
+}
+
+static void test_above_256_left_members_a_sync_has_a_share_of_the_old_ones_and_a_join_all(void **state)
+{
+    char name[8];
+    (void)state;
+    begin("a");
+    for (unsigned i = 1; i <= 257; i++) {
+        if (i == 257) {
+            world_run(w, 61 * S);
+            assert_int_equal(sync_with(false, "n0", 0, false).left_members.count, 256);
+        }
+        (void)snprintf(name, sizeof name, "x%u", i);
+        say_alive(name, 1, "");
+        say_dead(name, 1, name);
+    }
+    struct br_serf_state document = sync_with(false, "n0", 0, false);
+    assert_in_range(document.left_members.count, 1 + 256 / 31 - 1, 1 + 256 / 31 + 1);
+    assert_int_equal(document.status_ltimes.count, document.left_members.count + 2);
+    assert_int_equal(sync_with(true, "n0", 0, false).left_members.count, 257);
+}
+
 /* ---- cuts ---- */
 
 static void test_a_cut_and_its_end_are_logged(void **state)
@@ -317,6 +474,61 @@ static void test_a_cut_and_its_end_are_logged(void **state)
     world_run(w, MS);
     assert_true(!bruit_is_cut_off(engine) && world_traced(w, 0, "half of the members") == 1);
     assert_true(world_traced(w, 0, "attempting reconnect") == 1 && world_traced(w, 0, "was lost") == 0);
+}
+
+static void say_verdict(const char *name, enum bruit_cause cause, uint32_t evidence)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(
+        &out, &(struct br_dead){1, bruit_text(name), bruit_text("x"), br_cause_make(cause, evidence), 0});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    world_run(w, MS);
+}
+
+static bool is_in_doubt(const char *name)
+{
+    return bruit_status_is_in_doubt(engine, bruit_text(name));
+}
+
+static void test_a_witnessed_failure_is_in_doubt_only_in_a_minority(void **state)
+{
+    (void)state;
+    begin("abc");
+    say_verdict("a", BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_WITNESSED);
+    assert_true(!is_in_doubt("a") && find("a").evidence == BRUIT_EVIDENCE_WITNESSED);
+    say_dead("b", 1, "x");
+    world_run(w, MS);
+    assert_true(is_in_doubt("a"));
+}
+
+static void test_members_that_refuse_us_are_in_doubt_unless_we_outnumber_them(void **state)
+{
+    (void)state;
+    begin("abc");
+    say_verdict("a", BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
+    assert_false(is_in_doubt("a"));
+    say_verdict("b", BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
+    assert_true(is_in_doubt("a") && !bruit_is_cut_off(engine));
+}
+
+static void test_a_remembered_failure_is_settled_by_answers_after_the_next_reap(void **state)
+{
+    struct bruit_addr addr = world_addr(8, 1, 7946);
+    (void)state;
+    w->config.probe_interval = S;
+    begin("");
+    for (uint32_t node = 1; node <= 2; node++)
+        assert_true(world_start(w, world_add(w)) == 0 && world_join(w, node, 0) == 0);
+    world_run(w, 5 * S);
+    assert_int_equal(bruit_status_remember(engine, bruit_text("a"), &addr, S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 15 * S - 1);
+    assert_true(is_in_doubt("a"));
+    world_run(w, 5 * S);
+    assert_false(is_in_doubt("a"));
 }
 
 /* ---- remembered members ---- */
@@ -435,7 +647,18 @@ int main(void)
         TEST(test_a_name_may_have_the_greatest_size),
         TEST(test_each_removal_waits_for_its_own_timeout),
         TEST(test_a_leave_waits_five_seconds_for_its_intent),
+        TEST(test_a_leave_stops_waiting_for_its_intent_when_the_last_member_is_gone),
+        TEST(test_each_removal_ends_with_its_own_broadcast_and_has_a_new_time),
+        TEST(test_a_forced_leave_is_logged_as_such_and_a_refuted_suspicion_is_no_join),
+        TEST(test_a_sync_hides_the_time_of_a_leave_for_ten_seconds),
+        TEST(test_a_leave_with_the_time_of_a_join_counts_only_if_a_sync_alone_gave_that_time),
+        TEST(test_an_old_left_list_moves_only_the_clock),
+        TEST(test_a_member_that_leaves_repeats_its_intent_above_a_left_list),
+        TEST(test_above_256_left_members_a_sync_has_a_share_of_the_old_ones_and_a_join_all),
         TEST(test_a_cut_and_its_end_are_logged),
+        TEST(test_a_witnessed_failure_is_in_doubt_only_in_a_minority),
+        TEST(test_members_that_refuse_us_are_in_doubt_unless_we_outnumber_them),
+        TEST(test_a_remembered_failure_is_settled_by_answers_after_the_next_reap),
         TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),
         TEST(test_a_record_is_written_only_when_its_member_changes),
         TEST(test_the_program_may_choose_how_long_a_member_is_kept),

@@ -282,6 +282,9 @@ static size_t verify_store(const void *self)
 {
     const struct br_kv *kv = self;
     BR_ASSERT(br_kv_store_is_consistent(&kv->store));
+    BR_ASSERT(br_ring_count(&kv->waits.ring) >= kv->waits.deletes);
+    BR_ASSERT(br_ring_count(&kv->log.segments) > 0 || kv->log.size == 0);
+    BR_ASSERT(kv->disk.state != BR_KV_DISK_WORKING || kv->disk.stored < kv->disk.token || kv->disk.bytes == 0);
     return (size_t)kv->store.keys.used + kv->store.context.actor_count;
 }
 

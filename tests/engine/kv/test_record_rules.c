@@ -341,6 +341,68 @@ static void test_a_jump_of_the_wall_clock_brings_one_new_actor_when_the_writes_a
     }
 }
 
+/* ---- disks of 0.1 and 0.2 ---- */
+
+static void load_old_value(uint64_t number, struct br_kv_dot dot)
+{
+    char key[40];
+    (void)snprintf(key, sizeof key, "k%s", key_name(number));
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_kv_write_key_record(&out, &(struct br_kv_key_record){.sibling_count = 1});
+    br_kv_write_item(&out, &(struct br_kv_write){.dot = dot, .hlc = 1}, false);
+    assert_int_equal(bruit_kv_load(engine, bruit_text(key), br_writer_bytes(&out)), 0);
+}
+
+/* Its own actor 5 has written two values, of which others have seen `seen`. It last compared `age` ago. */
+static void load_old_disk(uint64_t seen, bruit_time age)
+{
+    load_old_value(1, (struct br_kv_dot){5, 1});
+    load_old_value(2, (struct br_kv_dot){5, 2});
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_kv_write_actor_record(
+        &out, &(struct br_kv_actor_record){5, seen, (UINT64_C(1700000000) * S + w->now - age) / MS});
+    assert_int_equal(bruit_kv_load(engine, bruit_text("a"), br_writer_bytes(&out)), 0);
+    world_settle(w, 0);
+}
+
+static void test_an_old_disk_is_stale_only_beyond_the_horizon_and_with_values_that_others_have_seen(
+    void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    start_alone();
+    for (unsigned round = 0; round < 3; round++) {
+        load_old_disk(round != 1, options.horizon + (round == 0 ? 0 : MS));
+        assert_int_equal(is_recorded("o"), round == 2);
+        world_kill(w, 0);
+        kv_start(w, 0);
+        engine = w->nodes[0].engine;
+    }
+}
+
+static void test_the_check_of_a_stale_disk_drops_only_shared_values_of_forgotten_actors(void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    start_alone();
+    load_old_value(3, their_dot(1));
+    load_old_value(4, (struct br_kv_dot){6, 1});
+    load_old_disk(1, 2 * options.horizon);
+    w->config.has_store = false;
+    puppets_start(w, &bruit_kv_module, 1);
+    give_turn();
+    begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER | BR_KV_FORGOT);
+    br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1});
+    br_write_u16(&out, BR_KV_VERSION << 8 | 1);
+    br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = THEIR_ACTOR, .base = 1});
+    say(1);
+    (void)EXPECT_ONE(1, BR_KV_BRANCHES);
+    assert_true(kv_get(w, 0, key_name(2)) != NULL && kv_get(w, 0, key_name(3)) != NULL);
+    assert_true(stat_now().keys == 2 && stat_now().resets == 1 && is_recorded("f") && !is_recorded("o"));
+    restart();
+    assert_false(has_seen((struct br_kv_dot){6, 1})); /* another member may bring its value back */
+}
+
 /* ---- forks ---- */
 
 static struct br_kv_dot new_name(uint64_t number, uint64_t counter, uint64_t hlc)
@@ -451,6 +513,8 @@ int main(void)
         TEST(test_a_deletion_that_the_disk_has_lost_is_repeated),
         TEST(test_idle_actors_above_the_limit_move_to_the_archive_and_its_records),
         TEST(test_a_jump_of_the_wall_clock_brings_one_new_actor_when_the_writes_are_durable),
+        TEST(test_an_old_disk_is_stale_only_beyond_the_horizon_and_with_values_that_others_have_seen),
+        TEST(test_the_check_of_a_stale_disk_drops_only_shared_values_of_forgotten_actors),
         TEST(test_two_values_of_one_dot_are_both_kept_under_new_names),
         TEST(test_a_dot_at_another_key_shows_a_fork_but_a_replaced_one_does_not),
         TEST(test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot),

@@ -34,6 +34,10 @@ size_t br_status_verify(const void *self)
         copies += e->copy != NULL;
         prunes += e->prune_at != BRUIT_NEVER;
     }
+    uint32_t removals = 0;
+    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+        removals += s->removals[i].request != 0;
+    BR_ASSERT(removals == s->removal_count);
     BR_ASSERT(memcmp(counts, s->roll.count, sizeof counts) == 0);
     BR_ASSERT(holes == s->roll.free_count);
     BR_ASSERT(copies == br_roll_kept(&s->roll));
