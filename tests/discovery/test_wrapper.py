@@ -114,6 +114,7 @@ def test_only_the_other_checks_of_a_wrapped_service_can_be_taken_away(lab: Any) 
     rival = {"ID": "service:web:process", "Name": "x", "ServiceID": "web", "TTL": "1h"}
     same(node.request("PUT", "agent/check/deregister/service:web:process").status, 400)
     same(node.request("PUT", "agent/check/register", rival).status, 400)
+    same(node.request("PUT", "agent/check/register", {"Name": "x", "Wrapper": True}).status, 400)
     node.put("agent/check/deregister/service:web")
     web.await_log("is registered")
     restart(node)

@@ -443,6 +443,18 @@ static int validate_room(const struct br_local *local, const struct change *chan
     return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
 }
 
+/* The agent adds these keys itself. A check that only claims to have a wrapper could never be deregistered. */
+static void refuse_wrapper_keys(json_t *set, struct br_schema_reader *reader)
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        if (br_schema_has(check, "wrapper") || br_schema_has(check, "wrapper_token"))
+            br_schema_fail(reader, "Invalid check: only \"bruit service run\" registers a wrapper");
+    }
+}
+
 int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX])
 {
     struct br_json_file file;
@@ -453,6 +465,7 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
         br_definitions_add_file(set, &reader);
     else
         br_definitions_add(set, &reader, key, file.root);
+    refuse_wrapper_keys(*set, &reader);
     br_json_file_release(&file);
     return reader.error;
 }
