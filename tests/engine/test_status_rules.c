@@ -591,6 +591,19 @@ static void test_remembered_members_that_stay_away_are_listed_with_their_fate(vo
     assert_int_equal(world_traced(w, 0, "known node: e"), 1);
 }
 
+static void test_the_first_sync_lists_the_remembered_members_that_it_lacks(void **state)
+{
+    (void)state;
+    start();
+    assert_int_equal(load("b", (struct br_remembered){0}), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_int_equal(counts().failed, 0);
+    (void)sync_with(false, "a", 1, false);
+    world_run(w, MS);
+    assert_int_equal(counts().failed, 1);
+}
+
 static void test_a_record_is_written_only_when_its_member_changes(void **state)
 {
     (void)state;
@@ -660,6 +673,7 @@ int main(void)
         TEST(test_members_that_refuse_us_are_in_doubt_unless_we_outnumber_them),
         TEST(test_a_remembered_failure_is_settled_by_answers_after_the_next_reap),
         TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),
+        TEST(test_the_first_sync_lists_the_remembered_members_that_it_lacks),
         TEST(test_a_record_is_written_only_when_its_member_changes),
         TEST(test_the_program_may_choose_how_long_a_member_is_kept),
     };

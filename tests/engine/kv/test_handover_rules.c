@@ -86,6 +86,26 @@ static void test_the_report_has_the_writes_that_the_best_peer_lacks(void **state
     assert_true(stop_done() != NULL && stop_done()->error == 0);
 }
 
+static void test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t counter = 1; counter <= 3; counter++) {
+        tell_write(1, counter, 0);
+        kv_delete(w, 0, key_name(counter));
+    }
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 60 * S, 3 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 5 * MS);
+    (void)EXPECT(1, BR_KV_DIGEST);
+    answer_context(their_dot(1));
+    world_run(w, 50 * MS);
+    assert_int_equal(remains(), 2 + 3);
+    answer(1, ANSWER, 3);
+    world_run(w, 50 * MS);
+    assert_true(stop_done() != NULL && stop_done()->error == 0);
+}
+
 static void test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal(void **state)
 {
     (void)state;
@@ -200,6 +220,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_the_question_is_a_digest_that_asks_for_names_and_is_repeated_four_times_a_second),
         TEST(test_the_report_has_the_writes_that_the_best_peer_lacks),
+        TEST(test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts),
         TEST(test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal),
         TEST(test_the_heir_alone_may_fetch_until_it_has_taken_nothing_for_three_seconds),
         TEST(test_four_fetches_count_as_work_before_one_must_show_an_effect),

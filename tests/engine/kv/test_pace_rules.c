@@ -241,6 +241,20 @@ static void test_a_value_that_an_earlier_life_of_ours_wrote_ends_and_one_written
     assert_true(kv_get(w, 0, key_name(2)) == NULL && stat_now().keys == 2 && stat_now().counter == 1);
 }
 
+static void test_a_removal_without_memory_is_repeated_after_a_second(void **state)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_EXPIRES, .ttl = S};
+    (void)state;
+    begin(0);
+    assert_int_equal(kv_put_how(w, 0, "key", "value", &how, NULL), 0);
+    w->nodes[0].memory.fail_one_in = 1;
+    world_run(w, S + MS);
+    w->nodes[0].memory.fail_one_in = 0;
+    assert_int_equal(stat_now().counter, 1);
+    world_run(w, S);
+    assert_int_equal(stat_now().counter, 2);
+}
+
 static void test_each_owner_has_its_own_grace_period(void **state)
 {
     (void)state;
@@ -301,6 +315,7 @@ int main(void)
         TEST(test_the_pause_after_failures_is_at_most_twelve_intervals),
         TEST(test_after_a_silent_peer_comparisons_follow_each_other_quickly),
         TEST(test_a_value_that_an_earlier_life_of_ours_wrote_ends_and_one_written_for_us_stays),
+        TEST(test_a_removal_without_memory_is_repeated_after_a_second),
         TEST(test_each_owner_has_its_own_grace_period),
         TEST(test_an_unknown_owner_keeps_its_values_until_we_have_known_a_peer_for_the_grace),
     };

@@ -295,6 +295,59 @@ static void test_a_comparison_ends_when_its_peer_leaves(void **state)
     assert_int_equal(world_traced(w, 0, "peer is gone"), 1);
 }
 
+static void test_a_key_that_we_lack_is_asked_for_by_its_hash_and_one_that_we_have_by_its_name(void **state)
+{
+    struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
+    unsigned names = 0, hashes = 0;
+    (void)state;
+    begin(1);
+    push_theirs(1, 3);
+    kv_put(w, 0, key_name(4), "concurrent");
+    compare(8, 8, 0);
+    (void)answer_paths(8);
+    struct br_reader *r = &EXPECT_ONE(1, BR_KV_WANT)->body;
+    for (struct br_kv_want want; br_reader_left(r) > 0; hashes += want.key.size == 0) {
+        br_kv_read_want(r, &want, dots);
+        names += want.key.size > 0;
+    }
+    assert_true(names == 1 && hashes == 4);
+}
+
+static void test_only_the_leaf_with_a_delete_that_is_not_durable_is_incomplete(void **state)
+{
+    (void)state;
+    begin_with_a_disk(1);
+    kv_put(w, 0, key_name(1), "value");
+    world_run(w, S);
+    kv_delete(w, 0, key_name(1));
+    for (uint32_t next = 0; next <= 1; next++) {
+        begin_session(1, BR_KV_BRANCHES, 7, 0);
+        br_write_u64(&out, SALT);
+        br_kv_write_path(&out, br_kv_path_child(root, ((uint32_t)(hash_of(1) >> 60) + next) % 16));
+        say(1);
+        assert_int_equal(br_read_u8(&EXPECT_ONE(1, BR_KV_LEAVES)->body),
+                         next == 0 ? BR_KV_IS_HALF_LEAF : BR_KV_IS_LEAF);
+    }
+}
+
+static void test_a_context_with_too_many_writers_is_refused_and_not_called_malformed(void **state)
+{
+    (void)state;
+    options.actors_max = 2;
+    begin(1);
+    for (uint64_t actors = 0; actors <= 3; actors += 3) {
+        give_turn();
+        begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER);
+        br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .actors = 1});
+        br_write_u16(&out, actors == 0 ? 0 : BR_KV_VERSION << 8 | 1);
+        for (uint64_t actor = 1; actor <= actors; actor++)
+            br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = actor, .base = 1});
+        say(1);
+        assert_int_equal(malformed(), 1);
+        assert_int_equal(stat_now().limit, actors == 0 ? BRUIT_KV_LIMIT_NONE : BRUIT_KV_LIMIT_WRITERS);
+    }
+}
+
 /* ---- pushes ---- */
 
 static void test_pushes_end_after_one_full_message_in_each_comparison(void **state)
@@ -588,6 +641,9 @@ int main(void)
         TEST(test_questions_have_256_keys_and_more_only_while_large_answers_come_quickly),
         TEST(test_a_full_store_stops_asking_for_new_keys_after_64_refusals),
         TEST(test_a_comparison_ends_when_its_peer_leaves),
+        TEST(test_a_key_that_we_lack_is_asked_for_by_its_hash_and_one_that_we_have_by_its_name),
+        TEST(test_only_the_leaf_with_a_delete_that_is_not_durable_is_incomplete),
+        TEST(test_a_context_with_too_many_writers_is_refused_and_not_called_malformed),
         TEST(test_pushes_end_after_one_full_message_in_each_comparison),
         TEST(test_a_fetched_key_is_pushed_back_with_what_the_peer_lacks_of_it),
         TEST(test_a_push_removes_the_values_of_others_that_it_calls_gone),

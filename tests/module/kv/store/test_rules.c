@@ -231,6 +231,15 @@ static void test_a_key_may_repeat_a_write_or_bring_one_that_it_replaces(void **s
     assert_true(merged.added == 0 && merged.is_news);
 }
 
+static void test_a_write_that_comes_after_its_successor_passes_on_what_it_replaced(void **state)
+{
+    (void)state;
+    take(replacing(value("key", 2, 1, 1), &(struct br_kv_past){{1, 1}, false}, 1));
+    take(replacing(value("key", 1, 1, 1), &(struct br_kv_past){{3, 1}, false}, 1));
+    take(value("key", 3, 1, 1));
+    assert_true(store.live_siblings == 1 && store.stats.dead == 2);
+}
+
 static void test_a_repeated_write_is_saved_again_only_if_it_tells_more(void **state)
 {
     (void)state;
@@ -415,6 +424,7 @@ int main(void)
         TEST(test_only_writes_without_a_gap_before_them_are_replaced_as_a_prefix),
         TEST(test_malformed_and_forged_writes_are_refused),
         TEST(test_a_key_may_repeat_a_write_or_bring_one_that_it_replaces),
+        TEST(test_a_write_that_comes_after_its_successor_passes_on_what_it_replaced),
         TEST(test_a_repeated_write_is_saved_again_only_if_it_tells_more),
         TEST(test_a_past_has_no_entry_that_another_includes),
         TEST(test_the_first_attribute_makes_the_context_cover_all_attributes),
