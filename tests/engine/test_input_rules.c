@@ -189,6 +189,32 @@ static void test_a_stall_extends_the_probe_that_runs(void **state)
     assert_true(world_state_of(w, 0, "m1") == BRUIT_ALIVE && world_drops(w, 0) == 0);
 }
 
+static void test_each_kind_of_message_is_counted_if_it_is_malformed_or_of_the_other_detector(void **state)
+{
+    (void)state;
+    static const uint8_t types[] = {BR_PING,  BR_INDIRECT_PING, BR_ACK, BR_NACK,
+                                    BR_ALIVE, BR_SUSPECT,       BR_DEAD};
+    begin();
+    for (size_t i = 0; i < sizeof types; i++) {
+        peer_raw(peer, br_bytes((const uint8_t[]){types[i], 0x81}, 2));
+        say();
+        assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_MALFORMED], i + 1);
+    }
+    peer_raw(peer, br_bytes((const uint8_t[]){BR_HEARTBEAT, 1}, 2));
+    say();
+    assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_OTHER_DETECTOR], 1);
+}
+
+static void test_a_module_with_a_capability_makes_its_member_take_links(void **state)
+{
+    (void)state;
+    w->config.module_count = 1;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    peer = peer_new(w, 0, "p", 1);
+    engine = w->nodes[0].engine;
+    assert_true(bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_LINKS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +229,8 @@ int main(void)
         TEST(test_a_long_message_to_ourselves_arrives_at_the_next_tick_without_a_stream),
         TEST(test_a_packet_with_news_is_useless_to_another_member_at_that_address),
         TEST(test_a_stall_extends_the_probe_that_runs),
+        TEST(test_each_kind_of_message_is_counted_if_it_is_malformed_or_of_the_other_detector),
+        TEST(test_a_module_with_a_capability_makes_its_member_take_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

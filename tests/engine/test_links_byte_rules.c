@@ -198,6 +198,22 @@ static void test_a_hello_tells_the_traits_of_its_sender(void **state)
     assert_true(bruit_member_has_trait(engine, them(), BRUIT_TRAIT_DISK));
 }
 
+static void test_a_hello_that_knows_us_with_another_life_is_refuted(void **state)
+{
+    (void)state;
+    world_kill(w, 0);
+    w->nodes[0].config.watch = BRUIT_WATCH_ON;
+    assert_int_equal(world_start(w, 0), 0);
+    engine = w->nodes[0].engine;
+    become("z");
+    hello.known_incarnation = 4;
+    for (uint32_t is_another = 0; is_another <= 1; is_another++) {
+        hello.known_life = engine->core.life ^ is_another << 8;
+        (void)greeted();
+        assert_int_equal(world_incarnation_of(w, 0, "n0"), is_another ? 5 : 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -213,6 +229,7 @@ int main(void)
         TEST(test_a_member_that_leaves_takes_no_link),
         TEST(test_the_driver_is_told_that_a_stream_is_a_link),
         TEST(test_a_hello_tells_the_traits_of_its_sender),
+        TEST(test_a_hello_that_knows_us_with_another_life_is_refuted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

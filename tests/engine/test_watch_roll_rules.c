@@ -397,6 +397,25 @@ static void test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_rece
     assert_int_equal(heard, 100);
 }
 
+static void test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others(void **state)
+{
+    (void)state;
+    struct actor *witness = actors;
+    begin(40);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(STEP);
+    while (witness->counts[BR_NOTE_ASK] == 0)
+        witness++;
+    witness->finding = BR_FOUND_NOTHING_YET;
+    play(WINDOW / 2 + 2 * STEP);
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+    unsigned asked;
+    (void)notes_of(BR_NOTE_ASK, NULL);
+    play(3 * STEP);
+    assert_int_equal(witness->counts[BR_NOTE_ASK], 3);
+    assert_true(notes_of(BR_NOTE_ASK, &asked) == 3 * BR_WITNESSES && asked == BR_WITNESSES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -422,6 +441,7 @@ int main(void)
         TEST(test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed),
         TEST(test_a_random_target_that_does_not_answer_twice_is_replaced),
         TEST(test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt),
+        TEST(test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
