@@ -5,6 +5,7 @@
 #include "codec/serf.h"
 #include "driver/disk/load.h"
 #include "driver/thread/call.h"
+#include "driver/uv/fork.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -142,6 +143,7 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
         error = bruit_uv_new(&thread->uv, &thread->loop, &options, setup->why, setup->why_size);
     if (error != 0)
         return error;
+    br_uv_close_in_forks(thread->uv);
     br_thread_configure_modules(bruit_uv_engine(thread->uv), &setup->options);
     struct bruit_addr bound = bruit_uv_bound(thread->uv);
     br_text_init(&text, thread->address, sizeof thread->address);

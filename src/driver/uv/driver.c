@@ -207,6 +207,7 @@ static void close_handles(struct bruit_uv *uv)
     br_uv_seeds_close(uv);
     close_if_open((uv_handle_t *)&uv->timer, on_handle_closed);
     close_if_open((uv_handle_t *)&uv->poll, on_handle_closed);
+    br_fork_socket_remove(&uv->udp_in_forks);
     br_udp_close(&uv->udp);
 }
 

@@ -18,6 +18,7 @@
 #include <bruit/uv.h>
 
 #include "driver/uv/advertise.h"
+#include "driver/uv/fork.h"
 #include "driver/uv/post.h"
 #include "driver/uv/refusal.h"
 #include "driver/uv/resolve.h"
@@ -53,6 +54,9 @@ struct bruit_uv {
     struct br_uv_joins joins;
     struct br_uv_seeds seeds;
     struct br_uv_store store;
+
+    bool closes_in_forks;
+    struct br_fork_socket udp_in_forks, listener_in_forks;
 
     uv_poll_t poll;
     uv_timer_t timer;

@@ -20,6 +20,7 @@ struct br_uv_stream {
     bool is_lingering;
     bool is_link;
     bruit_time linger_deadline;
+    struct br_fork_socket in_forks;
 };
 
 /* The part of a SEND that the kernel did not take at once. */
@@ -87,6 +88,13 @@ static struct br_uv_stream *make(struct bruit_uv *uv)
     return stream;
 }
 
+static void close_stream_in_forks(struct br_uv_stream *stream)
+{
+    uv_os_fd_t fd;
+    if (stream->uv->closes_in_forks && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+        br_fork_socket_add(&stream->in_forks, fd);
+}
+
 static void on_closed(uv_handle_t *handle)
 {
     struct br_uv_stream *stream = handle->data;
@@ -105,6 +113,7 @@ static void drop(struct br_uv_stream *stream)
     if (stream->is_lingering)
         remove_from(&stream->uv->streams.lingering, stream);
     stream->is_lingering = false;
+    br_fork_socket_remove(&stream->in_forks);
     if (!uv_is_closing((uv_handle_t *)&stream->tcp))
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
 }
@@ -196,6 +205,7 @@ static void accept_one(struct bruit_uv *uv, struct br_uv_stream *stream, int fd)
         drop(stream);
         return;
     }
+    close_stream_in_forks(stream);
     if (!peer_of(&stream->tcp, &from) || !start(stream)) {
         drop(stream); /* Gone before we came to it. */
         return;
@@ -276,6 +286,7 @@ static void open_stream(struct bruit_uv *uv, const struct bruit_stream_op *op)
     }
     enter(stream, op->stream);
     int status = connect_to(stream, &op->to);
+    close_stream_in_forks(stream);
     if (status != 0)
         end(stream, stream_error(status));
 }
@@ -409,6 +420,7 @@ void br_uv_streams_close(struct bruit_uv *uv)
 {
     BR_ASSERT(uv->closing);
     struct br_uv_streams *streams = &uv->streams;
+    br_fork_socket_remove(&uv->listener_in_forks);
     br_uv_listener_close(&streams->listener, on_listener_closed);
     while (streams->lingering != NULL)
         drop(streams->lingering);

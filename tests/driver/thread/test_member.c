@@ -6,6 +6,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -627,6 +629,37 @@ static void test_a_member_that_cannot_hold_the_store_says_so(void **state)
     bruit_thread_free(seed);
 }
 
+static int count_network_sockets(void)
+{
+    int count = 0;
+    for (int fd = 3; fd < 1024; fd++) {
+        struct sockaddr_storage address;
+        socklen_t size = sizeof address;
+        count += getsockname(fd, (struct sockaddr *)&address, &size) == 0 && address.ss_family != AF_UNIX;
+    }
+    return count;
+}
+
+/* A socket that is being opened or closed during the fork may stay, so there are several tries. */
+static void test_the_child_of_a_fork_has_no_sockets_and_the_parent_keeps_its_own(void **state)
+{
+    struct program a = {0}, b = {0};
+    int before = count_network_sockets(), status = 1;
+    (void)state;
+    start_pair(&a, &b);
+    for (int tries = 0; tries < 20 && status != 0; tries++) {
+        assert_int_equal(bruit_thread_put(a.member, KEY, KEY, 2, PATIENCE), 0);
+        pid_t child = fork();
+        if (child == 0)
+            _exit(count_network_sockets() != before);
+        assert_int_equal(waitpid(child, &status, 0), child);
+    }
+    assert_int_equal(status, 0);
+    assert_int_equal(bruit_thread_put(b.member, KEY, KEY, 2, PATIENCE), 0);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -645,6 +678,7 @@ int main(void)
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
         cmocka_unit_test(test_failed_start_says_why),
+        cmocka_unit_test(test_the_child_of_a_fork_has_no_sockets_and_the_parent_keeps_its_own),
         cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
         cmocka_unit_test(test_a_join_in_the_background_waits_for_its_seed),
         cmocka_unit_test(test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member),
