@@ -65,6 +65,24 @@ async def test_a_fast_publisher_waits_and_a_slow_reader_learns_of_its_loss():
             assert (await anext(slow)).payload in payloads[1:]
 
 
+@pytest.mark.parametrize("kind", [asyncio.CancelledError, BaseException])
+async def test_a_check_that_raises_no_ordinary_exception_holds_nothing_up(caplog, kind):
+    async def check(message):
+        if message.payload == b"first":
+            raise kind
+        return True
+
+    b = member("b")
+    checked = b.topic("tx", check=check)
+    async with member("a") as a, b:
+        await b.join(a.addr)
+        for payload in "first", "second":
+            await a.topic("tx").publish(payload)
+        assert await asyncio.wait_for(anext(checked), 30) == bruit.Lost(1, "tx", "a", "ignored")
+        assert (await anext(checked)).payload == b"second"
+        assert "the check of the topic" in caplog.text
+
+
 async def test_a_check_decides_what_is_read(caplog):
     async def check(message):
         await asyncio.sleep(0.01 if message.payload == b"slow" else 0)

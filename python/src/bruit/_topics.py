@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import inspect
+import threading
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -211,20 +212,26 @@ class Judge:
                     await self._inbox.news("unchecked")
 
     async def _judge(self, ticket: int, message: Message) -> None:
+        """A check that raises anything, or returns no verdict, must neither let its message pass nor hold up others."""
         verdict = lib.BRUIT_TOPIC_ACCEPT
-        for subscription, check in list(self._checks.items()):
-            if verdict == lib.BRUIT_TOPIC_ACCEPT and subscription._covers(message.topic):
-                verdict = await run_check(check, message)
-        with contextlib.suppress(Closed):
-            self._inbox.engine.call("judge", number=ticket, options=ffi.new("enum bruit_topic_verdict *", verdict))
+        try:
+            for subscription, check in list(self._checks.items()):
+                if verdict == lib.BRUIT_TOPIC_ACCEPT and subscription._covers(message.topic):
+                    verdict = await run_check(check, message)
+        except BaseException as error:
+            verdict = lib.BRUIT_TOPIC_IGNORE
+            if self._inbox.stopped is not None or isinstance(error, GeneratorExit):  # we have been ended
+                raise
+            logger.exception("the check of the topic %r has failed, so its message is ignored", message.topic)
+            is_main = threading.current_thread() is threading.main_thread()
+            if is_main and isinstance(error, KeyboardInterrupt | SystemExit):  # it may come from a signal
+                raise
+        finally:
+            with contextlib.suppress(Closed):
+                self._inbox.engine.call("judge", number=ticket, options=ffi.new("enum bruit_topic_verdict *", verdict))
 
 
 async def run_check(check: Check, message: Message) -> int:
-    """A check that raises, or returns no verdict, must not let the message pass."""
-    try:
-        result = check(message)
-        verdict = await result if inspect.isawaitable(result) else result
-        return int(choose("verdict", ("ignore", "accept")[verdict] if isinstance(verdict, bool) else verdict, VERDICTS))
-    except Exception:
-        logger.exception("the check of the topic %r has failed, so its message is ignored", message.topic)
-        return int(lib.BRUIT_TOPIC_IGNORE)
+    result = check(message)
+    verdict = await result if inspect.isawaitable(result) else result
+    return int(choose("verdict", ("ignore", "accept")[verdict] if isinstance(verdict, bool) else verdict, VERDICTS))
