@@ -187,6 +187,7 @@ int br_invoke_preflight(struct br_invocation *call)
         print_agent(config);
     check_acls(&preflight, self);
     preflight.may_see_part = preflight.blocker_count > 0;
+    br_preflight_read_limits(&preflight, self);
     br_preflight_check_data(&preflight);
     preflight.may_see_part = false;
     check_federation(&preflight, self);

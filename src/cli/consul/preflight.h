@@ -26,6 +26,7 @@ struct br_preflight {
     unsigned blocker_count, unknown_count;
     bool uses[BR_USES_COUNT];
     bool may_see_part; /* ACLs may hide entries from the checks */
+    uint64_t kv_memory; /* with the agent's files */
 
     /* The check that is running. */
     struct br_blob lines;
@@ -48,6 +49,9 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
 
 /* preflight_data.c: runs and reports the checks of what the cluster holds. */
 void br_preflight_check_data(struct br_preflight *preflight);
+
+/* preflight_agent.c: sets `kv_memory`, and reports nothing. */
+void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self);
 
 /* preflight_agent.c: runs and reports the checks of bruit's start. `self` is the answer to agent/self, or NULL. */
 void br_preflight_check_start(struct br_preflight *preflight, const json_t *self);

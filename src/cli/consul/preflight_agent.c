@@ -8,6 +8,8 @@
 #include "agent/config/definition.h"
 #include "agent/dropin/takeover.h"
 
+#include <bruit/kv.h>
+
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -249,12 +251,38 @@ static const char *find_config_folder(void)
     return NULL;
 }
 
+/* The result may point to `folder`. */
+static struct br_values find_config_paths(const struct br_invocation *call, const char **folder)
+{
+    *folder = find_config_folder();
+    return (struct br_values){call->word_count > 0 ? (const char **)call->words : folder,
+                              call->word_count > 0 ? (size_t)call->word_count : *folder != NULL};
+}
+
+static void keep_limits(void *preflight, const struct br_options *options)
+{
+    if (options->kv_memory_bytes != 0)
+        ((struct br_preflight *)preflight)->kv_memory = options->kv_memory_bytes;
+}
+
+void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self)
+{
+    const char *folder;
+    struct bruit_kv_options defaults;
+    struct br_blob hcl = BR_BLOB_EMPTY;
+    bruit_kv_options_default(&defaults);
+    preflight->kv_memory = defaults.bytes_max;
+    print_running_settings(&hcl, self, true);
+    struct br_trial_start start = {find_config_paths(preflight->call, &folder), br_blob_string(&hcl),
+                                   ignore_start_note, keep_limits, preflight};
+    (void)br_invocation_validate(preflight->call, start); /* check_files() reports a refusal */
+    br_blob_release(&hcl);
+}
+
 void br_preflight_check_start(struct br_preflight *preflight, const json_t *self)
 {
-    const struct br_invocation *call = preflight->call;
-    const char *folder = find_config_folder();
-    struct br_values paths = {call->word_count > 0 ? (const char **)call->words : &folder,
-                              call->word_count > 0 ? (size_t)call->word_count : folder != NULL};
+    const char *folder;
+    struct br_values paths = find_config_paths(preflight->call, &folder);
     check_files(preflight, self, paths);
     if (self == NULL) /* the ACLs block the move already */
         return;

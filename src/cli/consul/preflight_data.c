@@ -9,8 +9,12 @@
 
 #include <inttypes.h>
 
-/* The default of kv_memory. */
-#define STORE_SIZE_MAX ((uint64_t)64 << 20)
+/* kv_memory allows one key for so many bytes. */
+#define BYTES_PER_KEY 64
+
+/* The limit of an answer to ?recurse, and what an entry takes there beside its key and its value in base64. */
+#define LISTING_SIZE_MAX ((uint64_t)16 << 20)
+#define LISTED_ENTRY_SIZE 100
 
 /* The start of a value, in which a program's mark must stand. It is a whole number of groups of base64. */
 #define HEAD_TEXT_SIZE 400
@@ -110,13 +114,14 @@ static void check_locks(struct br_preflight *preflight, const json_t *entries)
 static void check_sizes(struct br_preflight *preflight, const json_t *entries)
 {
     char number[24], content[80];
-    uint64_t total = 0;
+    uint64_t total = 0, listed = 0;
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         const char *key = br_schema_text(entry, "Key");
         bool has_flags = strcmp(br_invocation_number(entry, "Flags", number), "0") != 0;
         size_t size = strcspn(br_schema_text(entry, "Value"), "=") * 3 / 4;
         total += strlen(key) + size;
+        listed += strlen(key) + strlen(br_schema_text(entry, "Value")) + LISTED_ENTRY_SIZE;
         if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
             br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
         else if (size > BR_HTTP_BODY_MAX)
@@ -124,12 +129,21 @@ static void check_sizes(struct br_preflight *preflight, const json_t *entries)
     }
     (void)snprintf(content, sizeof content, "%zu, with %" PRIu64 " KiB", json_array_size(entries),
                    (total + 1023) / 1024);
-    if (total > STORE_SIZE_MAX / 4 * 3)
-        br_preflight_note(preflight, "%s: each agent holds them all, so raise kv_memory from its 64 MiB",
-                          content);
-    br_preflight_report(
-        preflight, "keys", content,
-        "A key has at most 512 bytes, or 498 with flags, and a value 512 KiB. Shorten or split these.");
+    uint64_t for_keys = (uint64_t)json_array_size(entries) * BYTES_PER_KEY;
+    uint64_t needed = total > for_keys ? total : for_keys;
+    if (needed > preflight->kv_memory / 4 * 3) /* services and later writes need room too */
+        (needed > preflight->kv_memory ? br_preflight_block : br_preflight_note)(
+            preflight, "%s: each agent holds them all, so raise kv_memory from %" PRIu64 " KiB to %" PRIu64 " MiB",
+            content, preflight->kv_memory >> 10, (needed >> 19) + 1);
+    if (listed > LISTING_SIZE_MAX)
+        br_preflight_note(preflight,
+                          "a listing of all keys has %" PRIu64 " MiB, and bruit refuses one above 16 MiB: "
+                          "clients that use ?recurse must ask for smaller prefixes",
+                          (listed >> 20) + 1);
+    br_preflight_report(preflight, "keys", content,
+                        "A key has at most 512 bytes, or 498 with flags, and a value 512 KiB: shorten or split "
+                        "larger ones. kv_memory goes into a file that only bruit reads, on all hosts; name that "
+                        "file here too.");
 }
 
 static void check_store(struct br_preflight *preflight)
