@@ -16,6 +16,9 @@
 
 #define REQUEST_FILE BR_DROPIN_FOLDER "/take-over"
 
+/* The file has this text until a take-over is saved. An empty one asks for a further take-over. */
+#define FIRST_REQUEST "first start\n"
+
 /* The notes of a check that stands in for a refused one. They also tell it from the real one. */
 #define STAND_IN_NOTES \
     "bruit has refused this check of Consul. Register it again in another form, or deregister it."
@@ -44,12 +47,14 @@ int br_takeover_plan(struct br_agent *agent)
         return 0;
     (void)br_dropin_path(agent, REQUEST_FILE, path);
     if (is_first_start)
-        return br_file_commit(path, br_bytes_text(""), 0600) ? 0 : br_why_errno(agent->why, "write", path);
+        return br_file_commit(path, br_bytes_text(FIRST_REQUEST), 0600)
+                   ? 0
+                   : br_why_errno(agent->why, "write", path);
     if (theirs_at > changed_at(agent, BR_DROPIN_FOLDER))
         br_log_note(
             &agent->log,
             "Warning: Consul has changed registrations or maintenance in data_dir since bruit last ran "
-            "there. To take them over, create the empty file %s and restart the agent",
+            "there. To take over what is missing, create the empty file %s and restart the agent",
             path);
     return 0;
 }
@@ -196,10 +201,41 @@ static void take_reports(const struct tally *tally, const struct br_registration
     json_t *report;
     json_object_foreach(found->reports, id, report)
     {
-        if (json_number_value(json_object_get(report, "expires")) >
-            (double)time(NULL)) /* its check may be gone */
+        if (json_number_value(json_object_get(report, "expires")) > (double)time(NULL) &&
+            has_real_check(tally, id)) /* it may have no TTL any more */
             (void)br_local_report(tally->local, id, br_check_definition_health(report),
                                   br_schema_text(report, "output"), why);
+    }
+}
+
+static bool is_first_takeover(const struct br_agent *agent)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    return stat(br_dropin_path(agent, REQUEST_FILE, path), &status) == 0 &&
+           status.st_size == sizeof FIRST_REQUEST - 1;
+}
+
+/* Of what the agent has served already, it has newer reports, and the maintenance may have been ended. */
+static void leave_out_served(const struct tally *tally, struct br_registrations *found)
+{
+    const char *id;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(found->reports, next, id, value)
+    {
+        if (has_real_check(tally, id))
+            (void)json_object_del(found->reports, id); /* it is there */
+    }
+    json_object_foreach_safe(found->maintenance, next, id, value)
+    {
+        if (!has_taken_service(tally, id))
+            continue;
+        br_log_note(&tally->agent->log,
+                    "Warning: Consul's files have a maintenance of %s%s, which bruit has served since, and "
+                    "leaves as it is: see \"consul maint\"",
+                    id[0] == 0 ? "this node" : "the service ", SHOWN(id));
+        (void)json_object_del(found->maintenance, id); /* it is there */
     }
 }
 
@@ -207,8 +243,10 @@ static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
 {
     char path[PATH_MAX];
     const struct br_takeover *takeover = BR_LIST_OF(waiter, struct br_takeover, waiter);
-    if (error == NULL) /* else the next start takes over again */
-        (void)unlink(br_dropin_path(takeover->agent, REQUEST_FILE, path));
+    if (error != NULL) /* the next start takes over again, as after a failure below */
+        return;
+    (void)br_dropin_path(takeover->agent, REQUEST_FILE, path);
+    (void)(takeover->is_complete ? unlink(path) : truncate(path, 0));
 }
 
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
@@ -223,6 +261,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
+    if (!is_first_takeover(agent))
+        leave_out_served(&tally, &found);
     take_services(&tally, &found);
     take_other_checks(&tally, &found);
     take_maintenance(&tally, &found);
@@ -234,14 +274,14 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         "%zu. Its keys were not taken over: move them with \"consul kv export\" and \"consul kv import\"; "
         "see " BR_CONSUL_PAGE,
         data_dir, tally.services, tally.checks, tally.maintenance);
-    *takeover = (struct br_takeover){.agent = agent, .waiter.saved = on_takeover_saved};
+    *takeover = (struct br_takeover){.agent = agent, .is_complete = is_complete, .waiter.saved = on_takeover_saved};
     if (!is_complete)
         br_log_note(
             &agent->log,
             "Warning: services and maintenance may be missing, so the next start takes over again. Let this "
             "user read all of Consul's files, or do without them by removing %s",
             br_dropin_path(agent, REQUEST_FILE, path));
-    else if (!br_local_await_save(tally.local, &takeover->waiter))
+    if (!br_local_await_save(tally.local, &takeover->waiter))
         on_takeover_saved(&takeover->waiter, NULL);
 }
 

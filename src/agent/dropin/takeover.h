@@ -15,6 +15,7 @@
 
 struct br_takeover {
     struct br_agent *agent;
+    bool is_complete; /* all of Consul's files could be read */
     struct br_local_waiter waiter;
 };
 
