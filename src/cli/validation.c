@@ -35,7 +35,7 @@ static int check_dns_options(const struct br_options *options, char *why)
 }
 
 /* Files that do not exist here may exist where the agent runs. */
-static int check_https_options(const struct br_options *options, char *why)
+static int check_https_options(struct br_options *options, char *why)
 {
     const char *paths[] = {options->https_cert_file, options->https_key_file, options->https_client_ca_file};
     struct br_listen_addrs addrs;
@@ -44,7 +44,7 @@ static int check_https_options(const struct br_options *options, char *why)
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
         if (error != 0 || (paths[i] != NULL && paths[i][0] != 0 && access(paths[i], R_OK) != 0))
             return error;
-    error = br_tls_load(&tls, options, why);
+    error = br_tls_load(&tls, options, &options->files, why);
     if (error == 0)
         error = br_tls_check_dates(tls, why);
     if (error == 0 && br_tls_try_handshake(tls, why) != 0) {

@@ -1,10 +1,12 @@
 """The move from Consul: `preflight` before it, the takeover of data_dir, and what clients still ask for after it."""
 import glob
+import http.server
 import json
 import os
+import threading
 from typing import Any
 
-from harness import SECONDS, VECTORS, Node, discovery, same
+from harness import SECONDS, VECTORS, Node, discovery, same, write_file
 from programs import missing, program
 from stories import Site, real_consul
 from support import until
@@ -92,6 +94,56 @@ box& {agent} -enable-script-checks > log
 box$ {health}
 "Status":"passing"
 """)
+
+
+@discovery()
+def test_a_further_takeover_revives_no_report_and_no_maintenance(lab: Any) -> None:
+    recorded_site(lab).play(f"""
+box& consul {SERVER} > log
+box$ {PUT}/agent/check/fail/service:web-1 && consul maint -disable > /dev/null
+box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
+box$ test ! -e pid && touch data/bruit/take-over
+box& consul {SERVER} > second.log
+box$ grep -o 'maintenance of this node' second.log && {API}/health/checks/web | grep -o '"passing"' | wc -l
+maintenance of this node
+0
+box$ consul maint | grep -o 'broken disk' | wc -l
+0
+""")
+
+
+@discovery()
+def test_an_encrypt_that_is_overridden_or_not_enforced_is_reported(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ echo 'encrypt = "c2l4dGVlbiBieXRlcyBvaw=="' > key.hcl
+box& consul {SERVER} -config-file=key.hcl -hcl='encrypt_verify_incoming = false' > log
+box$ bruit doctor | grep -o 'overrides\\|encrypt_verify_incoming'
+encrypt_verify_incoming
+box$ echo 'encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="' > key.hcl && consul reload > /dev/null 2>&1
+box$ grep -o overrides log && bruit doctor | grep -o overrides
+overrides
+overrides
+""")
+
+
+@discovery()
+def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> None:
+    """A stand-in answers for Consul, so that no 13 MiB must go through Raft."""
+    answers = {"agent/self": {"Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True}},
+               "catalog/services": {}, "catalog/datacenters": ["dc1"],
+               "kv/": [{"Key": f"app/{i}", "Flags": 0, "Value": "eHh4" * 170000} for i in range(26)]}
+
+    class Consul(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            body = json.dumps(answers.get(self.path[4:].split("?")[0], [])).encode()
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+    with http.server.HTTPServer((lab.block.address(1), 8500), Consul) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for limit, wanted in (("8MiB", 2), ("32MiB", 0)):
+            code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                       write_file(lab, "limit.json", {"kv_memory": limit}))
+            same((code, "raise kv_memory" in out, "?recurse" in out), (wanted, wanted == 2, True))
+        server.shutdown()
 
 
 @discovery()

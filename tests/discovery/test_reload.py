@@ -4,7 +4,7 @@ import os
 import shutil
 from typing import Any
 
-from certificates import Secure
+from certificates import Authority, Secure, ask
 from harness import SECONDS, Node, becomes, discovery, folder, same
 from support import random_key, until
 
@@ -130,3 +130,40 @@ def test_an_agent_with_a_wrong_key_joins_once_its_file_is_right(lab: Any) -> Non
     volume.update(key_json=settings_of(OLD))
     same(warnings_of_reload(node), "")
     lab.agree()
+
+
+@discovery()
+def test_a_removed_file_is_a_change_and_tags_outlast_automatic_reloads(lab: Any) -> None:
+    tokens = Volume(lab, tokens="write old")
+    node = Node(lab, flags=["-auto-reload-config", f"-http-token-file={tokens.path}/tokens"])
+    lab.command("ours", "tags", "-rpc-addr=" + node.rpc_text, "-set", "color=red")
+    tokens.update()
+    becomes(lambda: not_applied(node, "?token=old"), ["the HTTP tokens and all settings"])
+    tokens.update(tokens="write new")
+    becomes(lambda: node.get("agent/self?token=new").status, 200)
+    assert "color=red" in lab.command("ours", "members", "-rpc-addr=" + node.rpc_text)[1]
+    lab.command("ours", "reload", "-rpc-addr=" + node.rpc_text)
+    assert "color=red" not in lab.command("ours", "members", "-rpc-addr=" + node.rpc_text)[1]
+
+
+@discovery()
+def test_an_authority_in_a_folder_and_the_keyring_change_beside_a_broken_file(lab: Any) -> None:
+    old, new, trusted = Authority(lab, "old"), Authority(lab, "new"), folder(lab)
+    shutil.copy(old.certificate, trusted + "/ca.pem")
+    settings, keys = Volume(lab, a_json="{}"), Volume(lab, keyring=keyring_of(OLD))
+    secure = Secure(lab, flags=("-auto-reload-config", "-https-client-ca-file=" + trusted,
+                                "-config-dir=" + settings.path, f"-keyring-file={keys.path}/keyring"))
+    identities = [authority.issue("client") for authority in (old, new)]
+
+    def is_admitted(identity: tuple[str, str]) -> bool:
+        try:
+            connection = secure.connect(identity)
+            lab.cleanup.callback(connection.close)
+            return bool(ask(connection, "GET", "/v1/agent/self").status == 200)
+        except OSError:
+            return False
+    settings.update(a_json="{")
+    keys.update(keyring=keyring_of(OLD, NEW))
+    becomes(lambda: listed_keys(secure.node), {OLD: 1, NEW: 1})
+    shutil.copy(new.certificate, trusted + "/ca.pem")
+    becomes(lambda: [is_admitted(identity) for identity in identities], [False, True])

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 /* Maximum number of errors reported for one file. */
 #define ERRORS_MAX 32
@@ -399,6 +400,14 @@ static void warn_about_line(const struct reader *reader, int line, const char *p
         reader->files->warn(reader->files->context, sentence);
 }
 
+void br_config_note_input(struct br_config_files *files, const char *path)
+{
+    if (files->inputs == NULL)
+        files->inputs = json_object();
+    /* Without memory, a change of this file waits for the next reload. */
+    (void)json_object_set_new_nocheck(files->inputs, path, json_boolean(access(path, F_OK) == 0));
+}
+
 int br_config_read(const struct br_option *options, size_t count, void *target, struct br_config_files *files,
                    const char *path, char why[BR_WHY_MAX])
 {
@@ -440,7 +449,8 @@ const struct br_config_value *br_config_origin(const struct br_config_files *fil
 void br_config_release(struct br_config_files *files)
 {
     json_decref(files->definitions);
-    files->definitions = NULL;
+    json_decref(files->inputs);
+    files->definitions = files->inputs = NULL;
     for (struct br_config_value *value; (value = files->values) != NULL; free(value)) {
         files->values = value->next;
         explicit_bzero(value->bytes, value->size);

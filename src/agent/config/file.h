@@ -36,7 +36,11 @@ struct br_config_files {
     void (*warn)(void *context, const char *sentence);
     void *context;
     struct timespec read_at; /* by the wall clock, just before the first file */
+    struct json_t *inputs;   /* {path: whether it existed}, of each file and folder that was read or tried */
 };
+
+/* Call it before reading a file or folder that a reload reads again. -auto-reload-config follows these paths. */
+void br_config_note_input(struct br_config_files *files, const char *path);
 
 /* Reads one file into `target`. Returns 0, or an error with a sentence in `why` that names file, line and key. */
 int br_config_read(const struct br_option *options, size_t count, void *target, struct br_config_files *files,

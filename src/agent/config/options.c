@@ -533,7 +533,11 @@ static bool is_foreign_hcl(const struct br_options *options, const char *path)
 
 static int merge_entry(struct br_options *options, const char *path, char *why)
 {
-    if (is_directory(path) || (br_hcl_has_suffix(path) && is_foreign_hcl(options, path)))
+    if (is_directory(path))
+        return 0;
+    if (has_config_suffix(path))
+        br_config_note_input(&options->files, path);
+    if (br_hcl_has_suffix(path) && is_foreign_hcl(options, path))
         return 0;
     if (has_config_suffix(path))
         return merge_file(options, path, why);
@@ -579,6 +583,7 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         br_flags_defaults(&table[i].flag, 1, options);
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {
         const char *path = flags.config_paths.items[i];
+        br_config_note_input(&options->files, path);
         error = is_directory(path) ? merge_directory(options, path, why) : merge_file(options, path, why);
     }
     if (error == 0)

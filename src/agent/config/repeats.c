@@ -120,11 +120,6 @@ void br_options_note_lost_values(const struct br_options *options, br_options_no
             note_lost_flag(options, option, note, context);
         note_lost_key(options, option, note, context);
     }
-    if (options->dns_addr == NULL && (options->recursors.count > 0 || options->alt_domain != NULL))
-        note(context, "Warning: -recursor and -alt-domain do nothing without -dns-addr");
-    if (options->https_addr == NULL &&
-        (options->https_cert_file != NULL || options->https_client_ca_file != NULL))
-        note(context, "Warning: -https-cert-file and -https-client-ca-file do nothing without -https-addr");
     if (options->http_addr == NULL && options->https_addr == NULL &&
         (options->http_token_file != NULL || options->http_allow_hosts.count > 0))
         note(context, "Warning: -http-token-file and -http-allow-host do nothing without -http-addr");

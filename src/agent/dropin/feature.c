@@ -1,9 +1,11 @@
 /* The timings of gossip, the PID file, and the refusal to run beside Consul's servers; see feature.h. */
 #include "agent/dropin/feature.h"
 
+#include "agent/config/cautions.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
 #include "base/time.h"
+#include "text/libc.h"
 
 #include <unistd.h>
 
@@ -49,6 +51,56 @@ static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
     return 0;
 }
 
+static bool is_key_in_use(const struct br_agent *agent, const char *text)
+{
+    char why[BR_WHY_MAX];
+    uint8_t key[BRUIT_KEY_MAX];
+    size_t size = sizeof key;
+    bool is_used = br_base64_decode(text, key, &size, why) == 0 && size <= sizeof key &&
+                   br_bytes_equal(br_bytes(key, size), bruit_key_get(agent->engine, 0));
+    explicit_bzero(key, sizeof key);
+    return is_used;
+}
+
+/* Only prepare_gossip() and the PID file read these, so br_options_note_restarts() does not know them. */
+static void note_settings_of_start(const json_t *running, struct br_options *fresh)
+{
+    char name[BR_CONSUL_NAME_MAX], sentence[BR_WHY_MAX];
+    const char *names = "encrypt_verify_incoming encrypt_verify_outgoing pid_file gossip_lan.gossip_interval "
+                        "gossip_lan.probe_interval gossip_lan.probe_timeout gossip_lan.gossip_nodes "
+                        "gossip_lan.retransmit_mult gossip_lan.suspicion_mult";
+    while (br_consul_next_name(&names, name)) {
+        const json_t *before = br_setting(running, name), *after = br_setting(fresh->consul, name);
+        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' takes effect only after a restart",
+                       name);
+        if (before != after && !json_equal(before, after))
+            fresh->files.warn(fresh->files.context, sentence);
+    }
+}
+
+void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options)
+{
+    const json_t *running = agent->options.consul;
+    if (running == NULL)
+        return;
+    const char *key = br_setting_text(options->consul, "encrypt");
+    bool has_key = bruit_key_get(agent->engine, 0).size > 0;
+    note_settings_of_start(running, options);
+    if (key[0] != 0 && options->keyring_file != NULL && !is_key_in_use(agent, key))
+        br_setting_warn_no_effect(options, "encrypt",
+                                  has_key ? "The keyring in data_dir overrides it. Change the key with "
+                                            "\"consul keyring\", then write the key in use here, and reload."
+                                          : "Only a restart switches encryption on.");
+    if (has_key && !br_setting_is_on(running, "encrypt_verify_incoming"))
+        br_options_note_no_effect(options, "encrypt, for what is received", "the gossip key, for what is received,",
+                                  "With encrypt_verify_incoming = false, every host may join without it. Remove "
+                                  "that once all agents encrypt, and restart.");
+    if (has_key && !br_setting_is_on(running, "encrypt_verify_outgoing"))
+        br_options_note_no_effect(options, "encrypt, for what is sent", "the gossip key, for what is sent,",
+                                  "With encrypt_verify_outgoing = false, gossip is sent in the clear. Remove that "
+                                  "once all agents have the key, and restart.");
+}
+
 /* Written once the ports are ours, so that a second start by mistake leaves the file of the first alone. */
 static int write_pid_file(struct br_agent *agent)
 {
@@ -69,6 +121,7 @@ static int open_dropin(struct br_agent *agent)
 {
     struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     dropin->started_at = br_agent_now(agent);
+    br_dropin_note_unapplied(agent, &agent->options);
     br_takeover_run(&dropin->takeover, agent);
     return write_pid_file(agent);
 }

@@ -43,9 +43,6 @@ static int create_keyring(struct br_agent *agent)
         error = br_json_file_read(&file, source, agent->why);
     else
         br_blob_printf(&file.text, "[\"%.*s\"]\n", (int)strcspn(key, "\r\n"), key);
-    if (error == 0 && memmem(br_blob_string(&file.text), file.text.size, key, strcspn(key, "\r\n")) == NULL)
-        br_log_note(&agent->log, "Warning: 'encrypt' is ignored, because the keyring %s has other keys",
-                    source);
     if (error == 0 && !exists && !br_file_commit(ours, br_blob_bytes(&file.text), 0600))
         error = br_why_errno(agent->why, "write", ours);
     br_json_file_release(&file);

@@ -207,6 +207,7 @@ int br_dropin_read_path(struct br_settings_reader *reader, const char *path)
     if (json_object_get(reader->read_paths, path) != NULL)
         return 0;
     (void)json_object_set_new_nocheck(reader->read_paths, path, json_true()); /* at worst it is read again */
+    br_config_note_input(reader->files, path);
     int error = br_settings_add_flag(reader, "config-dir", path);
     return error != 0 ? error
                       : (is_consul_folder(path) ? read_consul_folder : read_consul_file)(reader, path);

@@ -1,11 +1,12 @@
 /*
- * -auto-reload-config: reloads when a file or directory of the configuration changes, or a file with tokens, gossip
- * keys or certificates. Nobody sends a signal when Kubernetes or a tool for certificates replaces such a file.
+ * -auto-reload-config: reloads when a file or folder changes, appears or disappears that the last reload has read or
+ * tried to read. Nobody sends a signal when Kubernetes or a tool for certificates replaces such a file.
  */
 #include "agent/features/list.h"
 
 #include "agent/dropin/settings.h"
 #include "agent/features/reload.h"
+#include "agent/http/feature.h"
 
 #include <stdlib.h>
 
@@ -20,6 +21,7 @@ struct polled_path {
     struct br_agent *agent;
     struct polled_path *next;
     bool is_needed;
+    bool is_missing;
     bool is_new; /* it may have changed between `read_at` and the first poll */
     struct timespec read_at;
     char path[];
@@ -40,7 +42,7 @@ static void on_auto_reload_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     if (agent->state < BR_AGENT_LEAVING)
-        br_reload_start(agent);
+        br_reload_start_automatically(agent);
 }
 
 static void reload_soon(struct br_agent *agent)
@@ -49,21 +51,27 @@ static void reload_soon(struct br_agent *agent)
                          AUTO_RELOAD_DELAY);
 }
 
-/* A missing file is no reason: its directory reports a removal. */
+/* The first poll also reports a file that was already missing when it was tried. */
 static void on_path_changed(uv_fs_poll_t *poll, int status, const uv_stat_t *before, const uv_stat_t *after)
 {
+    struct polled_path *polled = (struct polled_path *)poll;
     (void)before;
     (void)after;
-    if (status == 0)
-        reload_soon(((struct polled_path *)poll)->agent);
+    if (status == 0 || !polled->is_missing)
+        reload_soon(polled->agent);
+    polled->is_missing = status != 0;
 }
 
-static bool has_changed_since_read(const struct polled_path *polled)
+static bool has_changed_since_read(struct polled_path *polled)
 {
     uv_fs_t request;
     bool exists = uv_fs_stat(&polled->agent->loop, &request, polled->path, NULL) == 0;
     uv_timespec_t changed_at = request.statbuf.st_ctim;
     uv_fs_req_cleanup(&request);
+    if (exists && polled->is_missing) {
+        polled->is_missing = false;
+        return true;
+    }
     return exists &&
            (changed_at.tv_sec == polled->read_at.tv_sec ? changed_at.tv_nsec > polled->read_at.tv_nsec
                                                         : changed_at.tv_sec > polled->read_at.tv_sec);
@@ -80,7 +88,8 @@ static void on_new_paths_timer(uv_timer_t *timer)
     }
 }
 
-static void poll_path(struct br_agent *agent, const struct br_options *options, const char *path)
+static void poll_path(struct br_agent *agent, const struct br_options *options, const char *path,
+                      bool exists)
 {
     struct auto_reload *state = auto_reload_of(agent);
     if (path == NULL || path[0] == 0)
@@ -96,6 +105,7 @@ static void poll_path(struct br_agent *agent, const struct br_options *options, 
         *polled = (struct polled_path){.agent = agent,
                                        .next = state->paths,
                                        .is_needed = true,
+                                       .is_missing = !exists,
                                        .is_new = true,
                                        .read_at = options->files.read_at};
         memcpy(polled->path, path, strlen(path) + 1);
@@ -109,21 +119,17 @@ static void poll_path(struct br_agent *agent, const struct br_options *options, 
 
 static void poll_files_of(struct br_agent *agent, const struct br_options *options)
 {
-    const json_t *consul_paths = options->consul == NULL ? NULL : br_dropin_paths(options->consul);
-    for (size_t i = 0; i < json_array_size(consul_paths); i++)
-        poll_path(agent, options, json_string_value(json_array_get(consul_paths, i)));
-    if (options->dialect == NULL) {
-        for (size_t i = 0; i < options->config_paths.count; i++)
-            poll_path(agent, options, options->config_paths.items[i]);
-        for (const struct br_config_value *value = options->files.values; value != NULL; value = value->next)
-            if (value->option == NULL)
-                poll_path(agent, options, value->bytes);
-        poll_path(agent, options, agent->options.keyring_file); /* only the agent writes that of Consul */
+    const char *path;
+    json_t *exists;
+    json_object_foreach(options->files.inputs, path, exists)
+    {
+        poll_path(agent, options, path, json_is_true(exists));
     }
-    poll_path(agent, options, agent->options.http_token_file);
-    poll_path(agent, options, options->https_cert_file);
-    poll_path(agent, options, options->https_key_file);
-    poll_path(agent, options, options->https_client_ca_file);
+    /* These two paths never change, and the start has needed the files. Only the agent writes Consul's keyring. */
+    if (br_agent_http(agent) != NULL)
+        poll_path(agent, options, agent->options.http_token_file, true);
+    if (agent->options.consul == NULL)
+        poll_path(agent, options, agent->options.keyring_file, true);
 }
 
 static void free_polled_path(uv_handle_t *handle)

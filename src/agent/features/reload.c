@@ -4,6 +4,9 @@
  *
  *     reload   -> {Warnings: [...]}
  *
+ * Tokens, certificates and gossip keys are each applied whatever becomes of the others and of the settings: a removed
+ * token or an expiring certificate must not outlive a mistake in another file.
+ *
  * A client gets the result of a reload that began after its request.
  */
 #include "agent/features/reload.h"
@@ -13,6 +16,7 @@
 #include "agent/disk/saved.h"
 #include "agent/dns/feature.h"
 #include "agent/dns/zone.h"
+#include "agent/dropin/feature.h"
 #include "agent/features/list.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
@@ -21,19 +25,28 @@
 #include "text/libc.h"
 #include "text/reply.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 #define HTTP_TIMEOUT (30 * BRUIT_SECOND)
 #define LEAVING "This agent is leaving the cluster"
 
+/* A longer path names no file. */
+struct br_https_paths {
+    char certificate[PATH_MAX], key[PATH_MAX], authorities[PATH_MAX];
+    bool has_authorities;
+};
+
 struct br_reload_attempt {
     struct br_job job;
     struct br_agent *agent;
     const char *token_file, *keyring_file; /* or NULL */
+    bool is_automatic;
     struct br_options fresh;
+    bool has_options; /* `fresh` is whole, though it may be invalid */
+    struct br_https_paths *https; /* those of `struct br_reload`, or NULL without HTTPS */
     struct br_blob tokens;
     bool has_tokens;
-    bool has_https;
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
     struct br_keyring_file keys;
@@ -57,21 +70,54 @@ static void keep_warning(void *attempt, const char *sentence)
     br_blob_add(&((struct br_reload_attempt *)attempt)->warnings, br_bytes(sentence, strlen(sentence) + 1));
 }
 
+static void keep_https_paths(struct br_reload_attempt *attempt, const struct br_options *options)
+{
+    struct br_https_paths *paths = attempt->https;
+    const char *texts[] = {options->https_cert_file, options->https_key_file, options->https_client_ca_file};
+    char *copies[] = {paths->certificate, paths->key, paths->authorities};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        (void)snprintf(copies[i], PATH_MAX, "%s", texts[i] != NULL ? texts[i] : "");
+    paths->has_authorities = options->https_client_ca_file != NULL;
+}
+
+/* While the configuration cannot be read, the files are those that it named last. */
+static void read_fresh_certificate(struct br_reload_attempt *attempt)
+{
+    const struct br_https_paths *paths = attempt->https;
+    if (attempt->has_options && (attempt->fresh.https_addr == NULL || attempt->fresh.https_addr[0] == 0))
+        return;
+    if (attempt->has_options)
+        keep_https_paths(attempt, &attempt->fresh);
+    const struct br_options named = {.https_cert_file = paths->certificate,
+                                     .https_key_file = paths->key,
+                                     .https_client_ca_file = paths->has_authorities ? paths->authorities : NULL,
+                                     .consul = attempt->agent->options.consul};
+    if (br_tls_load(&attempt->tls, &named, &attempt->fresh.files, attempt->tls_why) == 0)
+        attempt->tls_why[0] = 0;
+}
+
+/* Keys among the settings need all files, because any of those may override them. */
+static bool has_tried_keys(const struct br_reload_attempt *attempt)
+{
+    return attempt->has_options || attempt->keyring_file != NULL;
+}
+
 /* Reads the same command line and the same files again, on the job's thread. */
 static void read_fresh_options(void *context)
 {
     struct br_reload_attempt *attempt = context;
+    const struct br_agent *agent = attempt->agent;
     char *why = attempt->why, tokens_why[BR_WHY_MAX];
     attempt->has_tokens = attempt->token_file != NULL &&
                           br_read_http_tokens(attempt->token_file, &attempt->tokens, tokens_why) == 0;
-    if (attempt->agent->parse_options(&attempt->fresh, attempt->agent->argc, attempt->agent->argv, why) !=
-            BR_FLAGS_OK ||
-        br_options_read(&attempt->fresh, keep_warning, attempt, why) != 0)
+    attempt->has_options = agent->parse_options(&attempt->fresh, agent->argc, agent->argv, why) == BR_FLAGS_OK &&
+                           br_options_read(&attempt->fresh, keep_warning, attempt, why) == 0;
+    attempt->has_keys = has_tried_keys(attempt) && br_keyring_read(attempt->keyring_file, &attempt->fresh,
+                                                                   &attempt->keys, attempt->keys_why) == 0;
+    if (attempt->https != NULL)
+        read_fresh_certificate(attempt);
+    if (!attempt->has_options)
         return;
-    attempt->has_keys =
-        br_keyring_read(attempt->keyring_file, &attempt->fresh, &attempt->keys, attempt->keys_why) == 0;
-    if (attempt->has_https && attempt->fresh.https_addr != NULL && attempt->fresh.https_addr[0] != 0)
-        (void)br_tls_load(&attempt->tls, &attempt->fresh, attempt->tls_why);
     if (attempt->token_file != NULL && !attempt->has_tokens)
         (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", tokens_why);
     else
@@ -114,14 +160,12 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
     struct br_options *fresh = &attempt->fresh;
     char why[BR_WHY_MAX];
     int level = br_options_level(fresh, why);
-    agent->why[0] = 0;
     if (level < 0)
         br_reload_fail(agent, "%s", why);
     else
         agent->log.level = level;
     agent->options.leave_on_terminate = fresh->leave_on_terminate;
     agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
-    apply_fresh_certificate(agent, attempt);
     BR_CALL_FEATURES(agent, reload, agent, fresh);
     memcpy(attempt->why, agent->why, BR_WHY_MAX);
 }
@@ -142,18 +186,38 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
     }
 }
 
-/* Names what still is as before the reload, or returns NULL. A reason might quote a secret, so only the log has it. */
-static const char *describe_failure(const struct br_reload_attempt *attempt, bool is_valid)
+/* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
+static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
-    if (!is_valid)
-        return attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens and all settings"
-                                                                   : "all settings";
-    if (attempt->tls_why[0] != 0)
-        return "the HTTPS certificate";
-    if (attempt->keeps_keys)
-        return "the gossip keys";
-    return attempt->why[0] != 0 ? "some settings" : NULL;
+    bool keeps_certificate = attempt->tls_why[0] != 0;
+    const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
+                           keeps_certificate ? "the HTTPS certificate" : NULL,
+                           attempt->keeps_keys ? "the gossip keys" : NULL,
+                           !is_valid                                    ? "all settings"
+                           : attempt->why[0] != 0 && !keeps_certificate ? "some settings"
+                                                                        : NULL};
+    reload->failure[0] = 0;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        size_t size = strlen(reload->failure);
+        if (parts[i] != NULL) /* all of them fit */
+            (void)snprintf(reload->failure + size, sizeof reload->failure - size, "%s%s",
+                           size > 0 ? " and " : "", parts[i]);
+    }
 }
+
+static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt *attempt)
+{
+    if (attempt->has_tokens)
+        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
+    apply_fresh_certificate(agent, attempt);
+    attempt->keeps_keys =
+        has_tried_keys(attempt) &&
+        br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0;
+    if (attempt->keeps_keys)
+        keep_warning(attempt, attempt->keys_why);
+}
+
+static void start_attempt(struct br_agent *agent);
 
 static void on_options_read(void *context)
 {
@@ -161,19 +225,16 @@ static void on_options_read(void *context)
     struct br_agent *agent = attempt->agent;
     struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
     bool is_valid = attempt->why[0] == 0 && validate_fresh_options(agent, &attempt->fresh, attempt->why) == 0;
+    agent->why[0] = 0;
+    if (agent->state < BR_AGENT_LEAVING)
+        apply_fresh_secrets(agent, attempt);
     if (is_valid) {
         attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
-        attempt->keeps_keys =
-            br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0;
-        if (attempt->keeps_keys)
-            keep_warning(attempt, attempt->keys_why);
+        br_dropin_note_unapplied(agent, &attempt->fresh);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         br_log_note(&agent->log, "%s", warning);
-    /* A removed token must not outlive a mistake in another file. */
-    if (attempt->has_tokens && agent->state < BR_AGENT_LEAVING)
-        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
     if (is_valid) {
         apply_fresh_options(agent, attempt);
     } else {
@@ -181,7 +242,7 @@ static void on_options_read(void *context)
         br_log_note(&agent->log, "Failed to reload configs");
         br_auto_reload_await_repair(agent, &attempt->fresh);
     }
-    reload->failure = describe_failure(attempt, is_valid);
+    describe_failure(reload, attempt, is_valid);
     answer_clients(reload, attempt);
     br_systemd_reloaded(agent);
     reload->attempt = NULL;
@@ -192,7 +253,22 @@ static void on_options_read(void *context)
     explicit_bzero(&attempt->keys, sizeof attempt->keys);
     free(attempt);
     if (reload->must_repeat && agent->state < BR_AGENT_LEAVING)
-        br_reload_start(agent);
+        start_attempt(agent);
+}
+
+bool br_reload_is_automatic(const struct br_agent *agent)
+{
+    const struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    BR_ASSERT(reload->attempt != NULL);
+    return reload->attempt->is_automatic;
+}
+
+/* A job that hangs on its disk still uses the paths. */
+void br_reload_fini(struct br_agent *agent)
+{
+    struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    if (reload->attempt == NULL)
+        free(reload->https);
 }
 
 uint64_t br_reload_count(const struct br_agent *agent)
@@ -203,13 +279,42 @@ uint64_t br_reload_count(const struct br_agent *agent)
 void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out)
 {
     const struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
-    if (reload->failure == NULL)
+    if (reload->failure[0] == 0)
         return;
     br_pack_map(out, "reload", 1);
     br_pack_string(out, "not_applied", reload->failure);
 }
 
 void br_reload_start(struct br_agent *agent)
+{
+    ((struct br_reload *)br_feature_state(agent, &br_feature_signals))->is_asked_for = true;
+    start_attempt(agent);
+}
+
+void br_reload_start_automatically(struct br_agent *agent)
+{
+    start_attempt(agent);
+}
+
+/* Returns NULL without memory. */
+static struct br_reload_attempt *new_attempt(struct br_agent *agent, struct br_reload *reload)
+{
+    struct br_reload_attempt *attempt = calloc(1, sizeof *attempt);
+    if (attempt == NULL)
+        return NULL;
+    attempt->https = reload->https;
+    if (attempt->https != NULL || agent->options.https_addr == NULL || agent->options.https_addr[0] == 0)
+        return attempt;
+    attempt->https = reload->https = malloc(sizeof *reload->https);
+    if (attempt->https == NULL) {
+        free(attempt);
+        return NULL;
+    }
+    keep_https_paths(attempt, &agent->options);
+    return attempt;
+}
+
+static void start_attempt(struct br_agent *agent)
 {
     struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
     BR_ASSERT(agent->state < BR_AGENT_LEAVING);
@@ -218,11 +323,11 @@ void br_reload_start(struct br_agent *agent)
         return;
     br_log_step(&agent->log, "Reloading configuration...");
     br_systemd_reloading(agent);
-    struct br_reload_attempt *attempt = reload->attempt = calloc(1, sizeof *attempt);
+    struct br_reload_attempt *attempt = reload->attempt = new_attempt(agent, reload);
     reload->started_count++;
     if (attempt == NULL) {
         br_log_note(&agent->log, "Failed to reload configs: out of memory");
-        reload->failure = "all settings";
+        (void)snprintf(reload->failure, sizeof reload->failure, "all settings");
         while (reload->calls.first != NULL)
             br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
         br_systemd_reloaded(agent);
@@ -231,7 +336,8 @@ void br_reload_start(struct br_agent *agent)
     attempt->agent = agent;
     attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
     attempt->keyring_file = agent->options.keyring_file;
-    attempt->has_https = agent->options.https_addr != NULL && agent->options.https_addr[0] != 0;
+    attempt->is_automatic = !reload->is_asked_for;
+    reload->is_asked_for = false;
     attempt->job = (struct br_job){.disk = &agent->disk,
                                    .name = "the configuration",
                                    .work = read_fresh_options,

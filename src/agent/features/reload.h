@@ -12,7 +12,9 @@ struct br_reload {
     struct br_reload_attempt *attempt; /* or NULL */
     uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
     bool must_repeat;                  /* another reload was requested during the attempt */
-    const char *failure;               /* what the last reload has not applied, or NULL */
+    bool is_asked_for;                 /* a signal or a client waits for the next attempt */
+    char failure[96];                  /* what the last reload has not applied, or empty */
+    struct br_https_paths *https;      /* as the last readable configuration had them; NULL before a reload */
     struct br_calls calls;
 };
 
@@ -21,6 +23,14 @@ extern const struct br_http_route br_reload_routes[];
 
 /* Starts a reload, or has the running one repeated. The log gets the result. */
 void br_reload_start(struct br_agent *agent);
+
+/* The same for a changed file. */
+void br_reload_start_automatically(struct br_agent *agent);
+
+/* For the hook `reload`: whether nobody has asked for this one. */
+bool br_reload_is_automatic(const struct br_agent *agent);
+
+void br_reload_fini(struct br_agent *agent);
 
 /* How many reloads have begun. Only the latest can be under way. */
 uint64_t br_reload_count(const struct br_agent *agent);

@@ -62,4 +62,5 @@ static int prepare_signals(struct br_agent *agent, struct br_engine_setup *setup
 const struct br_feature br_feature_signals = {.state_size = sizeof(struct signals),
                                               .commands = br_reload_commands,
                                               .routes = br_reload_routes,
-                                              .prepare = prepare_signals};
+                                              .prepare = prepare_signals,
+                                              .fini = br_reload_fini};

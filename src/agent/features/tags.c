@@ -2,6 +2,7 @@
 #include "agent/features/list.h"
 
 #include "agent/disk/saved.h"
+#include "agent/features/reload.h"
 
 /* What a call waits for; its `id`. */
 enum { AWAITS_BROADCAST, AWAITS_DISK };
@@ -12,6 +13,8 @@ struct tags {
     struct br_saver saver;
     uint8_t meta[BRUIT_META_MAX]; /* the tags that are being saved; they are published afterwards */
     size_t meta_size;
+    uint8_t configured[BRUIT_META_MAX]; /* the tags that the configuration had when it was last applied */
+    size_t configured_size;
 };
 
 struct tags_args {
@@ -101,9 +104,27 @@ static const char *execute_tags(struct br_request *request)
     return NULL;
 }
 
-/* Replaces our tags with those of the reloaded configuration, unless a tags file holds them. */
+static void keep_configured_tags(struct br_agent *agent, const struct br_options *options)
+{
+    struct tags *tags = br_feature_state(agent, &br_feature_tags);
+    BR_ASSERT(options->meta_size <= sizeof tags->configured);
+    memcpy(tags->configured, options->meta, options->meta_size);
+    tags->configured_size = options->meta_size;
+}
+
+static int open_tags(struct br_agent *agent)
+{
+    keep_configured_tags(agent, &agent->options);
+    return 0;
+}
+
+/*
+ * Replaces our tags with those of the reloaded configuration, unless a tags file holds them. An automatic reload does
+ * that only if they have changed there, so that a renewed certificate does not undo `bruit tags`.
+ */
 static void reload_tags(struct br_agent *agent, struct br_options *fresh)
 {
+    const struct tags *tags = br_feature_state(agent, &br_feature_tags);
     char why[BR_WHY_MAX] = "";
     if (agent->options.tags_file != NULL) {
         BR_LOG(agent, INFO, "the tags stay as they are in %s", agent->options.tags_file);
@@ -111,8 +132,14 @@ static void reload_tags(struct br_agent *agent, struct br_options *fresh)
     }
     fresh->protocol = agent->options.protocol; /* it decides the encoding, and a reload cannot change it */
     int error = br_options_encode_tags(fresh, why);
+    struct bruit_bytes meta = br_bytes(fresh->meta, fresh->meta_size);
+    if (error == 0 && br_reload_is_automatic(agent) &&
+        br_bytes_equal(meta, br_bytes(tags->configured, tags->configured_size)))
+        return;
     if (error == 0)
-        error = bruit_set_meta(agent->engine, br_bytes(fresh->meta, fresh->meta_size), br_agent_now(agent));
+        error = bruit_set_meta(agent->engine, meta, br_agent_now(agent));
+    if (error == 0)
+        keep_configured_tags(agent, fresh);
     if (error != 0)
         br_reload_fail(agent, "Failed to update tags: %s", why[0] != 0 ? why : br_agent_strerror(error));
     br_agent_kick(agent);
@@ -123,6 +150,7 @@ static const struct br_rpc_command commands[] = {{"tags", execute_tags, BR_RPC_B
 const struct br_feature br_feature_tags = {
     .state_size = sizeof(struct tags),
     .commands = commands,
+    .open = open_tags,
     .engine_event = on_tags_event,
     .reload = reload_tags,
 };

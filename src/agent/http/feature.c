@@ -37,7 +37,7 @@ static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
     int error =
         br_options_listen_addrs(given, given->https_addr, HTTPS_PORT, &options->tls_binds, agent->why);
     if (error == 0)
-        error = br_tls_load(&options->tls, given, agent->why);
+        error = br_tls_load(&options->tls, given, &agent->options.files, agent->why);
     if (error == 0 &&
         (br_tls_check_dates(options->tls, why) != 0 || br_tls_try_handshake(options->tls, why) != 0))
         BR_LOG(agent, WARN, "HTTPS clients will refuse this agent: %s", why);

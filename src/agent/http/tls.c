@@ -110,9 +110,11 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
  * Loads each file of a folder, and of the folders within it down to `depth_max`. In those, a file without a
  * certificate is skipped, because release 0.3 did not look at it.
  */
-static int load_folder(struct br_tls *tls, const char *path, int depth, int depth_max, char why[BR_WHY_MAX])
+static int load_folder(struct br_tls *tls, struct br_config_files *files, const char *path, int depth,
+                       int depth_max, char why[BR_WHY_MAX])
 {
     struct dirent **entries;
+    br_config_note_input(files, path);
     int error = 0, count = scandir(path, &entries, NULL, alphasort);
     if (count < 0)
         return depth == 0 ? load_authorities(tls, path, why) : 0;
@@ -122,11 +124,14 @@ static int load_folder(struct br_tls *tls, const char *path, int depth, int dept
         br_blob_printf(&joined, "%s/%s", path, entries[i]->d_name);
         const char *child = br_blob_string(&joined);
         bool may_descend = depth < depth_max && !br_word_is_one_of(entries[i]->d_name, ".|..");
-        if (error == 0 && stat(child, &status) == 0 && S_ISREG(status.st_mode)) {
+        bool exists = stat(child, &status) == 0;
+        if (!exists || S_ISREG(status.st_mode)) /* a link may get its target later */
+            br_config_note_input(files, child);
+        if (error == 0 && exists && S_ISREG(status.st_mode)) {
             error = load_authorities(tls, child, why);
             error = depth > 0 && error != BRUIT_ENOMEM ? 0 : error;
         } else if (error == 0 && may_descend && lstat(child, &status) == 0 && S_ISDIR(status.st_mode)) {
-            error = load_folder(tls, child, depth + 1, depth_max, why);
+            error = load_folder(tls, files, child, depth + 1, depth_max, why);
         }
         br_blob_release(&joined);
         free(entries[i]);
@@ -136,17 +141,23 @@ static int load_folder(struct br_tls *tls, const char *path, int depth, int dept
 }
 
 /* Consul's ca_path includes its subfolders. That of -https-client-ca-file does not: they may hold retired ones. */
-static int load_all_authorities(struct br_tls *tls, const struct br_options *options, char why[BR_WHY_MAX])
+static int load_all_authorities(struct br_tls *tls, const struct br_options *options,
+                                struct br_config_files *files, char why[BR_WHY_MAX])
 {
     const char *path = options->https_client_ca_file;
-    int error = load_folder(tls, path, 0, options->consul != NULL ? FOLDER_DEPTH_MAX : 0, why);
+    int error = load_folder(tls, files, path, 0, options->consul != NULL ? FOLDER_DEPTH_MAX : 0, why);
     if (error == 0 && !br_tls_verifies_clients(tls))
         return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is a directory without a file", path);
     return error;
 }
 
-int br_tls_load(struct br_tls **out, const struct br_options *options, char why[BR_WHY_MAX])
+int br_tls_load(struct br_tls **out, const struct br_options *options, struct br_config_files *files,
+                char why[BR_WHY_MAX])
 {
+    if (options->https_cert_file != NULL)
+        br_config_note_input(files, options->https_cert_file);
+    if (options->https_key_file != NULL)
+        br_config_note_input(files, options->https_key_file);
     int error = br_gnutls_load(why);
     if (error != 0)
         return error;
@@ -159,7 +170,7 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, char why[
     error = load_certificate(tls, options, why);
     /* An empty path is an error too: an unset variable in a script must not open the server. */
     if (error == 0 && options->https_client_ca_file != NULL)
-        error = load_all_authorities(tls, options, why);
+        error = load_all_authorities(tls, options, files, why);
     if (error != 0) {
         br_tls_release(tls);
         return error;

@@ -24,7 +24,8 @@ struct br_tls;
  * Reads the files of -https-cert-file, -https-key-file and -https-client-ca-file. After its first success it may run on
  * any thread. Returns 0, or an error with a sentence in `why`.
  */
-int br_tls_load(struct br_tls **out, const struct br_options *options, char why[BR_WHY_MAX]);
+int br_tls_load(struct br_tls **out, const struct br_options *options,
+                struct br_config_files *files /* notes the paths */, char why[BR_WHY_MAX]);
 
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
