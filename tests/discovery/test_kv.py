@@ -128,6 +128,25 @@ box$ rm -f "/proc/$(cat pid)/cwd/data/junk"; {status}a -X DELETE
 
 
 @discovery(once=True)
+def test_a_recursive_delete_is_whole_while_the_disk_fails(lab):
+    """It takes several turns, and the disk refuses the first."""
+    status = "curl -s -o /dev/null -w '%{http_code}\\n' localhost:8500/v1/kv/"
+    Site(lab, lab.binaries["ours"]).play(f"""
+box& sh -c 'mkdir data && mount -t tmpfs -o size=8m none data && exec consul agent -data-dir=data -pid-file=pid'
+box$ {status}a -X PUT -d b
+200
+box$ curl -s -X PUT -d b 'localhost:8500/v1/kv/many/[1-300]' | grep -o true | wc -l
+300
+box$ cat /dev/zero > "/proc/$(cat pid)/cwd/data/junk" 2> /dev/null; true
+box$ seq 80000 | {status}$$ -X PUT --data-binary @-
+500
+box$ {status}'many/?recurse' -X DELETE > /dev/null; {status}'many/?keys' > first
+box$ cat first
+404
+""")
+
+
+@discovery(once=True)
 def test_a_huge_value_is_refused_with_an_answer(lab):
     node = Node(lab)
     rpc = node.agent.rpc()

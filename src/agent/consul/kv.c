@@ -319,7 +319,9 @@ static void explain_refused_change(struct br_http_request *request, int error)
 
 static void explain_unsaved_change(struct br_http_request *request)
 {
-    br_http_fail(request, 500, "The write is only in memory, since the disk is full, slow or broken: check -data-dir");
+    const struct kv_write *write = request->context;
+    br_http_fail(request, 500, "The write is only in memory, since the disk is full, slow or broken: check -data-dir%s",
+                 write->has_more ? ". Not all keys are deleted yet: repeat the request" : "");
 }
 
 /* Finishes the request, unless it awaits a write. */
@@ -398,7 +400,8 @@ bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *
         if (write->id != done->request)
             continue;
         write->id = 0;
-        if (done->error == 0 && write->has_more)
+        /* A full disk needs the remaining deletes most. The last of them tells whether all are saved. */
+        if (done->error != BRUIT_ETIMEOUT && write->has_more)
             return true;
         if (done->error != 0)
             explain_unsaved_change(request);
