@@ -1,6 +1,7 @@
 """An agent whose own keys fill its volume."""
 import os
 import random
+import signal
 import subprocess
 import tempfile
 
@@ -71,3 +72,14 @@ def test_a_full_volume_recovers_when_keys_are_deleted(lab, size, sizes):
         alone.kill()
         if found != keys:
             raise Failure(f"the files have {len(found)} keys instead of {len(keys)}, or other values")
+
+
+# Without a write after the removal, only the stop can tell.
+@interop(once=True, ours_only=True, needs_serf=False)
+def test_a_stop_names_a_removed_database(lab):
+    with tempfile.TemporaryDirectory() as folder:
+        agent = lab.agent("ours", flags=["-data-dir=" + folder])
+        assert not write(agent, "kv-put", b"only", b"here")
+        os.remove(folder + "/state.db")
+        agent.stop(signal.SIGINT)
+        until(lambda: agent.log_since(0, "keys that no other member has are gone"), 20, "the log names the file")

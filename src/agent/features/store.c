@@ -14,6 +14,7 @@ struct store {
     struct br_agent *agent;
     struct br_sqlite *sqlite; /* NULL without -data-dir */
     bool is_failing; /* the last batch failed; the disk's thread owns this until the driver has closed */
+    bool was_removed; /* the file, as the job of closing has found */
     struct br_job closing;
 };
 
@@ -87,6 +88,7 @@ static int load_store(struct br_agent *agent)
 static void close_database(void *context)
 {
     struct store *store = context;
+    store->was_removed = store->sqlite != NULL && !br_sqlite_is_in_place(store->sqlite);
     br_sqlite_close(store->sqlite);
 }
 
@@ -94,6 +96,9 @@ static void on_database_closed(void *context)
 {
     struct store *store = context;
     store->sqlite = NULL;
+    if (store->was_removed)
+        BR_LOG(store->agent, ERROR, "state.db was moved away or deleted while this agent ran: keys that no other "
+                                    "member has are gone");
 }
 
 /* Closes the database with a job, because closing writes to the disk too. */

@@ -28,7 +28,6 @@
 
 static int load_library(struct br_sqlite *store, char *why);
 static int open_file(struct br_sqlite *store, char *why);
-static bool is_in_place(const struct br_sqlite *store);
 
 /* ------------------------------------------------------------------ opening */
 
@@ -68,7 +67,7 @@ void br_sqlite_close(struct br_sqlite *store)
     if (store == NULL)
         return;
     if (store->database != NULL) {
-        if (store->is_in_use && is_in_place(store) && br_wal_secure(store) == SQLITE_OK)
+        if (store->is_in_use && br_sqlite_is_in_place(store) && br_wal_secure(store) == SQLITE_OK)
             br_tables_finish(store);
         br_tables_release(store);
         (void)store->close(
@@ -381,7 +380,7 @@ int br_sqlite_read(struct br_sqlite *store, br_sqlite_record_fn fn, void *contex
 }
 
 /* What goes into a file that was deleted is written, synced, and gone. */
-static bool is_in_place(const struct br_sqlite *store)
+bool br_sqlite_is_in_place(const struct br_sqlite *store)
 {
     struct stat about;
     return stat(store->path, &about) == 0 && about.st_dev == store->device && about.st_ino == store->inode;
@@ -390,7 +389,7 @@ static bool is_in_place(const struct br_sqlite *store)
 /* Checks that both files are still those that a start would find. Returns 0, or an error with a sentence in `why`. */
 static int secure_files(struct br_sqlite *store, char *why)
 {
-    bool is_there = is_in_place(store);
+    bool is_there = br_sqlite_is_in_place(store);
     int code = is_there ? br_wal_secure(store) : SQLITE_IOERR;
     if (is_there && !store->wal.is_cut)
         return code == SQLITE_OK ? 0 : explain_error(store, code, why);

@@ -45,6 +45,9 @@ void br_sqlite_close(struct br_sqlite *store); /* NULL is fine */
 /* The file, for sentences. */
 const char *br_sqlite_path(const struct br_sqlite *store);
 
+/* Whether the open file is still the one that a start would find. */
+bool br_sqlite_is_in_place(const struct br_sqlite *store);
+
 /*
  * Whether the file was left open, and its write-ahead log was gone at this start. The records are then those of an
  * earlier moment, and confirmed writes may be missing.
