@@ -1,0 +1,84 @@
+/* The bytes of a note; see note.h. */
+#include "codec/tls/note.h"
+
+#include "codec/tls/control.h"
+
+/* Nothing else that an authority or a member signs begins like this: DER begins with 0x30, and TLS with spaces. */
+#define NOTE_MAGIC "bruit note 1\n"
+
+static void write_note_head(struct br_writer *w, bool is_crl, const uint8_t *authority, size_t body_size)
+{
+    br_write_bytes(w, br_bytes_string(NOTE_MAGIC));
+    br_write_u8(w, is_crl);
+    br_write_bytes(w, br_bytes(authority, BRUIT_TLS_MARK_SIZE));
+    br_write_u32(w, (uint32_t)body_size);
+}
+
+void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, const struct br_order *order)
+{
+    write_note_head(w, false, authority,
+                    order->nonce.size + order->pattern.size + order->name.size + order->marks.size +
+                        order->lifted.size + 5);
+    br_write_bytes(w, order->nonce);
+    br_write_counted(w, order->pattern, 1);
+    br_write_counted(w, order->name, 1);
+    br_write_counted(w, order->marks, BRUIT_TLS_MARK_SIZE);
+    br_write_u8(w, order->lift);
+    br_write_counted(w, order->lifted, BRUIT_TLS_MARK_SIZE);
+}
+
+static bool read_order(struct br_order *out, struct bruit_bytes body)
+{
+    struct br_reader r;
+    br_reader_init(&r, body);
+    out->nonce = br_read_bytes(&r, BR_ORDER_NONCE_SIZE);
+    out->pattern = br_read_counted(&r, 1);
+    out->name = br_read_counted(&r, 1);
+    out->marks = br_read_counted(&r, BRUIT_TLS_MARK_SIZE);
+    out->lift = br_read_u8(&r);
+    out->lifted = br_read_counted(&r, BRUIT_TLS_MARK_SIZE);
+    return !r.failed;
+}
+
+void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, struct bruit_bytes crl)
+{
+    write_note_head(w, true, authority, crl.size);
+    br_write_bytes(w, crl);
+}
+
+void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struct bruit_bytes chain)
+{
+    if (signature.size > UINT16_MAX)
+        br_writer_fail(w);
+    br_write_u16(w, (uint16_t)signature.size);
+    br_write_bytes(w, signature);
+    br_write_bytes(w, chain);
+}
+
+int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes)
+{
+    struct br_reader r;
+    *out = (struct br_tls_note){0};
+    br_reader_init(&r, bytes);
+    struct bruit_bytes magic = br_read_bytes(&r, sizeof NOTE_MAGIC - 1);
+    uint8_t is_crl = br_read_u8(&r);
+    out->proof.authority = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE).data;
+    struct bruit_bytes body = br_read_bytes(&r, br_read_u32(&r));
+    out->text = br_bytes(bytes.data, bytes.size - br_reader_left(&r));
+    out->proof.signature = br_read_bytes(&r, br_read_u16(&r));
+    out->proof.chain = br_reader_rest(&r);
+    out->proof.is_crl = is_crl == 1;
+    out->proof.text = is_crl ? body : out->text;
+    if (r.failed || !br_bytes_equal(magic, br_bytes_string(NOTE_MAGIC)) || is_crl > 1 ||
+        bytes.size > (is_crl ? BRUIT_TLS_NOTE_SIZE_MAX : BR_ORDER_NOTE_SIZE_MAX))
+        return BRUIT_EFORMAT;
+    return is_crl || read_order(&out->order, body) ? 0 : BRUIT_EFORMAT;
+}
+
+bool br_marks_have(struct bruit_bytes marks, const uint8_t *mark)
+{
+    for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= marks.size; at += BRUIT_TLS_MARK_SIZE)
+        if (memcmp(marks.data + at, mark, BRUIT_TLS_MARK_SIZE) == 0)
+            return true;
+    return false;
+}

@@ -1,0 +1,52 @@
+/*
+ * A note: a signed revocation (docs/internals/wire/tls.md). This file has its bytes; the provider checks the signature.
+ *
+ *     note    "bruit note 1\n"  is_crl:u8  authority[32]  size:u32  body[size]  size:u16  signature[size]  chain
+ *     order   nonce[16]  size:u8 pattern  size:u8 name  count:u8 marks[32]...  lift:u8  count:u8 notes[32]...
+ *
+ * The body is an order or a CRL. The *text* of a note is all before the size of the signature. It is what is signed,
+ * and its SHA-256 is the note's ID: a signature has several valid forms, so it must not count.
+ */
+#ifndef BR_CODEC_TLS_NOTE_H
+#define BR_CODEC_TLS_NOTE_H
+
+#include "base/bytes.h"
+#include "base/tls.h"
+
+#define BR_ORDER_NONCE_SIZE 16
+/* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */
+#define BR_ORDER_NOTE_SIZE_MAX 8192
+
+/* What an order does to the earlier notes that it lists. It names them, so it never undoes one that it did not know. */
+enum br_lift {
+    BR_LIFT_NAME = 1, /* their names are free again, and their keys stay banned */
+    BR_LIFT_ALL = 2,
+};
+
+struct br_order {
+    struct bruit_bytes nonce;   /* the same ban can be given again after it was lifted */
+    struct bruit_bytes pattern; /* of the cluster: the name means nothing in one with other names */
+    struct bruit_bytes name;    /* banned, unless it is empty */
+    struct bruit_bytes marks;   /* banned */
+    uint8_t lift;               /* enum br_lift, or 0 */
+    struct bruit_bytes lifted;  /* IDs of notes */
+};
+
+struct br_tls_note {
+    struct bruit_tls_proof proof;
+    struct bruit_bytes text;
+    struct br_order order; /* all zero in a CRL */
+};
+
+/* Returns 0, or BRUIT_EFORMAT. `out` points into `bytes`. */
+int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes);
+
+/* These write the text of a note, which br_tls_note_finish() completes. */
+void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, const struct br_order *order);
+void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, struct bruit_bytes crl);
+void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struct bruit_bytes chain);
+
+/* Is `mark` among `marks`? */
+bool br_marks_have(struct bruit_bytes marks, const uint8_t *mark);
+
+#endif
