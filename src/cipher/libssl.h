@@ -1,0 +1,135 @@
+/* The functions of libssl and libcrypto that tls.h needs. They are declared here, so the build needs no OpenSSL. */
+#ifndef BR_CIPHER_LIBSSL_H
+#define BR_CIPHER_LIBSSL_H
+
+#include "cipher/tls.h"
+
+typedef void br_ssl_free_fn(void *);
+typedef int br_ssl_password_fn(char *, int, int, void *);
+
+/* OpenSSL's objects are all `void *` here. */
+#define BR_SSL_FUNCTIONS(X)                                                                        \
+    X(int, OPENSSL_init_ssl, (uint64_t, const void *))                                             \
+    X(void *, CRYPTO_zalloc, (size_t, const char *, int))                                          \
+    X(void, CRYPTO_free, (void *, const char *, int))                                              \
+    X(unsigned long, ERR_peek_last_error, (void))                                                  \
+    X(void, ERR_clear_error, (void))                                                               \
+    X(void *, OPENSSL_sk_new_null, (void))                                                         \
+    X(int, OPENSSL_sk_push, (void *, const void *))                                                \
+    X(void, OPENSSL_sk_free, (void *))                                                             \
+    X(int, OPENSSL_sk_num, (const void *))                                                         \
+    X(void *, OPENSSL_sk_value, (const void *, int))                                               \
+    X(void, OPENSSL_sk_pop_free, (void *, br_ssl_free_fn *))                                       \
+    X(void *, BIO_new_mem_buf, (const void *, int))                                                \
+    X(void *, BIO_new, (const void *))                                                             \
+    X(const void *, BIO_s_mem, (void))                                                             \
+    X(long, BIO_ctrl, (void *, int, long, void *))                                                 \
+    X(int, BIO_free, (void *))                                                                     \
+    X(void *, PEM_read_bio_X509, (void *, void *, br_ssl_password_fn *, void *))                   \
+    X(void *, PEM_read_bio_PrivateKey, (void *, void *, br_ssl_password_fn *, void *))             \
+    X(void, EVP_PKEY_free, (void *))                                                               \
+    X(int, EVP_PKEY_is_a, (const void *, const char *))                                            \
+    X(const void *, EVP_sha256, (void))                                                            \
+    X(int, EVP_Digest, (const void *, size_t, uint8_t *, unsigned *, const void *, void *))        \
+    X(void *, EVP_MD_CTX_new, (void))                                                              \
+    X(void, EVP_MD_CTX_free, (void *))                                                             \
+    X(int, EVP_DigestVerifyInit, (void *, void *, const void *, void *, void *))                   \
+    X(int, EVP_DigestVerify, (void *, const uint8_t *, size_t, const uint8_t *, size_t))           \
+    X(const uint8_t *, ASN1_STRING_get0_data, (const void *))                                      \
+    X(int, ASN1_STRING_length, (const void *))                                                     \
+    X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                             \
+    X(void *, d2i_X509, (void *, const uint8_t **, long))                                          \
+    X(void, X509_free, (void *))                                                                   \
+    X(int, X509_check_ca, (void *))                                                                \
+    X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
+    X(void *, X509_get0_pubkey, (const void *))                                                    \
+    X(const void *, X509_get0_serialNumber, (const void *))                                        \
+    X(const void *, X509_get0_notAfter, (const void *))                                            \
+    X(void *, X509_get_ext_d2i, (const void *, int, int *, int *))                                 \
+    X(void *, GENERAL_NAME_get0_value, (const void *, int *))                                      \
+    X(void, GENERAL_NAMES_free, (void *))                                                          \
+    X(int, X509_STORE_add_cert, (void *, void *))                                                  \
+    X(void *, X509_STORE_CTX_new, (void))                                                          \
+    X(void, X509_STORE_CTX_free, (void *))                                                         \
+    X(int, X509_STORE_CTX_init, (void *, void *, void *, void *))                                  \
+    X(int, X509_STORE_CTX_set_purpose, (void *, int))                                              \
+    X(void, X509_STORE_CTX_set_flags, (void *, unsigned long))                                     \
+    X(int, X509_STORE_CTX_get_error, (const void *))                                               \
+    X(void *, X509_STORE_CTX_get0_chain, (const void *))                                           \
+    X(int, X509_verify_cert, (void *))                                                             \
+    X(void *, d2i_X509_CRL, (void *, const uint8_t **, long))                                      \
+    X(void, X509_CRL_free, (void *))                                                               \
+    X(int, X509_CRL_verify, (void *, void *))                                                      \
+    X(int, X509_CRL_get_ext_by_critical, (const void *, int, int))                                 \
+    X(const void *, X509_CRL_get0_lastUpdate, (const void *))                                      \
+    X(void *, X509_CRL_get_REVOKED, (void *))                                                      \
+    X(const void *, X509_REVOKED_get0_serialNumber, (const void *))                                \
+    X(void *, ASN1_TIME_set, (void *, long))                                                       \
+    X(void, ASN1_TIME_free, (void *))                                                              \
+    X(const void *, TLS_method, (void))                                                            \
+    X(void *, SSL_CTX_new, (const void *))                                                         \
+    X(void, SSL_CTX_free, (void *))                                                                \
+    X(long, SSL_CTX_ctrl, (void *, int, long, void *))                                             \
+    X(int, SSL_CTX_set_num_tickets, (void *, size_t))                                              \
+    X(int, SSL_CTX_set_ciphersuites, (void *, const char *))                                       \
+    X(void, SSL_CTX_set_security_level, (void *, int))                                             \
+    X(void, SSL_CTX_set_verify, (void *, int, int (*)(int, void *)))                               \
+    X(void, SSL_CTX_set_verify_depth, (void *, int))                                               \
+    X(void *, SSL_CTX_get_cert_store, (const void *))                                              \
+    X(int, SSL_CTX_use_cert_and_key, (void *, void *, void *, void *, int))                        \
+    X(void *, SSL_new, (void *))                                                                   \
+    X(void, SSL_free, (void *))                                                                    \
+    X(void, SSL_set0_rbio, (void *, void *))                                                       \
+    X(void, SSL_set0_wbio, (void *, void *))                                                       \
+    X(void, SSL_set_connect_state, (void *))                                                       \
+    X(void, SSL_set_accept_state, (void *))                                                        \
+    X(int, SSL_read, (void *, void *, int))                                                        \
+    X(int, SSL_write, (void *, const void *, int))                                                 \
+    X(int, SSL_get_error, (const void *, int))                                                     \
+    X(int, SSL_has_pending, (const void *))                                                        \
+    X(int, SSL_is_init_finished, (const void *))                                                   \
+    X(long, SSL_get_verify_result, (const void *))                                                 \
+    X(void *, SSL_get0_verified_chain, (const void *))
+
+/* Certificates in a chain, with its authority. */
+#define BR_SSL_CHAIN_MAX 6
+
+/* The memory behind a struct bruit_tls_identity. */
+struct br_ssl_identity {
+    uint8_t *names; /* owned */
+    size_t names_size;
+    uint8_t marks[2 * BR_SSL_CHAIN_MAX * BRUIT_TLS_MARK_SIZE];
+    size_t marks_size;
+    int64_t expires; /* in seconds since 1970 */
+};
+
+/* What three files give. */
+struct br_ssl_files {
+    void *context; /* the one SSL_CTX */
+    struct br_ssl_identity self;
+    uint8_t authorities[BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE];
+    size_t authorities_size;
+};
+
+struct br_ssl {
+#define BR_SSL_MEMBER(result, name, parameters) result(*name) parameters;
+    BR_SSL_FUNCTIONS(BR_SSL_MEMBER)
+#undef BR_SSL_MEMBER
+    struct bruit_cipher cipher;
+    struct br_ssl_files files;
+    void *epoch;      /* 1970, as an ASN1_TIME */
+    uint8_t *serials; /* of the last CRL */
+};
+
+/* ---- x509.c ---- */
+
+int br_ssl_read_files(struct br_ssl *ssl, const struct br_tls_pem *pem, struct br_ssl_files *out, const char **why);
+void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
+/* `chain` is verified. The caller frees out->names, also after false. */
+bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out);
+struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
+int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
+/* The sentence for an X509_V_ERR, about our own certificate or the peer's. */
+const char *br_ssl_verify_text(long error, bool is_ours);
+
+#endif

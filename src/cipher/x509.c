@@ -1,0 +1,312 @@
+/* Certificates, CRLs and signatures, for the provider of tls.h. */
+#include "base/bytes.h"
+#include "cipher/libssl.h"
+
+#include <limits.h>
+
+/* Constants of OpenSSL's headers, which are part of its ABI. */
+enum { NID_ALT_NAME = 85, NAME_DNS = 2, NAME_URI = 6, PURPOSE_CLIENT = 1, PURPOSE_SERVER = 2 };
+enum { CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_CACHE = 44, CTRL_CERT_LIST = 51 };
+enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
+#define MODE_NO_AUTO_CHAIN 0x8
+#define MODE_RELEASE_BUFFERS 0x10
+#define VERIFY_BOTH_SIDES 3
+#define FLAG_NO_CHECK_TIME 0x200000
+#define TLS_1_3 0x304
+
+/* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
+#define CHAIN_SIZE_MAX 32768
+#define NAMES_SIZE_MAX 16384
+#define SERIAL_SIZE_MAX 64
+
+const char *br_ssl_verify_text(long error, bool is_ours)
+{
+    static const char *const texts[][2] = {
+        {"its certificate is not valid", "our certificate is not valid"},
+        {"its certificate is not valid yet: check the clocks", "our certificate is not valid yet: check the clock"},
+        {"its certificate has expired", "our certificate has expired"},
+        {"its certificate is from an unknown authority", "our certificate is from none of the trusted authorities"},
+        {"its certificate is not for both servers and clients", "our certificate is not for both servers and clients"},
+    };
+    bool is_unknown = error == 2 || error == 7 || (error >= 18 && error <= 21);
+    return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : 0][is_ours];
+}
+
+/* ---- identities ---- */
+
+static int64_t seconds_of(const struct br_ssl *ssl, const void *moment)
+{
+    int days = 0, seconds = 0;
+    return ssl->ASN1_TIME_diff(&days, &seconds, ssl->epoch, moment) == 1 ? (int64_t)days * 86400 + seconds : 0;
+}
+
+static struct bruit_bytes bytes_of_string(const struct br_ssl *ssl, const void *string)
+{
+    return br_bytes(ssl->ASN1_STRING_get0_data(string), (size_t)ssl->ASN1_STRING_length(string));
+}
+
+static bool mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
+{
+    return ssl->X509_pubkey_digest(certificate, ssl->EVP_sha256(), out, NULL) == 1;
+}
+
+static bool mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out)
+{
+    uint8_t text[BRUIT_TLS_MARK_SIZE + SERIAL_SIZE_MAX];
+    struct br_writer w;
+    br_writer_init(&w, text, sizeof text);
+    br_write_bytes(&w, br_bytes(issuer, BRUIT_TLS_MARK_SIZE));
+    br_write_bytes(&w, bytes_of_string(ssl, serial));
+    return !w.failed && ssl->EVP_Digest(text, br_writer_size(&w), out, NULL, ssl->EVP_sha256(), NULL) == 1;
+}
+
+/* With `buffer` NULL it only counts. Addresses and the common name are no names of a member. */
+static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *buffer)
+{
+    size_t size = 0;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(list); i++) {
+        int type;
+        const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(list, i), &type);
+        struct bruit_bytes name =
+            type == NAME_DNS || type == NAME_URI ? bytes_of_string(ssl, value) : br_bytes(NULL, 0);
+        if (name.size == 0 || name.size > UINT8_MAX || size + 1 + name.size > NAMES_SIZE_MAX)
+            continue;
+        if (buffer != NULL) {
+            buffer[size] = (uint8_t)name.size;
+            memcpy(buffer + size + 1, name.data, name.size);
+        }
+        size += 1 + name.size;
+    }
+    return size;
+}
+
+bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out)
+{
+    int count = ssl->OPENSSL_sk_num(chain);
+    *out = (struct br_ssl_identity){.expires = INT64_MAX};
+    if (count < 1 || count > BR_SSL_CHAIN_MAX)
+        return false;
+    for (int i = 0; i < count; i++, out->marks_size += 2 * (size_t)BRUIT_TLS_MARK_SIZE) {
+        const void *certificate = ssl->OPENSSL_sk_value(chain, i);
+        uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
+        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
+        out->expires = expires < out->expires ? expires : out->expires;
+        if (!mark_key(ssl, certificate, mark) ||
+            !mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
+            !mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
+            return false;
+    }
+    void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), NID_ALT_NAME, NULL, NULL);
+    out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
+    if (out->names != NULL)
+        out->names_size = write_names(ssl, list, out->names);
+    ssl->GENERAL_NAMES_free(list);
+    return out->names != NULL;
+}
+
+struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity)
+{
+    int64_t left = identity->expires - seconds_of(ssl, NULL);
+    return (struct bruit_tls_identity){
+        .names = br_bytes(identity->names, identity->names_size),
+        .marks = br_bytes(identity->marks, identity->marks_size),
+        .lasts = left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND};
+}
+
+/* Verifies the first of `certificates` for a purpose; with 0 for any, and at any date. Returns 0, or an X509_V_ERR. */
+static int verify_chain(const struct br_ssl *ssl, void *context, void *certificates, int purpose,
+                        struct br_ssl_identity *out)
+{
+    int error = 1;
+    void *check = ssl->X509_STORE_CTX_new();
+    if (check != NULL && ssl->OPENSSL_sk_num(certificates) > 0 &&
+        ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(context), ssl->OPENSSL_sk_value(certificates, 0),
+                                 certificates) == 1 &&
+        (purpose == 0 || ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1)) {
+        ssl->X509_STORE_CTX_set_flags(check, purpose == 0 ? FLAG_NO_CHECK_TIME : 0);
+        if (ssl->X509_verify_cert(check) == 1)
+            error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), out);
+        else if (ssl->X509_STORE_CTX_get_error(check) != 0)
+            error = ssl->X509_STORE_CTX_get_error(check);
+    }
+    ssl->X509_STORE_CTX_free(check);
+    return error;
+}
+
+/* ---- files ---- */
+
+/* OpenSSL would otherwise ask at the terminal. */
+static int refuse_password(char *buffer, int size, int is_writing, void *context)
+{
+    (void)size, (void)is_writing, (void)context;
+    buffer[0] = 0;
+    return -1;
+}
+
+static void *open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
+{
+    return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
+}
+
+static void *read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
+{
+    void *bio = open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one;
+    while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL)
+        if (ssl->OPENSSL_sk_push(list, one) <= 0)
+            ssl->X509_free(one);
+    (void)ssl->BIO_free(bio);
+    return list;
+}
+
+/* The group is pinned because P-384 takes four times as long. */
+static bool set_up_context(const struct br_ssl *ssl, void *context)
+{
+    char groups[] = "X25519:P-256";
+    (void)ssl->SSL_CTX_ctrl(context, CTRL_MODE, MODE_RELEASE_BUFFERS | MODE_NO_AUTO_CHAIN, NULL); /* these four */
+    (void)ssl->SSL_CTX_ctrl(context, CTRL_READ_AHEAD, 1, NULL);                                   /* return values, */
+    (void)ssl->SSL_CTX_ctrl(context, CTRL_CACHE, 0, NULL);                                        /* not errors */
+    (void)ssl->SSL_CTX_ctrl(context, CTRL_CERT_LIST, CHAIN_SIZE_MAX, NULL);
+    ssl->SSL_CTX_set_security_level(context, 2);
+    ssl->SSL_CTX_set_verify(context, VERIFY_BOTH_SIDES, NULL);
+    ssl->SSL_CTX_set_verify_depth(context, BR_SSL_CHAIN_MAX - 2);
+    return ssl->SSL_CTX_ctrl(context, CTRL_OLDEST, TLS_1_3, NULL) == 1 &&
+           ssl->SSL_CTX_ctrl(context, CTRL_GROUPS, 0, groups) == 1 && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
+           ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
+}
+
+static const char *trust_authorities(const struct br_ssl *ssl, const void *list, struct br_ssl_files *files)
+{
+    int count = ssl->OPENSSL_sk_num(list);
+    void *store = ssl->SSL_CTX_get_cert_store(files->context);
+    if (count < 1 || count > BRUIT_TLS_AUTHORITIES_MAX)
+        return "the file of authorities needs 1 to 16 certificates in PEM";
+    for (int i = 0; i < count; i++, files->authorities_size += BRUIT_TLS_MARK_SIZE)
+        if (ssl->X509_STORE_add_cert(store, ssl->OPENSSL_sk_value(list, i)) != 1 ||
+            !mark_key(ssl, ssl->OPENSSL_sk_value(list, i), files->authorities + files->authorities_size))
+            return "OpenSSL refuses a certificate in the file of authorities";
+    return NULL;
+}
+
+static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, void *key, struct br_ssl_files *files)
+{
+    if (ssl->OPENSSL_sk_num(chain) < 1)
+        return "the file of our certificate has none in PEM";
+    if (key == NULL)
+        return "the file of our key has none in PEM, or one with a password";
+    int error = verify_chain(ssl, files->context, chain, PURPOSE_CLIENT, NULL);
+    if (error == 0)
+        error = verify_chain(ssl, files->context, chain, PURPOSE_SERVER, &files->self);
+    if (error != 0)
+        return br_ssl_verify_text(error, true);
+    void *intermediates = ssl->OPENSSL_sk_new_null();
+    bool is_taken = intermediates != NULL;
+    for (int i = 1; i < ssl->OPENSSL_sk_num(chain) && is_taken; i++)
+        is_taken = ssl->OPENSSL_sk_push(intermediates, ssl->OPENSSL_sk_value(chain, i)) > 0;
+    is_taken = is_taken && ssl->SSL_CTX_use_cert_and_key(files->context, ssl->OPENSSL_sk_value(chain, 0), key,
+                                                         intermediates, 1) == 1;
+    ssl->OPENSSL_sk_free(intermediates);
+    return is_taken ? NULL : "our key is not that of our certificate, or is too weak";
+}
+
+int br_ssl_read_files(struct br_ssl *ssl, const struct br_tls_pem *pem, struct br_ssl_files *out, const char **why)
+{
+    void *authorities = read_certificates(ssl, pem->authorities), *chain = read_certificates(ssl, pem->certificate);
+    void *bio = open_pem(ssl, pem->key);
+    void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
+    *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method())};
+    *why = out->context != NULL && set_up_context(ssl, out->context) ? trust_authorities(ssl, authorities, out)
+                                                                     : "this OpenSSL cannot set up TLS 1.3";
+    if (*why == NULL)
+        *why = take_own_certificate(ssl, chain, key, out);
+    (void)ssl->BIO_free(bio);
+    ssl->EVP_PKEY_free(key);
+    ssl->OPENSSL_sk_pop_free(authorities, ssl->X509_free);
+    ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
+    ssl->ERR_clear_error();
+    if (*why == NULL)
+        return 0;
+    br_ssl_free_files(ssl, out);
+    return BRUIT_EKEY;
+}
+
+void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files)
+{
+    ssl->SSL_CTX_free(files->context);
+    ssl->CRYPTO_free(files->self.names, "", 0);
+    *files = (struct br_ssl_files){0};
+}
+
+/* ---- notes ---- */
+
+static bool is_administrator(const struct br_ssl_identity *signer)
+{
+    struct br_reader r;
+    for (br_reader_init(&r, br_bytes(signer->names, signer->names_size)); br_reader_left(&r) > 0;)
+        if (br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), br_bytes_string(BR_TLS_ADMIN_URI)))
+            return true;
+    return false;
+}
+
+static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof)
+{
+    bool hashes_itself = ssl->EVP_PKEY_is_a(key, "ED25519") == 1 || ssl->EVP_PKEY_is_a(key, "ED448") == 1;
+    void *check = ssl->EVP_MD_CTX_new();
+    bool is_signed =
+        check != NULL &&
+        ssl->EVP_DigestVerifyInit(check, NULL, hashes_itself ? NULL : ssl->EVP_sha256(), NULL, key) == 1 &&
+        ssl->EVP_DigestVerify(check, proof->signature.data, proof->signature.size,
+                              proof->text.data, proof->text.size) == 1;
+    ssl->EVP_MD_CTX_free(check);
+    return is_signed;
+}
+
+/* A critical extension makes a CRL a delta or a part, which must not replace the whole. */
+static bool read_crl(struct br_ssl *ssl, void *key, struct bruit_bytes der, struct bruit_tls_crl *out)
+{
+    const uint8_t *at = der.data;
+    void *crl = ssl->d2i_X509_CRL(NULL, &at, (long)der.size);
+    bool is_good = crl != NULL && at == der.data + der.size && ssl->X509_CRL_verify(crl, key) == 1 &&
+                   ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0;
+    int count = is_good ? ssl->OPENSSL_sk_num(ssl->X509_CRL_get_REVOKED(crl)) : 0;
+    size_t size = count > 0 ? (size_t)count * BRUIT_TLS_MARK_SIZE : 0;
+    ssl->CRYPTO_free(ssl->serials, "", 0);
+    ssl->serials = ssl->CRYPTO_zalloc(size + 1, "", 0);
+    is_good = is_good && ssl->serials != NULL;
+    for (int i = 0; i < count && is_good; i++) {
+        const void *entry = ssl->OPENSSL_sk_value(ssl->X509_CRL_get_REVOKED(crl), i);
+        is_good = mark_serial(ssl, out->issuer, ssl->X509_REVOKED_get0_serialNumber(entry),
+                              ssl->serials + (size_t)i * BRUIT_TLS_MARK_SIZE);
+    }
+    out->issued = is_good ? (uint64_t)seconds_of(ssl, ssl->X509_CRL_get0_lastUpdate(crl)) : 0;
+    out->marks = br_bytes(ssl->serials, size);
+    ssl->X509_CRL_free(crl);
+    return is_good;
+}
+
+int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl)
+{
+    struct br_ssl *ssl = context;
+    struct br_ssl_identity signer = {0};
+    const uint8_t *at = proof->chain.data;
+    void *chain = ssl->OPENSSL_sk_new_null(), *one;
+    for (int i = 0; i < BR_SSL_CHAIN_MAX && chain != NULL && proof->chain.size > 0 &&
+                    (one = ssl->d2i_X509(NULL, &at, (long)(proof->chain.data + proof->chain.size - at))) != NULL;
+         i++)
+        if (ssl->OPENSSL_sk_push(chain, one) <= 0)
+            ssl->X509_free(one);
+    bool is_good = verify_chain(ssl, ssl->files.context, chain, 0, &signer) == 0 &&
+                   memcmp(signer.marks + signer.marks_size - 2 * (size_t)BRUIT_TLS_MARK_SIZE, proof->authority,
+                          BRUIT_TLS_MARK_SIZE) == 0;
+    if (is_good) {
+        void *certificate = ssl->OPENSSL_sk_value(chain, 0), *key = ssl->X509_get0_pubkey(certificate);
+        /* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
+        bool is_authority = ssl->X509_check_ca(certificate) == 1;
+        memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
+        is_good = proof->is_crl ? is_authority && read_crl(ssl, key, proof->text, crl)
+                                : (is_authority || is_administrator(&signer)) && is_signed_by(ssl, key, proof);
+    }
+    ssl->CRYPTO_free(signer.names, "", 0);
+    ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
+    ssl->ERR_clear_error();
+    return is_good ? 0 : BRUIT_EKEY;
+}
