@@ -339,7 +339,8 @@ if(BRUIT_AGENT)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
     endforeach()
     # The program has at most 2 MiB. Commands and the reading of settings run once, so their size counts for more.
-    file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c)
+    file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
+        src/codec/tls/*.c src/engine/tls/*.c)
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
     # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)

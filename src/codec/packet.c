@@ -245,7 +245,9 @@ size_t br_packet_budget(const struct br_wire *wire, size_t packet_size_max)
 
     if (wire->names_addressee)
         taken += BR_ADDRESSEE_SIZE;
-    if (br_wire_seals(wire))
+    if (wire->wrapping != 0)
+        taken += wire->wrapping;
+    else if (br_wire_seals(wire))
         taken += br_seal_overhead(wire->seal_version);
     return packet_size_max > taken ? packet_size_max - taken : 0;
 }
@@ -261,7 +263,7 @@ void br_packet_begin(struct br_packet_builder *builder, const struct br_wire *wi
     builder->count = 0;
     builder->crc = crc;
     builder->addressee = br_bytes(NULL, 0);
-    builder->seals = br_wire_seals(wire);
+    builder->seals = wire->wrapping == 0 && br_wire_seals(wire);
     builder->lead =
         br_label_size(wire->label.label) + (builder->seals ? BR_SEAL_HEAD : 0) + (crc ? CRC_FRAME : 0);
     /* Budgets count the largest padding, so the buffer must too. */

@@ -41,6 +41,7 @@ struct br_wire {
     size_t packet_inflate_max; /* 0: BR_PACKET_INFLATE_MAX */
     struct bruit_bytes name;   /* ours, borrowed: datagrams for another name are dropped. Empty: none is */
     bool names_addressee;      /* datagrams keep room for an addressee (compound.h) */
+    uint8_t wrapping; /* not 0: the caller seals datagrams in so many more bytes, and the keyring does not */
 };
 
 /* Whether what is sent will be sealed, and what is received must be. */

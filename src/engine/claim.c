@@ -66,6 +66,10 @@ static bool is_vetoed(struct bruit_engine *engine, const struct br_alive *alive)
 /* Applies the allowed addresses and the program's veto, and counts a refusal. */
 static inline bool admit_member(struct bruit_engine *engine, const struct br_alive *alive)
 {
+    if (BR_UNLIKELY(engine->tls != NULL) && br_tls_bans_name(engine->tls, alive->node)) {
+        br_core_drop(&engine->core, BRUIT_DROP_VETOED);
+        return false;
+    }
     if (is_welcome(engine, alive))
         return BR_LIKELY(engine->env.check_member == NULL) || !is_vetoed(engine, alive);
     br_core_drop(&engine->core, BRUIT_DROP_NOT_ALLOWED);

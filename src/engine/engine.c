@@ -283,6 +283,8 @@ void bruit_engine_free(struct bruit_engine *engine)
     br_watch_fini(&engine->watch);
     br_links_fini(&engine->links);
     br_streams_fini(engine);
+    if (engine->tls != NULL)
+        br_tls_free(engine->tls);
     br_seeds_fini(engine);
     br_obstacles_fini(engine);
     br_unheard_fini(engine);

@@ -16,6 +16,7 @@
  *      carry.c     datagram or stream for a module's message
  *      hearsay.c   stale news of members that the view has forgotten
  *      search.h    the search for the cluster after a start
+ *      tls.h       TLS around streams and links, and the key for datagrams
  *      verify/     whole-structure checks               link.c      links, for modules and for watching
  *
  * This layer routes: it knows all parts below it, and has no rule of the protocol that could be in one of them.
@@ -38,6 +39,7 @@
 #include "engine/search.h"
 #include "engine/seeds.h"
 #include "engine/stream.h"
+#include "engine/tls.h"
 #include "link/link.h"
 #include "member/process.h"
 #include "member/traits.h"
@@ -74,9 +76,11 @@ struct br_store_write {
     struct br_buf *key;
     struct br_buf *value; /* NULL: the key is deleted */
     uint64_t token;
-    uint32_t host; /* the module's index */
+    uint32_t host; /* the module's index, or BR_STORE_OF_TLS */
     uint32_t size; /* the used bytes of `value` */
 };
+
+#define BR_STORE_OF_TLS BR_MODULES_MAX
 
 /* The most writes that wait; BRUIT_STORE_QUEUE_MAX bounds their bytes. */
 #define BR_STORE_WRITES_MAX 1048576
@@ -194,6 +198,7 @@ struct bruit_engine {
     struct br_name_wait name_wait;
     struct br_streams streams;
     struct br_links links;
+    struct br_tls *tls; /* NULL until TLS is first switched on, or a note is loaded */
 
     struct bruit_host hosts[BR_MODULES_MAX];
     size_t host_count;

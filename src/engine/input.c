@@ -148,7 +148,8 @@ int bruit_recv_datagram(struct bruit_engine *engine, const struct bruit_addr *fr
     engine->core.stats.datagrams_in++;
     engine->core.stats.bytes_in += packet.size;
     engine->packet_from = from;
-    int status = br_packet_open(&engine->wire, &engine->scratch, packet, &sink, NULL);
+    const struct br_wire *wire = engine->tls == NULL ? &engine->wire : br_tls_unwrap(engine->tls, from, &packet);
+    int status = wire == NULL ? 0 : br_packet_open(wire, &engine->scratch, packet, &sink, NULL);
     engine->packet_from = NULL;
     engine->misuse.is_busy = false;
     return status;
@@ -196,6 +197,8 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     br_name_tick(engine);
     br_streams_tick(engine);
     br_links_tick(&engine->links);
+    if (engine->tls != NULL)
+        br_tls_tick(engine->tls);
     br_hosts_tick(engine);
     br_requests_progress(engine);
     engine->misuse.is_busy = false;
@@ -214,6 +217,8 @@ bruit_time bruit_deadline(const struct bruit_engine *engine)
     next = br_time_min(next, br_streams_deadline(engine));
     next = br_time_min(next, br_time_min(br_seeds_deadline(&engine->seeds), engine->name_wait.retry_at));
     next = br_time_min(next, engine->links.deadline);
+    if (engine->tls != NULL)
+        next = br_time_min(next, br_tls_deadline(engine->tls));
     next = br_time_min(next, engine->stop.deadline);
     return br_time_min(next, br_hosts_deadline(engine));
 }

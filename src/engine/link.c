@@ -120,8 +120,12 @@ void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream,
         br_stream_drop(engine, stream, BRUIT_DROP_MALFORMED, BRUIT_EFORMAT);
         return;
     }
+    if (engine->tls != NULL && !br_tunnel_may_speak_for(engine->tls, stream->number, hello.from)) {
+        br_stream_drop(engine, stream, BRUIT_DROP_LINK_REFUSED, BRUIT_EKEY);
+        return;
+    }
     learn_from_hello(engine, &hello);
-    int status = br_links_accept(&engine->links, stream->number, &stream->peer, &hello);
+    int status = br_links_accept(&engine->links, stream->number, &stream->peer, &hello, stream->reader.wire);
     if (status == BRUIT_EFULL) {
         br_stream_drop(engine, stream, BRUIT_DROP_LINK_REFUSED, status);
         return;

@@ -213,6 +213,8 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
         br_packet_address(builder, br_core_name(&engine->core, send->slot));
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
+    if (engine->wire.wrapping != 0 && br_tls_wrap(engine->tls, send, builder->buffer, &size) != 0)
+        return 0;
     BR_ASSERT_SLOW(size > 0);
     *out = (struct bruit_datagram){
         .size = size, .to = send->to, .token = token_of(send), .wants_refusal = send->wants_refusal};
@@ -402,7 +404,8 @@ bool bruit_next_datagram(struct bruit_engine *engine, uint8_t *buffer, size_t ca
 {
     engine->misuse.duties |= BR_DUTY_DATAGRAMS;
     br_engine_pass_time(engine, now);
-    size_t size = next_owed(engine, buffer, capacity, out);
+    size_t room = capacity > engine->wire.wrapping ? capacity - engine->wire.wrapping : 0;
+    size_t size = next_owed(engine, buffer, room, out);
     br_hosts_broadcast_done(engine);
     br_requests_progress(engine);
     return size > 0;

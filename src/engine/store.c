@@ -71,7 +71,7 @@ bool bruit_next_store_op(struct bruit_engine *engine, struct bruit_store_op *out
     const struct br_store_write *write = br_ring_at(&engine->store, engine->store_fetched);
     if (write == NULL)
         return false;
-    const char *name = engine->hosts[write->host].module->name;
+    const char *name = write->host == BR_STORE_OF_TLS ? "tls" : engine->hosts[write->host].module->name;
     engine->store_fetched++;
     engine->store_size -= write->key->size + write->size;
     *out = (struct bruit_store_op){
@@ -92,6 +92,8 @@ int bruit_stored(struct bruit_engine *engine, uint64_t token, int status, bruit_
     for (; reported < token; reported++, engine->store_fetched--)
         drop_first(engine);
     br_ring_trim(&engine->store, STORE_WRITES_KEPT);
+    if (engine->tls != NULL && status != 0)
+        br_tls_store_failed(engine->tls);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].module->on_stored != NULL)
             engine->hosts[i].module->on_stored(engine->hosts[i].state, token, status);

@@ -14,7 +14,7 @@
 
 /* ---- the table ---- */
 
-static struct br_stream *find_stream(const struct br_streams *streams, uint32_t number)
+struct br_stream *br_streams_find(const struct br_streams *streams, uint32_t number)
 {
     for (uint32_t i = 0; i < streams->count && number != 0; i++)
         if (streams->items[i]->number == number)
@@ -43,7 +43,7 @@ uint32_t br_streams_next_number(struct bruit_engine *engine)
     struct br_streams *streams = &engine->streams;
     do
         streams->last++;
-    while (streams->last == 0 || find_stream(streams, streams->last) != NULL ||
+    while (streams->last == 0 || br_streams_find(streams, streams->last) != NULL ||
            br_links_find_stream(&engine->links, streams->last) != NULL);
     return streams->last;
 }
@@ -173,10 +173,12 @@ void br_stream_drop(struct bruit_engine *engine, struct br_stream *stream, enum 
 int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
+    if (engine->tls != NULL)
+        br_tunnel_opened(engine->tls, number);
     struct br_link *link = br_links_find_stream(&engine->links, number);
     if (link != NULL)
         br_link_opened(&engine->links, link);
-    struct br_stream *stream = find_stream(&engine->streams, number);
+    struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL || stream->stage != BR_STREAM_OPENING)
         return 0;
     engine->core.stats.streams_out++;
@@ -192,24 +194,30 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
     return 0;
 }
 
-int bruit_stream_sent(struct bruit_engine *engine, uint32_t number, bruit_time now)
+void br_streams_sent(struct bruit_engine *engine, uint32_t number)
 {
-    br_engine_input(engine, now);
     struct br_link *link = br_links_find_stream(&engine->links, number);
     if (link != NULL)
         br_link_sent(&engine->links, link);
-    struct br_stream *stream = find_stream(&engine->streams, number);
+    struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL || !stream->is_chunk_out)
-        return 0;
+        return;
     stream->is_chunk_out = false;
     if (stream->out_sent < stream->out.bytes.size)
-        return 0;
+        return;
     if (stream->stage == BR_STREAM_ASKING && stream->purpose == BR_STREAM_USER && stream->sender == NULL)
         br_stream_end(engine, stream, 0);
     if (stream->stage == BR_STREAM_ASKING)
         br_stream_enter(engine, stream, BR_STREAM_READING);
     if (stream->stage == BR_STREAM_ANSWERING)
         br_stream_end(engine, stream, 0);
+}
+
+int bruit_stream_sent(struct bruit_engine *engine, uint32_t number, bruit_time now)
+{
+    br_engine_input(engine, now);
+    if (engine->tls == NULL || !br_tunnel_sent(engine->tls, number))
+        br_streams_sent(engine, number);
     return 0;
 }
 
@@ -281,11 +289,18 @@ static int append(struct bruit_engine *engine, struct br_stream *stream, struct 
 int bruit_recv_stream(struct bruit_engine *engine, uint32_t number, struct bruit_bytes bytes, bruit_time now)
 {
     br_engine_input(engine, now);
+    engine->core.stats.stream_bytes_in += bytes.size;
+    if (engine->tls != NULL && br_tunnel_received(engine->tls, number, bytes))
+        return 0;
+    return br_streams_received(engine, number, bytes);
+}
+
+int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bruit_bytes bytes)
+{
     struct br_link *link = br_links_find_stream(&engine->links, number);
     if (link != NULL)
         br_link_received(&engine->links, link, bytes);
-    struct br_stream *stream = find_stream(&engine->streams, number);
-    engine->core.stats.stream_bytes_in += bytes.size;
+    struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL || (stream->stage != BR_STREAM_READING && stream->stage != BR_STREAM_ASKING))
         return 0; /* bytes after the message mean nothing */
     if (stream->sender != NULL && bytes.size > 0) { /* memberlist answers a user message only to refuse it */
@@ -302,23 +317,29 @@ int bruit_recv_stream(struct bruit_engine *engine, uint32_t number, struct bruit
     return status == BRUIT_ENOMEM ? status : 0;
 }
 
-/* A peer that closes before its message is complete is counted, unless it sent nothing at all (section 5.1). */
 int bruit_stream_closed(struct bruit_engine *engine, uint32_t number, int error, bruit_time now)
 {
     br_engine_input(engine, now);
+    if (engine->tls == NULL || !br_tunnel_closed(engine->tls, number, error))
+        br_streams_closed(engine, number, error, br_bytes(NULL, 0));
+    return 0;
+}
+
+/* A peer that closes before its message is complete is counted, unless it sent nothing at all (section 5.1). */
+void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, struct bruit_bytes text)
+{
     struct br_link *link = br_links_find_stream(&engine->links, number);
     if (link != NULL)
         br_link_closed(&engine->links, link, error);
-    struct br_stream *stream = find_stream(&engine->streams, number);
+    struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL)
-        return 0;
+        return;
     if (stream->stage == BR_STREAM_READING && stream->purpose == BR_STREAM_THEIRS && stream->in_size > 0)
         br_core_drop(&engine->core, BRUIT_DROP_STREAM_TRUNCATED);
     bool is_delivered =
         stream->sender != NULL && stream->has_opened && stream->out_sent == stream->out.bytes.size;
-    br_stream_end(engine, stream, error == 0 && !is_delivered ? BRUIT_ERESET : error);
+    br_stream_end_with(engine, stream, error == 0 && !is_delivered ? BRUIT_ERESET : error, text);
     stream_free(engine, stream);
-    return 0;
 }
 
 /* ---- ours ---- */
@@ -523,6 +544,11 @@ static void open_probe_stream(struct bruit_engine *engine)
 bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *out)
 {
     engine->misuse.duties |= BR_DUTY_STREAMS;
+    return engine->tls == NULL ? br_streams_next_op(engine, out) : br_tunnels_next_op(engine->tls, out);
+}
+
+bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out)
+{
     open_probe_stream(engine);
     br_carry_open_streams(engine);
     for (uint32_t i = 0; i < engine->streams.count;) {

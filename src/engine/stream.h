@@ -120,6 +120,17 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
 /* More bytes have come: once the message is complete, carries it out or answers it. */
 void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream);
 
+/* Answers a stream that they have begun without TLS, which we require. */
+void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream);
+
+/* ---- stream.c, for tls/: the driver's side of streams and links, as it is inside TLS ---- */
+
+struct br_stream *br_streams_find(const struct br_streams *streams, uint32_t number);
+void br_streams_sent(struct bruit_engine *engine, uint32_t number);
+int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bruit_bytes bytes);
+void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, struct bruit_bytes text);
+bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out);
+
 /* ---- stream.c, for stream_message.c ---- */
 
 /* Begins a stage, which may take all of stream_timeout. */

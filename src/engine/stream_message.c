@@ -20,7 +20,7 @@ static int send_message(struct bruit_engine *engine, struct br_stream *stream, s
     br_frame_free(&stream->out, &engine->core.alloc);
     stream->out = (struct br_frame){0};
     stream->out_sent = 0;
-    struct br_wire wire = engine->wire;
+    struct br_wire wire = *stream->reader.wire;
     if (stream->purpose == BR_STREAM_USER && message.size > COMPRESSED_USER_MAX)
         wire.compression = false;
     return br_frame_write(&wire, &engine->scratch, message, dialled, &stream->out);
@@ -35,7 +35,7 @@ static int send_state(struct bruit_engine *engine, struct br_stream *stream, boo
     BR_ASSERT(stream->out.memory.data == NULL); /* it is what a stream says first */
     if (status == 0)
         engine->core.counters.local_state = message.size;
-    if (status == 0 && !br_frame_take(&engine->wire, &buffer, message, dialled, &stream->out))
+    if (status == 0 && !br_frame_take(stream->reader.wire, &buffer, message, dialled, &stream->out))
         status = send_message(engine, stream, message);
     br_buffer_free(&buffer, &engine->core.alloc);
     return status;
@@ -110,7 +110,19 @@ static void send_error(struct bruit_engine *engine, struct br_stream *stream, en
 {
     BR_ASSERT(stream->purpose == BR_STREAM_THEIRS);
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
-    if (br_frame_write_error(&engine->wire, &engine->scratch, reason, &stream->out) != 0)
+    if (br_frame_write_error(stream->reader.wire, &engine->scratch, reason, &stream->out) != 0)
+        br_stream_end(engine, stream, BRUIT_ENOMEM);
+}
+
+void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream)
+{
+    uint8_t buffer[128];
+    struct br_writer w;
+    br_engine_drop(engine, &stream->peer, true, BRUIT_DROP_NOT_SEALED);
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_err_encode(&w, &(struct br_err){.error = br_bytes_string("this member requires TLS with a certificate")});
+    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
+    if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
         br_stream_end(engine, stream, BRUIT_ENOMEM);
 }
 

@@ -60,7 +60,7 @@ static int write_hello(struct br_links *links, struct br_link *link, enum br_lin
     br_writer_init(&w, message, sizeof message);
     br_link_hello_encode(&w, &hello);
     BR_ASSERT(!w.failed);
-    struct br_wire wire = *links->wire;
+    struct br_wire wire = *link->wire;
     wire.compression = false;
     return br_frame_write(&wire, links->scratch, br_writer_bytes(&w), link->is_dialled, &link->out);
 }
@@ -83,7 +83,7 @@ int br_link_greet(struct br_links *links, struct br_link *link)
     link->answer = br_alloc_new(&links->core->alloc, sizeof *link->answer);
     if (link->answer == NULL)
         return BRUIT_ENOMEM;
-    br_frame_reader_init(link->answer, links->wire, links->scratch, false);
+    br_frame_reader_init(link->answer, link->wire, links->scratch, false);
     return write_hello(links, link, BR_LINK_WELCOME);
 }
 
@@ -216,7 +216,7 @@ static void end_rivals(struct br_links *links, const struct br_link *link)
 }
 
 int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
-                    const struct br_link_hello *hello)
+                    const struct br_link_hello *hello, const struct br_wire *wire)
 {
     BR_ASSERT(number != 0);
     uint32_t slot = br_link_dialler(links->core, hello);
@@ -229,6 +229,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     if (link == NULL)
         return links->count == BR_LINKS_MAX ? BRUIT_EFULL : BRUIT_ENOMEM;
     link->number = number;
+    link->wire = wire;
     link->peer = *peer;
     br_link_enter(links, link, BR_LINK_CONFIRMING);
     if (refusal == BR_LINK_NOT_ME || refusal == BR_LINK_FULL)

@@ -82,6 +82,7 @@ struct br_channel {
 };
 
 struct br_link {
+    const struct br_wire *wire; /* that of the links, or inside TLS one without keys */
     struct bruit_addr peer;
     bruit_time deadline;
     bruit_time since; /* when it came up */
@@ -132,6 +133,7 @@ struct br_link {
     bool is_superseded; /* we have told them how much of it we read, so we read and write no more */
     bool is_invited;    /* we dial because they have asked us to */
     bool owes_invitation;
+    bool is_retiring; /* it works, but its TLS is out of date, so a replacement is no news */
 };
 
 struct br_link_want {
@@ -213,6 +215,11 @@ struct br_link *br_links_find_up(const struct br_links *links, uint32_t slot, en
 /* The link on this stream, or NULL. */
 struct br_link *br_links_find_stream(const struct br_links *links, uint32_t number);
 
+/* Dials a replacement for a link that is up, unless one is on its way. */
+void br_link_renew(struct br_links *links, struct br_link *link);
+/* Closes a link with a bye. Whoever wants it dials again. */
+void br_link_retire(struct br_links *links, struct br_link *link);
+
 /* The member is dead or has left: ends its links and wants. */
 void br_links_forget(struct br_links *links, uint32_t slot);
 /* Ends all links and wants of one purpose. */
@@ -243,7 +250,7 @@ uint32_t br_link_dialler(const struct br_core *core, const struct br_link_hello 
  * BRUIT_ENOMEM the caller closes it.
  */
 int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_addr *peer,
-                    const struct br_link_hello *hello);
+                    const struct br_link_hello *hello, const struct br_wire *wire);
 
 /* ---- stall.c ---- */
 

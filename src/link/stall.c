@@ -149,7 +149,8 @@ void br_link_stall(struct br_links *links, struct br_link *link)
     BR_ASSERT(link->stage == BR_LINK_UP);
     if (link->stalled_since == BRUIT_NEVER) {
         link->stalled_since = core->now;
-        BR_TRACE(&core->tracer, link_stalled, .node = br_core_name(core, link->slot));
+        if (!link->is_retiring)
+            BR_TRACE(&core->tracer, link_stalled, .node = br_core_name(core, link->slot));
     }
     if (br_time_since(link->stalled_since, core->now) >=
         br_time_max(STALL_TIME_MAX, core->config.stream_timeout)) {
@@ -159,6 +160,19 @@ void br_link_stall(struct br_links *links, struct br_link *link)
     br_link_set_timer(links, &link->stall_at, STALL_REDIAL);
     if (br_links_find_unfinished(links, link->slot, BR_LINK_DATA) == NULL)
         (void)br_link_dial(links, link->slot, BR_LINK_DATA); /* without room, at the next attempt */
+}
+
+void br_link_renew(struct br_links *links, struct br_link *link)
+{
+    BR_ASSERT(link->stage == BR_LINK_UP);
+    link->is_retiring = true;
+    if (br_links_find_unfinished(links, link->slot, (enum br_link_purpose)link->purpose) == NULL)
+        (void)br_link_dial(links, link->slot, (enum br_link_purpose)link->purpose); /* the caller asks again */
+}
+
+void br_link_retire(struct br_links *links, struct br_link *link)
+{
+    br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
 }
 
 void br_link_supersede(struct br_links *links, struct br_link *link, struct br_link *older)
@@ -177,7 +191,7 @@ void br_link_supersede(struct br_links *links, struct br_link *link, struct br_l
 void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older)
 {
     const struct br_core *core = links->core;
-    if (older->stalled_since == BRUIT_NEVER)
+    if (older->stalled_since == BRUIT_NEVER || older->is_retiring)
         return;
     if (br_time_since(older->since, core->now) < BR_LINK_LASTING << older->doublings)
         link->doublings = (uint8_t)(older->doublings + (older->doublings < STALL_DOUBLINGS_MAX));

@@ -388,7 +388,7 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
 int br_link_write_record(struct br_links *links, struct br_link *link)
 {
     BR_ASSERT(link->out.bytes.size == 0);
-    size_t lead = br_link_record_lead(links->wire);
+    size_t lead = br_link_record_lead(link->wire);
     size_t size = owed_size(links, link);
     if (size == 0)
         return 0;
@@ -404,7 +404,7 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
         haste = write_frames(links, link, &w);
     }
     BR_ASSERT(!w.failed);
-    size = br_link_record_finish(links->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
+    size = br_link_record_finish(link->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
     link->out.bytes = br_bytes(link->out.memory.data, size);
     if (link->stage == BR_LINK_UP && haste != BR_LINK_NO_RECEIPT)
         br_link_await(links, link, haste);
@@ -538,7 +538,7 @@ static void take_record(struct br_links *links, struct br_link *link, struct bru
     struct br_link_frame frame;
     struct br_reader r;
     enum bruit_drop reason = BRUIT_DROP_NONE;
-    int status = br_link_record_open(links->wire, links->scratch, &link->receiving, record, &frames, &reason);
+    int status = br_link_record_open(link->wire, links->scratch, &link->receiving, record, &frames, &reason);
     if (status == BRUIT_ENOMEM) {
         br_link_close(links, link, BR_LINK_END_ERROR, status);
         return;

@@ -1,0 +1,33 @@
+/* Where TLS between members (base/tls.h) meets the rest of the engine. tls/state.h is the map of its room. */
+#ifndef BR_ENGINE_TLS_H
+#define BR_ENGINE_TLS_H
+
+#include "codec/wire.h"
+#include "member/send.h"
+
+#include <bruit/engine.h>
+
+struct br_tls;
+
+void br_tls_free(struct br_tls *tls);
+bruit_time br_tls_deadline(const struct br_tls *tls);
+void br_tls_tick(struct br_tls *tls);
+void br_tls_store_failed(struct br_tls *tls);
+bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);
+
+/* Seals the datagram in `buffer`, which has room for wire.wrapping more. Returns 0, or an error. */
+int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer, size_t *size);
+/* Takes off the envelope, if there is one. Returns the wire by which to read the rest; NULL if it is dropped. */
+const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr *from,
+                                    struct bruit_bytes *packet);
+
+/* What the driver reports. True: it is dealt with. False: the stream has no TLS, and gets it as it is. */
+void br_tunnel_opened(struct br_tls *tls, uint32_t number);
+bool br_tunnel_sent(struct br_tls *tls, uint32_t number);
+bool br_tunnel_received(struct br_tls *tls, uint32_t number, struct bruit_bytes bytes);
+bool br_tunnel_closed(struct br_tls *tls, uint32_t number, int error);
+bool br_tunnels_next_op(struct br_tls *tls, struct bruit_stream_op *out);
+/* False if the stream has TLS, and its peer is not the member `name`. */
+bool br_tunnel_may_speak_for(const struct br_tls *tls, uint32_t number, struct bruit_bytes name);
+
+#endif

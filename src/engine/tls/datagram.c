@@ -1,0 +1,81 @@
+/* Seals and opens datagrams with the members' own key, and repairs the key when that fails. */
+#include "codec/addr.h"
+#include "codec/tls/envelope.h"
+#include "engine/tls/state.h"
+
+int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer, size_t *size)
+{
+    const struct bruit_env *env = &tls->engine->env;
+    uint8_t address[BR_ENVELOPE_ADDRESS_MAX];
+    br_keys_ensure(tls, 0);
+    const struct br_datagram_key *key = br_keys_in_use(tls);
+    struct br_envelope envelope = {.kind = send->slot != 0 ? BR_ENVELOPE_NAMED : BR_ENVELOPE_ADDRESSED};
+    if (key == NULL || env->entropy(env->context, envelope.nonce, sizeof envelope.nonce) != 0)
+        return BRUIT_EIO;
+    envelope.key_id = key->id;
+    envelope.age_ms = (uint32_t)(br_tls_now_ms(tls) - key->born_ms);
+    memmove(buffer + BR_ENVELOPE_LEAD, buffer, *size);
+    int status = br_envelope_seal(
+        &envelope, tls->provider->cipher, key->prepared,
+        send->slot != 0 ? br_core_name(tls->core, send->slot) : br_envelope_address(&send->to, address), buffer, *size);
+    *size += BR_ENVELOPE_OVERHEAD;
+    return status;
+}
+
+/* Anybody can forge the source of a datagram, so we visit only known members, and few of them. */
+static void repair_key_with(struct br_tls *tls, const struct bruit_addr *from)
+{
+    const struct br_core *core = tls->core;
+    struct bruit_addr source = br_addr_unmapped(from);
+    br_token_bucket_fill(&tls->repairs, core->now);
+    if (tls->repairs.level <= 0)
+        return;
+    br_token_bucket_take(&tls->repairs, 1);
+    for (uint32_t place = 0; place < core->view.count; place++) {
+        uint32_t slot = core->view.order[place];
+        struct bruit_addr addr = br_core_addr(core, slot);
+        if (slot != core->self && core->view.state[slot] != BRUIT_LEFT && br_addr_equal(&addr, &source)) {
+            br_tunnel_visit(tls, slot);
+            return;
+        }
+    }
+}
+
+static const struct br_wire *drop_envelope(struct br_tls *tls, const struct bruit_addr *from, enum bruit_drop reason)
+{
+    br_core_drop(tls->core, reason);
+    BR_TRACE(&tls->core->tracer, packet_dropped, .from = *from, .reason = bruit_drop_text(reason));
+    return NULL;
+}
+
+const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr *from, struct bruit_bytes *packet)
+{
+    struct br_core *core = tls->core;
+    struct br_buffer *opened = &tls->engine->scratch.opened;
+    struct br_envelope envelope;
+    uint8_t address[BR_ENVELOPE_ADDRESS_MAX];
+    if (tls->mode == BRUIT_TLS_OFF || br_envelope_decode(&envelope, *packet) != 0)
+        return tls->mode == BRUIT_TLS_REQUIRE ? drop_envelope(tls, from, BRUIT_DROP_NOT_SEALED) : &tls->engine->wire;
+    if (br_buffer_reserve(opened, &core->alloc, packet->size) != 0)
+        return NULL;
+    struct bruit_addr home = br_core_addr(core, core->self);
+    struct bruit_bytes us =
+        envelope.kind == BR_ENVELOPE_NAMED ? core->config.name : br_envelope_address(&home, address);
+    bool is_known = false;
+    for (const struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
+        if (key->read_until <= core->now || key->id != envelope.key_id)
+            continue;
+        is_known = true;
+        if (br_envelope_open(&envelope, tls->provider->cipher, key->prepared, us, opened->data, packet) != 0)
+            continue;
+        int64_t now_ms = br_tls_now_ms(tls);
+        int64_t ahead_ms = (int32_t)(envelope.age_ms - (uint32_t)(now_ms - key->born_ms));
+        if (ahead_ms > BR_REPLAY_WINDOW_MS / 2 || ahead_ms < -BR_REPLAY_WINDOW_MS / 2)
+            repair_key_with(tls, from);
+        bool is_new = br_replay_admit(&tls->replay, envelope.nonce, now_ms + ahead_ms, now_ms);
+        return is_new ? &tls->wire : drop_envelope(tls, from, BRUIT_DROP_UNDECRYPTABLE);
+    }
+    if (!is_known)
+        repair_key_with(tls, from);
+    return drop_envelope(tls, from, BRUIT_DROP_UNDECRYPTABLE);
+}

@@ -1,0 +1,225 @@
+/*
+ * The rules of the datagram key.
+ *
+ * 1. We hold only keys that were made under exactly our notes. A new note drops all keys at once.
+ * 2. Whoever has none after an update makes one. The greatest (generation, ID, secret) wins.
+ * 3. A key that replaces a settled one is used after 10 s, and the old one is read for another minute.
+ * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
+ *
+ * Generations begin anew with each note, so a thief that has used them up leaves no damage behind.
+ */
+#include "engine/tls/state.h"
+
+#define KEY_SETTLED_MS 10000
+#define KEY_READ_TIME (60 * BRUIT_SECOND)
+/* A smaller correction of a key's age is the delay of the network, and is not passed on. */
+#define KEY_AGE_NEWS_MS 2000
+
+static void drop_datagram_key(struct br_tls *tls, struct br_datagram_key *key)
+{
+    if (key->prepared != NULL)
+        tls->provider->cipher->key_free(tls->provider->cipher->context, key->prepared);
+    br_buf_drop(&tls->core->alloc, key->ledger);
+    br_wipe(key, sizeof *key);
+}
+
+void br_keys_clear(struct br_tls *tls)
+{
+    for (unsigned i = 0; i < BR_TLS_KEYS_MAX; i++)
+        drop_datagram_key(tls, &tls->keys[i]);
+    tls->newest = tls->in_use = NULL;
+    tls->replace_at = tls->spread_at = BRUIT_NEVER;
+}
+
+static int64_t key_age_ms(const struct br_tls *tls, const struct br_datagram_key *key)
+{
+    return br_tls_now_ms(tls) - key->born_ms;
+}
+
+static int compare_keys(const struct br_tls_key *theirs, const struct br_datagram_key *ours)
+{
+    if (theirs->generation != ours->generation)
+        return theirs->generation > ours->generation ? 1 : -1;
+    if (theirs->id != ours->id)
+        return theirs->id > ours->id ? 1 : -1;
+    return memcmp(theirs->secret.data, ours->secret, sizeof ours->secret);
+}
+
+/* Takes the place of the key that would be dropped first. Returns NULL without memory. */
+static struct br_datagram_key *keep_key(struct br_tls *tls, const struct br_tls_key *given)
+{
+    const struct bruit_cipher *cipher = tls->provider->cipher;
+    struct br_datagram_key *key = tls->keys;
+    if (tls->mode == BRUIT_TLS_OFF) /* a tunnel from before has brought it */
+        return NULL;
+    for (unsigned i = 1; i < BR_TLS_KEYS_MAX; i++)
+        if (tls->keys[i].read_until < key->read_until)
+            key = &tls->keys[i];
+    BR_ASSERT(key != tls->newest && key != tls->in_use);
+    drop_datagram_key(tls, key);
+    key->ledger = br_buf_new(&tls->core->alloc, given->ledger);
+    key->prepared = cipher->key_new(cipher->context, given->secret.data, given->secret.size);
+    if (key->ledger == NULL || key->prepared == NULL) {
+        drop_datagram_key(tls, key);
+        return NULL;
+    }
+    key->born_ms = br_tls_now_ms(tls) - (int64_t)given->age_ms;
+    key->read_until = br_time_add(tls->core->now, KEY_READ_TIME);
+    key->generation = given->generation;
+    key->id = given->id;
+    memcpy(key->secret, given->secret.data, sizeof key->secret);
+    return key;
+}
+
+static void hold_keys(struct br_tls *tls, struct br_datagram_key *in_use, struct br_datagram_key *newest)
+{
+    if (tls->newest != NULL)
+        tls->newest->read_until = tls->in_use->read_until = br_time_add(tls->core->now, KEY_READ_TIME);
+    tls->in_use = in_use;
+    tls->newest = newest;
+    in_use->read_until = newest->read_until = BRUIT_NEVER;
+}
+
+struct br_datagram_key *br_keys_in_use(struct br_tls *tls)
+{
+    if (tls->in_use != tls->newest && key_age_ms(tls, tls->newest) >= KEY_SETTLED_MS)
+        hold_keys(tls, tls->newest, tls->newest);
+    return tls->in_use;
+}
+
+static bruit_time time_until_age(const struct br_tls *tls, bruit_time age)
+{
+    return br_time_since((bruit_time)key_age_ms(tls, tls->newest) * BRUIT_MILLISECOND, age);
+}
+
+static void announce_key(struct br_tls *tls, bool needs_visits)
+{
+    tls->version++;
+    tls->replace_at = br_time_add(tls->core->now, time_until_age(tls, tls->key_lifetime));
+    if (needs_visits && tls->spread_at == BRUIT_NEVER)
+        tls->spread_at = tls->core->now;
+}
+
+static void adopt_key(struct br_tls *tls, struct br_datagram_key *key)
+{
+    struct br_datagram_key *used = br_keys_in_use(tls);
+    bool is_young = key_age_ms(tls, key) < KEY_SETTLED_MS;
+    hold_keys(tls, used != NULL && is_young && key_age_ms(tls, used) >= KEY_SETTLED_MS ? used : key, key);
+    announce_key(tls, used != NULL || is_young); /* a newcomer has nothing to tell */
+}
+
+/*
+ * The new key also names the notes of authorities that we do not trust, as `earlier` does. Otherwise members that trust
+ * different authorities would outbid each other for ever.
+ */
+static void make_datagram_key(struct br_tls *tls, uint32_t generation, struct bruit_bytes earlier)
+{
+    static const uint8_t none[BRUIT_TLS_MARK_SIZE];
+    const struct bruit_env *env = &tls->engine->env;
+    uint8_t random[BR_KEY_SECRET_SIZE + 4], ledger[BR_LEDGER_SIZE_MAX];
+    struct br_writer w;
+    br_writer_init(&w, ledger, sizeof ledger);
+    for (size_t at = 0; at < tls->ledger.size; at += BR_LEDGER_ENTRY)
+        if (memcmp(tls->ledger.data + at + BRUIT_TLS_MARK_SIZE, none, sizeof none) != 0)
+            br_write_bytes(&w, br_bytes(tls->ledger.data + at, BR_LEDGER_ENTRY));
+    for (size_t at = 0; at < earlier.size && br_writer_room(&w) > 0; at += BR_LEDGER_ENTRY)
+        if (br_ledger_find(tls->ledger, earlier.data + at) == NULL)
+            br_write_bytes(&w, br_bytes(earlier.data + at, BR_LEDGER_ENTRY));
+    if (env->entropy(env->context, random, sizeof random) != 0)
+        return;
+    struct br_datagram_key *key = keep_key(tls, &(struct br_tls_key){.generation = generation,
+                                                                     .id = br_load_u32(random),
+                                                                     .secret = br_bytes(random + 4, BR_KEY_SECRET_SIZE),
+                                                                     .ledger = br_writer_bytes(&w)});
+    br_wipe(random, sizeof random);
+    if (key != NULL)
+        adopt_key(tls, key);
+}
+
+void br_keys_ensure(struct br_tls *tls, uint32_t generation)
+{
+    if (tls->newest == NULL)
+        make_datagram_key(tls, generation, br_bytes(NULL, 0));
+}
+
+/* A key that named these notes before we could verify them may have come from the member whom they ban. */
+void br_keys_after_notes(struct br_tls *tls)
+{
+    bool was_early = tls->newest != NULL && br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0));
+    uint32_t generation = was_early ? tls->newest->generation + 1 : 0;
+    br_keys_clear(tls);
+    if (generation != 0)
+        br_keys_ensure(tls, generation);
+}
+
+/* A suspended host counts too little. Ages only grow, so no recorded datagram comes back into the window. */
+static void correct_key_age(struct br_tls *tls, struct br_datagram_key *key, const struct br_tls_key *given)
+{
+    int64_t behind_ms = (int64_t)given->age_ms - key_age_ms(tls, key);
+    if (behind_ms > 0)
+        key->born_ms -= behind_ms;
+    if (behind_ms > KEY_AGE_NEWS_MS)
+        announce_key(tls, true);
+}
+
+static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given, struct bruit_bytes trusted)
+{
+    bool is_greater = tls->newest == NULL || compare_keys(given, tls->newest) > 0;
+    if (!br_notes_match(tls, given->ledger, br_bytes(NULL, 0))) {
+        /* The peer drops it when it gets our notes, unless it does not trust their authority. */
+        if (is_greater && given->generation < UINT32_MAX && br_notes_match(tls, given->ledger, trusted))
+            make_datagram_key(tls, given->generation + 1, given->ledger);
+        return;
+    }
+    for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
+        if (key->prepared != NULL && compare_keys(given, key) == 0) {
+            correct_key_age(tls, key, given);
+            return;
+        }
+    /* A young key that has lost is still read, while the members that use it learn of the winner. */
+    struct br_datagram_key *key = is_greater || given->age_ms < KEY_SETTLED_MS ? keep_key(tls, given) : NULL;
+    if (key != NULL && is_greater)
+        adopt_key(tls, key);
+}
+
+bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted)
+{
+    for (unsigned i = 0; i < update->key_count; i++)
+        take_datagram_key(tls, &update->keys[i], trusted);
+    if (update->key_count == 0 || tls->newest == NULL)
+        return false;
+    const struct br_tls_key *last = &update->keys[update->key_count - 1];
+    return compare_keys(last, tls->newest) < 0 && br_notes_match(tls, last->ledger, br_bytes(NULL, 0));
+}
+
+void br_keys_describe(struct br_tls *tls, struct br_tls_update *out)
+{
+    const struct br_datagram_key *keys[BR_UPDATE_KEYS_MAX] = {br_keys_in_use(tls), tls->newest};
+    out->key_count = keys[0] == NULL ? 0 : keys[0] == keys[1] ? 1 : 2;
+    for (unsigned i = 0; i < out->key_count; i++)
+        out->keys[i] = (struct br_tls_key){.generation = keys[i]->generation,
+                                           .id = keys[i]->id,
+                                           .age_ms = (uint64_t)key_age_ms(tls, keys[i]),
+                                           .secret = br_bytes(keys[i]->secret, sizeof keys[i]->secret),
+                                           .ledger = br_buf_bytes(keys[i]->ledger)};
+}
+
+static bool has_first_name(const struct br_core *core)
+{
+    for (uint32_t place = 0; place < core->view.count; place++) {
+        uint32_t slot = core->view.order[place];
+        if (br_view_is_live(&core->view, slot) && br_bytes_compare(br_core_name(core, slot), core->config.name) < 0)
+            return false;
+    }
+    return true;
+}
+
+/* The others look again at random times, so that not all of them make a key at once. */
+void br_keys_replace(struct br_tls *tls)
+{
+    BR_ASSERT(tls->newest != NULL);
+    bool is_overdue = time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0;
+    tls->replace_at = br_time_add(tls->core->now, BRUIT_SECOND + br_rng_time_below(&tls->rng, tls->key_lifetime));
+    if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core)))
+        make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger));
+}

@@ -1,0 +1,320 @@
+/*
+ * The notes of a member, and whom they ban.
+ *
+ * Notes only accumulate, so two members can always unite theirs. There are two exceptions, on which all members agree:
+ * an issuer's newest CRL replaces its older ones, and a note rests while its authority is not trusted.
+ */
+#include "base/array.h"
+#include "engine/heartbeat/core.h"
+#include "engine/tls/state.h"
+
+#define NOTES_SAVE_RETRY (10 * BRUIT_SECOND)
+
+static void free_kept_note(struct br_tls *tls, struct br_kept_note *note)
+{
+    br_buf_drop(&tls->core->alloc, note->bytes);
+    br_buf_drop(&tls->core->alloc, note->serials);
+}
+
+void br_notes_fini(struct br_tls *tls)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        free_kept_note(tls, &tls->notes[i]);
+    br_alloc_free(&tls->core->alloc, tls->notes, tls->note_capacity * sizeof *tls->notes);
+}
+
+/* ---- the disk ---- */
+
+void br_tls_store_failed(struct br_tls *tls)
+{
+    if (tls->save_at == BRUIT_NEVER)
+        tls->save_at = br_time_add(tls->core->now, NOTES_SAVE_RETRY);
+}
+
+static void store_note(struct br_tls *tls, const uint8_t *id, struct br_buf *bytes)
+{
+    uint64_t token;
+    int status = br_store_write(tls->engine, BR_STORE_OF_TLS, br_bytes(id, BRUIT_TLS_MARK_SIZE), bytes,
+                                br_buf_bytes(bytes).size, &token);
+    if (status != 0 && status != BRUIT_ENOSYS)
+        br_tls_store_failed(tls);
+}
+
+void br_notes_save(struct br_tls *tls)
+{
+    tls->save_at = BRUIT_NEVER;
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        store_note(tls, tls->notes[i].id, tls->notes[i].bytes);
+}
+
+/* ---- the table ---- */
+
+static uint32_t place_of_note(const struct br_tls *tls, const uint8_t *id, bool *is_known)
+{
+    uint32_t place = 0;
+    while (place < tls->note_count && memcmp(tls->notes[place].id, id, BRUIT_TLS_MARK_SIZE) < 0)
+        place++;
+    *is_known = place < tls->note_count && memcmp(tls->notes[place].id, id, BRUIT_TLS_MARK_SIZE) == 0;
+    return place;
+}
+
+/* Takes over what `note` holds, also when it fails. */
+static int insert_note(struct br_tls *tls, struct br_kept_note *note, struct bruit_bytes bytes)
+{
+    bool is_known;
+    uint32_t place = place_of_note(tls, note->id, &is_known);
+    bool is_full = is_known || tls->note_count == BRUIT_TLS_NOTES_MAX ||
+                   tls->notes_size + bytes.size > BRUIT_TLS_NOTES_SIZE_MAX;
+    note->bytes = is_full ? NULL : br_buf_new(&tls->core->alloc, bytes);
+    struct br_kept_note *notes = note->bytes == NULL
+                                     ? NULL
+                                     : br_array_reserve(&tls->core->alloc, tls->notes, &tls->note_capacity,
+                                                        tls->note_count + 1, sizeof *notes);
+    if (notes == NULL) {
+        free_kept_note(tls, note);
+        return is_full ? BRUIT_EFULL : BRUIT_ENOMEM;
+    }
+    (void)br_tls_note_decode(&note->parts, br_buf_bytes(note->bytes)); /* a copy of what was decoded */
+    memmove(notes + place + 1, notes + place, (tls->note_count++ - place) * sizeof *notes);
+    notes[place] = *note;
+    tls->notes = notes;
+    tls->notes_size += bytes.size;
+    return 0;
+}
+
+static int verify_note(struct br_tls *tls, struct br_kept_note *note)
+{
+    const struct bruit_tls_provider *provider = tls->provider;
+    struct bruit_tls_crl crl = {0};
+    int status = provider->verify(provider->context, &note->parts.proof, &crl);
+    if (status != 0 || !note->parts.proof.is_crl)
+        return status;
+    memcpy(note->issuer, crl.issuer, sizeof note->issuer);
+    note->issued = crl.issued;
+    br_buf_drop(&tls->core->alloc, note->serials);
+    note->serials = br_buf_new(&tls->core->alloc, crl.marks);
+    return note->serials == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static bool is_outdated_crl(const struct br_tls *tls, const struct br_kept_note *note)
+{
+    for (uint32_t i = 0; i < tls->note_count && note->parts.proof.is_crl; i++) {
+        const struct br_kept_note *other = &tls->notes[i];
+        if (other->arrival != 0 && other->parts.proof.is_crl &&
+            memcmp(other->issuer, note->issuer, sizeof note->issuer) == 0 &&
+            memcmp(other->parts.proof.authority, note->parts.proof.authority, BRUIT_TLS_MARK_SIZE) == 0 &&
+            (other->issued != note->issued ? other->issued > note->issued
+                                           : memcmp(other->id, note->id, sizeof note->id) > 0))
+            return true;
+    }
+    return false;
+}
+
+static void remove_outdated_crls(struct br_tls *tls)
+{
+    for (uint32_t i = tls->note_count; i-- > 0;) {
+        struct br_kept_note *note = &tls->notes[i];
+        if (note->arrival == 0 || !is_outdated_crl(tls, note))
+            continue;
+        store_note(tls, note->id, NULL);
+        tls->notes_size -= note->bytes->size;
+        free_kept_note(tls, note);
+        memmove(note, note + 1, (--tls->note_count - i) * sizeof *note);
+    }
+}
+
+static bool trusts_authority_of(const struct br_tls *tls, const struct br_kept_note *note)
+{
+    return br_marks_have(tls->provider->authorities(tls->provider->context), note->parts.proof.authority);
+}
+
+int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes)
+{
+    struct br_kept_note note = {0};
+    bool is_known;
+    if (br_tls_note_decode(&note.parts, bytes) != 0)
+        return BRUIT_EFORMAT;
+    if (!trusts_authority_of(tls, &note))
+        return BRUIT_ENOENT;
+    tls->provider->sha256(tls->provider->context, note.parts.text, note.id);
+    uint32_t place = place_of_note(tls, note.id, &is_known);
+    if (is_known && tls->notes[place].arrival != 0)
+        return 0;
+    int status = verify_note(tls, &note);
+    if (status != 0 || is_outdated_crl(tls, &note)) {
+        free_kept_note(tls, &note);
+        return status;
+    }
+    if (is_known) { /* our copy from the disk did not verify */
+        struct br_kept_note *old = &tls->notes[place];
+        tls->notes_size -= old->bytes->size;
+        free_kept_note(tls, old);
+        memmove(old, old + 1, (--tls->note_count - place) * sizeof *old);
+    }
+    note.arrival = tls->arrivals + 1;
+    status = insert_note(tls, &note, bytes);
+    if (status != 0)
+        return status;
+    tls->arrivals++;
+    store_note(tls, note.id, note.bytes);
+    return 0;
+}
+
+int br_notes_load(struct br_tls *tls, struct bruit_bytes id, struct bruit_bytes bytes)
+{
+    struct br_kept_note note = {0};
+    if (id.size != sizeof note.id || br_tls_note_decode(&note.parts, bytes) != 0)
+        return BRUIT_EFORMAT;
+    memcpy(note.id, id.data, sizeof note.id);
+    return insert_note(tls, &note, bytes);
+}
+
+void br_notes_review(struct br_tls *tls)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        struct br_kept_note *note = &tls->notes[i];
+        if (!trusts_authority_of(tls, note))
+            note->arrival = 0;
+        else if (note->arrival == 0 && verify_note(tls, note) == 0)
+            note->arrival = ++tls->arrivals;
+        else if (note->arrival == 0)
+            BR_TRACE(&tls->core->tracer, module_error, .name = "tls",
+                     .text = br_bytes_string("a stored revocation cannot be verified, and is not in force"));
+    }
+}
+
+/* ---- summing up ---- */
+
+static void find_lifts(struct br_tls *tls)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        tls->notes[i].lift = 0;
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        const struct br_order *order = &tls->notes[i].parts.order;
+        for (size_t at = 0; at < order->lifted.size && tls->notes[i].arrival != 0; at += BRUIT_TLS_MARK_SIZE) {
+            bool is_known;
+            uint32_t place = place_of_note(tls, order->lifted.data + at, &is_known);
+            if (is_known && order->lift <= BR_LIFT_ALL && order->lift > tls->notes[place].lift)
+                tls->notes[place].lift = order->lift;
+        }
+    }
+}
+
+static void write_ledger(struct br_tls *tls)
+{
+    const struct bruit_tls_provider *provider = tls->provider;
+    struct bruit_bytes authorities = provider->authorities(provider->context);
+    BR_ASSERT(2 * authorities.size <= sizeof tls->ledger_bytes);
+    tls->ledger = br_bytes(tls->ledger_bytes, 2 * authorities.size);
+    for (size_t at = 0; at < authorities.size; at += BRUIT_TLS_MARK_SIZE)
+        memcpy(tls->ledger_bytes + 2 * at, authorities.data + at, BRUIT_TLS_MARK_SIZE);
+    for (uint8_t *entry = tls->ledger_bytes; entry < tls->ledger_bytes + tls->ledger.size; entry += BR_LEDGER_ENTRY) {
+        uint8_t *digest = entry + BRUIT_TLS_MARK_SIZE, pair[2 * BRUIT_TLS_MARK_SIZE];
+        memset(digest, 0, BRUIT_TLS_MARK_SIZE);
+        for (uint32_t i = 0; i < tls->note_count; i++) {
+            const struct br_kept_note *note = &tls->notes[i];
+            if (note->arrival == 0 || memcmp(note->parts.proof.authority, entry, BRUIT_TLS_MARK_SIZE) != 0)
+                continue;
+            memcpy(pair, digest, BRUIT_TLS_MARK_SIZE);
+            memcpy(pair + BRUIT_TLS_MARK_SIZE, note->id, BRUIT_TLS_MARK_SIZE);
+            provider->sha256(provider->context, br_bytes(pair, sizeof pair), digest);
+        }
+    }
+}
+
+bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among)
+{
+    static const uint8_t none[BRUIT_TLS_MARK_SIZE];
+    for (size_t at = 0; at < tls->ledger.size; at += BR_LEDGER_ENTRY) {
+        const uint8_t *ours = tls->ledger.data + at, *theirs = br_ledger_find(ledger, ours);
+        if ((among.size == 0 || br_ledger_find(among, ours) != NULL) &&
+            memcmp(ours + BRUIT_TLS_MARK_SIZE, theirs != NULL ? theirs : none, sizeof none) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* ---- bans ---- */
+
+static bool note_bans_name(const struct br_tls *tls, const struct br_kept_note *note)
+{
+    return note->arrival != 0 && note->lift == 0 && note->parts.order.name.size > 0 &&
+           br_tls_patterns_meet(tls->pattern, note->parts.order.pattern);
+}
+
+bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name)
+{
+    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
+        if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
+            return !br_bytes_equal(name, tls->core->config.name); /* we cannot do without ourselves */
+    return false;
+}
+
+static bool notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        const struct br_kept_note *note = &tls->notes[i];
+        struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
+        for (size_t at = 0; at < marks.size && note->arrival != 0 && note->lift != BR_LIFT_ALL;
+             at += BRUIT_TLS_MARK_SIZE)
+            if (br_marks_have(banned, marks.data + at))
+                return true;
+    }
+    return false;
+}
+
+/* The member has *left*, not failed: nobody shall wait for it, or count it in a cut. */
+void br_notes_expel(struct br_tls *tls, struct bruit_bytes name)
+{
+    struct br_core *core = tls->core;
+    uint32_t slot = br_view_find_text(&core->view, name);
+    if (slot == 0 || slot == core->self || !br_view_is_live(&core->view, slot))
+        return;
+    if (core->config.detector == BRUIT_DETECTOR_HEARTBEAT)
+        br_heartbeat_become(tls->engine, slot, BRUIT_LEFT);
+    else /* without memory it fails instead, since it has no key */
+        (void)br_claim_dead(tls->engine, &(struct br_dead){.incarnation = core->view.incarnation[slot],
+                                                           .node = name,
+                                                           .from = name});
+}
+
+static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
+            return true;
+    return false;
+}
+
+bool br_notes_ban_peer(const struct br_tunnel *tunnel)
+{
+    return notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
+           (tunnel->stage > BR_TUNNEL_HELLO && names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name)));
+}
+
+void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
+{
+    remove_outdated_crls(tls);
+    find_lifts(tls);
+    write_ledger(tls);
+    if (arrivals == tls->arrivals)
+        return;
+    tls->version++;
+    br_keys_after_notes(tls);
+    br_notes_shut_out(tls);
+}
+
+void br_notes_shut_out(struct br_tls *tls)
+{
+    const struct br_view *view = &tls->core->view;
+    for (uint32_t slot = 1; slot < view->used; slot++)
+        if (br_view_is_listed(view, slot) && br_tls_bans_name(tls, br_core_name(tls->core, slot)))
+            br_notes_expel(tls, br_core_name(tls->core, slot));
+    for (uint32_t i = 0; i < tls->tunnel_count; i++) {
+        struct br_tunnel *tunnel = tls->tunnels[i];
+        if (tunnel->stage < BR_TUNNEL_HELLO || tunnel->stage == BR_TUNNEL_ENDING || !br_notes_ban_peer(tunnel))
+            continue;
+        br_notes_expel(tls, br_buf_bytes(tunnel->name));
+        br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
+    }
+}

@@ -1,0 +1,171 @@
+/*
+ * The frames with which a tunnel begins, after the handshake of TLS:
+ *
+ *     dialler    hello ->                      update, data ->
+ *     acceptor              <- hello, update                     <- data
+ *
+ * An update has notes and keys in one frame. The notes are taken first, and if they ban the peer, its keys are not.
+ * Neither side sends data before the other has its notes.
+ */
+#include "engine/tls/state.h"
+
+/* By enum br_tls_refusal: what we log when we refuse, and when we are refused. */
+static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
+    {"it does not follow the protocol of members", "it has refused us without a reason that we know"},
+    {"its certificate has the wrong name for our pattern", "it says that our certificate has the wrong name"},
+    {"it has been revoked", "it says that this member has been revoked"},
+    {"it has the label of another cluster", "it has the label of another cluster"},
+    {"another member answers at that address", "it wanted another member"},
+    {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
+};
+
+void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
+{
+    uint8_t code = (uint8_t)refusal;
+    br_tunnel_write(tunnel, BR_CONTROL_REFUSAL, br_bytes(&code, 1));
+    br_tunnel_fail(tunnel, refusal == BR_REFUSAL_STRANGER ? BRUIT_ERESET : BRUIT_EKEY, refusal_texts[refusal][0]);
+}
+
+static void send_tls_hello(struct br_tunnel *tunnel)
+{
+    const struct br_tls *tls = tunnel->tls;
+    uint8_t buffer[BR_CONTROL_SIZE_MAX / 2];
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_tls_hello_encode(&w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger});
+    BR_ASSERT(!w.failed);
+    br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
+}
+
+/* Whoever merely has a certificate of the same authority does not even learn our name. */
+void br_opening_begin(struct br_tunnel *tunnel)
+{
+    struct br_tls *tls = tunnel->tls;
+    struct bruit_tls_identity self;
+    tls->provider->self(tls->provider->context, &self);
+    tls->handshakes++;
+    tunnel->stage = BR_TUNNEL_HELLO;
+    tunnel->expires_at = br_time_add(tls->core->now, br_time_min(self.lasts, tunnel->peer.lasts));
+    if (!br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes(NULL, 0))) {
+        br_opening_refuse(tunnel, BR_REFUSAL_NAME);
+    } else if (br_notes_ban_peer(tunnel)) {
+        if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_buf_bytes(tunnel->name)))
+            br_notes_expel(tls, br_buf_bytes(tunnel->name));
+        br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
+    } else if (tunnel->is_dialled) {
+        send_tls_hello(tunnel);
+    }
+}
+
+void br_opening_send_update(struct br_tunnel *tunnel)
+{
+    struct br_tls *tls = tunnel->tls;
+    struct br_tls_update update;
+    struct br_writer w;
+    BR_ASSERT(tunnel->stage == BR_TUNNEL_UPDATE || tunnel->stage == BR_TUNNEL_OPEN);
+    BR_ASSERT_SLOW(!br_notes_ban_peer(tunnel));
+    if (tunnel->stage == BR_TUNNEL_UPDATE && tunnel->told_version == 0 &&
+        br_notes_match(tls, br_buf_bytes(tunnel->ledger), br_buf_bytes(tunnel->ledger)))
+        tunnel->told_arrivals = tls->arrivals;
+    size_t size = 1 + BR_UPDATE_KEYS_MAX * BR_KEY_SIZE_MAX;
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        size += tls->notes[i].arrival > tunnel->told_arrivals ? 4 + tls->notes[i].bytes->size : 0;
+    uint8_t *buffer = br_alloc_new(&tls->core->alloc, size);
+    if (buffer == NULL) { /* The peer must not get data before our notes. */
+        tunnel->is_broken = true;
+        return;
+    }
+    br_keys_describe(tls, &update);
+    br_writer_init(&w, buffer, size);
+    br_tls_update_encode(&w, &update);
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        if (tls->notes[i].arrival > tunnel->told_arrivals)
+            br_tls_update_write_note(&w, br_buf_bytes(tls->notes[i].bytes));
+    BR_ASSERT(!w.failed);
+    tunnel->told_arrivals = tls->arrivals;
+    tunnel->told_version = tls->version;
+    br_tunnel_write(tunnel, BR_CONTROL_UPDATE, br_writer_bytes(&w));
+    br_wipe(buffer, size);
+    br_alloc_free(&tls->core->alloc, buffer, size);
+}
+
+/* Returns BR_REFUSAL_COUNT for a hello that is welcome. */
+static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
+{
+    struct br_tls *tls = tunnel->tls;
+    struct br_tls_hello hello;
+    if (br_tls_hello_decode(&hello, body) != 0)
+        return BR_REFUSAL_OTHER;
+    if (!br_tls_pattern_admits(tls->pattern, tunnel->peer.names, hello.name))
+        return BR_REFUSAL_NAME;
+    if (!br_bytes_equal(hello.label, tls->core->config.label))
+        return BR_REFUSAL_LABEL;
+    if (tunnel->name != NULL && !br_bytes_equal(hello.name, br_buf_bytes(tunnel->name)))
+        return BR_REFUSAL_STRANGER;
+    if (tunnel->name == NULL)
+        tunnel->name = br_buf_new(&tls->core->alloc, hello.name);
+    tunnel->ledger = br_buf_new(&tls->core->alloc, hello.ledger);
+    if (tunnel->name == NULL || tunnel->ledger == NULL)
+        return BR_REFUSAL_OTHER;
+    tunnel->stage = BR_TUNNEL_UPDATE;
+    return br_notes_ban_peer(tunnel) ? BR_REFUSAL_REVOKED : BR_REFUSAL_COUNT;
+}
+
+static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
+{
+    enum br_tls_refusal refusal = judge_tls_hello(tunnel, body);
+    if (refusal != BR_REFUSAL_COUNT) {
+        br_opening_refuse(tunnel, refusal);
+    } else if (!tunnel->is_dialled) {
+        send_tls_hello(tunnel);
+        br_opening_send_update(tunnel);
+    }
+}
+
+static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update)
+{
+    uint32_t arrivals = tls->arrivals;
+    struct bruit_bytes note;
+    struct br_reader r;
+    int status = 0;
+    for (br_reader_init(&r, update->notes);
+         (status == 0 || status == BRUIT_ENOENT) && br_tls_update_next_note(&r, &note);)
+        status = br_notes_take(tls, note);
+    if (tls->arrivals != arrivals)
+        br_notes_settle(tls, arrivals);
+    return status == BRUIT_ENOENT ? 0 : status;
+}
+
+static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
+{
+    struct br_tls *tls = tunnel->tls;
+    struct br_tls_update update;
+    if (br_tls_update_decode(&update, body) != 0) {
+        br_opening_refuse(tunnel, BR_REFUSAL_OTHER);
+        return;
+    }
+    if (take_notes_of(tls, &update) != 0)
+        br_opening_refuse(tunnel, BR_REFUSAL_NOTES);
+    if (tunnel->stage != BR_TUNNEL_ENDING && br_keys_take(tls, &update, br_buf_bytes(tunnel->ledger)))
+        tunnel->told_version = 0;
+    br_keys_ensure(tls, 1);
+    if (tunnel->stage != BR_TUNNEL_UPDATE)
+        return;
+    if (tunnel->is_dialled)
+        br_opening_send_update(tunnel);
+    br_tunnel_open(tunnel);
+}
+
+void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes body)
+{
+    if (type == BR_CONTROL_REFUSAL) {
+        uint8_t code = body.size > 0 && body.data[0] < BR_REFUSAL_COUNT ? body.data[0] : BR_REFUSAL_OTHER;
+        br_tunnel_fail(tunnel, BRUIT_EKEY, refusal_texts[code][1]);
+    } else if ((type == BR_CONTROL_HELLO) != (tunnel->stage == BR_TUNNEL_HELLO)) {
+        br_opening_refuse(tunnel, BR_REFUSAL_OTHER);
+    } else if (type == BR_CONTROL_HELLO) {
+        take_tls_hello(tunnel, body);
+    } else if (type == BR_CONTROL_UPDATE) {
+        take_update(tunnel, body);
+    }
+}

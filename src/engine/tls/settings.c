@@ -1,0 +1,268 @@
+/* The functions of base/tls.h, the timers, and the replacement of links whose TLS is out of date. */
+#include "codec/tls/envelope.h"
+#include "engine/tls/state.h"
+#include "member/pick.h"
+
+/* A handshake takes one side 1 to 3 ms, so each budget is a fifth of a core or less, and a burst stays below 100 ms. */
+#define HANDSHAKES_A_SECOND 100
+#define HANDSHAKES_AT_ONCE 32
+#define REPAIRS_A_SECOND 2
+/* Members that only accept TLS need this long to get a first key. */
+#define FIRST_KEY_LEAD (2 * BRUIT_SECOND)
+/* A link that is out of date is closed after this, even without a replacement. */
+#define RENEWAL_GRACE (5 * BRUIT_SECOND)
+#define SPREAD_VISITS 3
+/* Up to this many members, the ring of watch links alone carries a new key to all within 16 steps. */
+#define RING_MEMBERS_MAX 64
+
+static struct br_tls *tls_of(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    struct br_tls *tls = engine->tls != NULL ? engine->tls : br_alloc_new(&core->alloc, sizeof *tls);
+    if (tls == NULL || tls == engine->tls)
+        return tls;
+    if (br_replay_init(&tls->replay, &core->alloc, (int64_t)(core->now / BRUIT_MILLISECOND)) != 0) {
+        br_alloc_free(&core->alloc, tls, sizeof *tls);
+        return NULL;
+    }
+    tls->engine = engine;
+    tls->core = core;
+    tls->wire = engine->wire;
+    tls->wire.keyring = NULL;
+    tls->version = 1;
+    tls->replace_at = tls->spread_at = tls->renew_at = tls->save_at = tls->wrap_at = tls->turn_at = BRUIT_NEVER;
+    br_rng_init(&tls->rng, core->config.seed, "tls");
+    br_token_bucket_init(&tls->strangers, HANDSHAKES_A_SECOND, HANDSHAKES_AT_ONCE, core->now);
+    tls->members = tls->strangers;
+    br_token_bucket_init(&tls->repairs, REPAIRS_A_SECOND, REPAIRS_A_SECOND, core->now);
+    return engine->tls = tls;
+}
+
+void br_tls_free(struct br_tls *tls)
+{
+    br_tunnels_fini(tls);
+    br_keys_clear(tls);
+    br_notes_fini(tls);
+    br_replay_fini(&tls->replay);
+    br_alloc_free(&tls->core->alloc, tls, sizeof *tls);
+}
+
+/* ---- modes ---- */
+
+const char *bruit_tls_check(const struct bruit_tls_options *options, struct bruit_bytes name)
+{
+    struct bruit_tls_identity self;
+    if (options->mode == BRUIT_TLS_OFF)
+        return NULL;
+    if (options->mode > BRUIT_TLS_REQUIRE || options->provider == NULL || options->pattern == NULL)
+        return "TLS needs a mode, a provider, and a pattern for the names in certificates";
+    if (options->key_lifetime != 0 && options->key_lifetime < 60 * BRUIT_SECOND)
+        return "the lifetime of the datagram key must be a minute or more";
+    const char *wrong = br_tls_pattern_check(br_bytes_string(options->pattern));
+    if (wrong != NULL)
+        return wrong;
+    options->provider->self(options->provider->context, &self);
+    return br_tls_pattern_admits(br_bytes_string(options->pattern), self.names, name)
+               ? NULL
+               : "our own certificate lacks the name that the pattern gives this member";
+}
+
+static void set_wrapping(struct br_tls *tls, bool wraps)
+{
+    struct bruit_engine *engine = tls->engine;
+    tls->wrap_at = BRUIT_NEVER;
+    engine->wire.wrapping = wraps ? BR_ENVELOPE_OVERHEAD : 0;
+    br_broadcast_set_room(&engine->broadcast, br_packet_budget(&engine->wire, tls->core->config.packet_size_max));
+}
+
+static void end_plain_streams(struct br_tls *tls)
+{
+    struct bruit_engine *engine = tls->engine;
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        struct br_stream *stream = engine->streams.items[i];
+        bool is_undecided = stream->is_open_owed || (stream->purpose == BR_STREAM_THEIRS &&
+                                                     stream->stage == BR_STREAM_READING && stream->in_size == 0);
+        if (stream->reader.wire != &tls->wire && !is_undecided)
+            br_stream_end(engine, stream, BRUIT_EKEY);
+    }
+    for (uint32_t i = 0; i < engine->links.count; i++)
+        if (engine->links.items[i]->wire != &tls->wire && engine->links.items[i]->stage != BR_LINK_OWED)
+            br_link_retire(&engine->links, engine->links.items[i]);
+}
+
+static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
+{
+    bool has_peers = br_is_anybody_else_live(tls->core);
+    tls->mode = mode;
+    tls->last_plain = tls->engine->streams.last;
+    if (mode == BRUIT_TLS_SEND && tls->engine->wire.wrapping == 0 && has_peers) {
+        br_keys_ensure(tls, 0);
+        tls->wrap_at = br_time_add(tls->core->now, FIRST_KEY_LEAD);
+    } else {
+        set_wrapping(tls, mode >= BRUIT_TLS_SEND);
+    }
+    if (mode == BRUIT_TLS_REQUIRE)
+        end_plain_streams(tls);
+    if (mode == BRUIT_TLS_OFF)
+        br_keys_clear(tls);
+}
+
+int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now)
+{
+    bool is_on = options->mode != BRUIT_TLS_OFF;
+    br_engine_input(engine, now);
+    if (!is_on && (engine->tls == NULL || engine->tls->mode == BRUIT_TLS_OFF))
+        return 0;
+    if (bruit_tls_check(options, engine->core.config.name) != NULL || engine->core.config.label_skip_inbound ||
+        (is_on && engine->tls != NULL && engine->tls->provider != NULL && engine->tls->provider != options->provider))
+        return BRUIT_EINVAL;
+    if (engine->env.entropy == NULL)
+        return BRUIT_ENOSYS;
+    struct br_tls *tls = tls_of(engine);
+    if (tls == NULL)
+        return BRUIT_ENOMEM;
+    uint32_t arrivals = tls->arrivals;
+    bool is_outdating = !is_on || options->is_renewed;
+    if (is_on) {
+        struct bruit_bytes pattern = br_bytes_string(options->pattern);
+        is_outdating |= !br_bytes_equal(pattern, tls->pattern);
+        memcpy(tls->pattern_text, pattern.data, pattern.size);
+        tls->pattern = br_bytes(tls->pattern_text, pattern.size);
+        tls->provider = options->provider;
+        tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
+        br_notes_review(tls);
+        br_notes_settle(tls, arrivals);
+    }
+    tls->epoch += is_outdating;
+    if (is_outdating || options->mode != tls->mode)
+        tls->renew_at = tls->changed_at = engine->core.now;
+    if (options->mode != tls->mode)
+        change_mode(tls, options->mode);
+    if (is_on)
+        br_notes_shut_out(tls);
+    return 0;
+}
+
+int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value)
+{
+    struct br_tls *tls = tls_of(engine);
+    int status = tls == NULL ? BRUIT_ENOMEM : br_notes_load(tls, key, value);
+    if (status == 0 && tls->mode != BRUIT_TLS_OFF) {
+        uint32_t arrivals = tls->arrivals;
+        br_notes_review(tls);
+        br_notes_settle(tls, arrivals);
+    }
+    return status;
+}
+
+int bruit_tls_add_note(struct bruit_engine *engine, struct bruit_bytes note, bruit_time now)
+{
+    struct br_tls *tls = engine->tls;
+    br_engine_input(engine, now);
+    if (tls == NULL || tls->mode == BRUIT_TLS_OFF)
+        return BRUIT_ENOSYS;
+    uint32_t arrivals = tls->arrivals;
+    int status = br_notes_take(tls, note);
+    br_notes_settle(tls, arrivals);
+    if (tls->arrivals != arrivals)
+        br_keys_ensure(tls, 1);
+    return status == BRUIT_ENOENT ? BRUIT_EKEY : status;
+}
+
+void bruit_tls_status_get(const struct bruit_engine *engine, struct bruit_tls_status *out)
+{
+    const struct br_tls *tls = engine->tls;
+    *out = (struct bruit_tls_status){0};
+    if (tls == NULL)
+        return;
+    *out = (struct bruit_tls_status){
+        .mode = tls->mode, .connections = tls->tunnel_count, .handshakes = tls->handshakes, .refusal = tls->refusal};
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        out->notes += tls->notes[i].arrival != 0;
+    if (tls->newest == NULL)
+        return;
+    out->has_key = true;
+    out->key_id = tls->newest->id;
+    out->key_generation = tls->newest->generation;
+    out->key_age = (bruit_time)(br_tls_now_ms(tls) - tls->newest->born_ms) * BRUIT_MILLISECOND;
+}
+
+/* ---- time ---- */
+
+static bool is_worth_a_visit(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && br_view_is_live(&core->view, slot);
+}
+
+/* The links that exist have heard of the key already. */
+static void spread_key(struct br_tls *tls)
+{
+    uint32_t slots[SPREAD_VISITS], links = 0, visits = 0;
+    tls->spread_at = BRUIT_NEVER;
+    for (uint32_t i = 0; i < tls->tunnel_count; i++) {
+        links += tls->tunnels[i]->is_watched && tls->tunnels[i]->stage == BR_TUNNEL_OPEN;
+        visits += !tls->tunnels[i]->has_stream && tls->tunnels[i]->stage < BR_TUNNEL_OPEN;
+    }
+    if (visits >= 2 * SPREAD_VISITS || (links >= 2 && br_view_live_count(&tls->core->view) <= RING_MEMBERS_MAX))
+        return; /* a visit that is under way tells the key that we have then */
+    for (uint32_t n = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, is_worth_a_visit, tls->core, slots); n > 0;)
+        br_tunnel_visit(tls, slots[--n]);
+}
+
+/* A link without TLS that came after our change of mode is the other side's choice. */
+static bruit_time outdated_from(const struct br_tls *tls, const struct br_link *link)
+{
+    const struct br_tunnel *tunnel = br_tunnel_find(tls, link->number);
+    if (tunnel != NULL)
+        return tunnel->epoch != tls->epoch ? tls->changed_at : tunnel->expires_at;
+    bool is_earlier = link->number != 0 && tls->last_plain - link->number < UINT32_MAX / 2;
+    return tls->mode >= BRUIT_TLS_SEND && is_earlier ? tls->changed_at : BRUIT_NEVER;
+}
+
+static void renew_links(struct br_tls *tls)
+{
+    struct br_links *links = &tls->engine->links;
+    bruit_time now = tls->core->now;
+    tls->renew_at = BRUIT_NEVER;
+    for (uint32_t i = 0; i < links->count; i++) {
+        struct br_link *link = links->items[i];
+        bruit_time from = link->stage > BR_LINK_UP ? BRUIT_NEVER : outdated_from(tls, link);
+        tls->renew_at = br_time_min(tls->renew_at, from > now ? from : br_time_add(now, BRUIT_SECOND));
+        if (br_time_add(from, RENEWAL_GRACE) <= now)
+            br_link_retire(links, link);
+        else if (from <= now && link->stage == BR_LINK_UP)
+            br_link_renew(links, link);
+    }
+    for (uint32_t i = 0; i < tls->tunnel_count; i++) { /* one of them may become a link later */
+        const struct br_tunnel *tunnel = tls->tunnels[i];
+        bruit_time from = tunnel->epoch != tls->epoch ? now : tunnel->expires_at;
+        tls->renew_at = br_time_min(tls->renew_at, br_time_max(from, br_time_add(now, BRUIT_SECOND)));
+    }
+}
+
+bruit_time br_tls_deadline(const struct br_tls *tls)
+{
+    bruit_time next = br_time_min(tls->replace_at, tls->spread_at);
+    next = br_time_min(next, br_time_min(tls->renew_at, tls->save_at));
+    next = br_time_min(next, br_time_min(tls->wrap_at, tls->turn_at));
+    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+        next = br_time_min(next, tls->tunnels[i]->is_broken ? tls->core->now : tls->tunnels[i]->deadline);
+    return next;
+}
+
+void br_tls_tick(struct br_tls *tls)
+{
+    bruit_time now = tls->core->now;
+    if (tls->wrap_at <= now)
+        set_wrapping(tls, true);
+    if (tls->replace_at <= now)
+        br_keys_replace(tls);
+    if (tls->spread_at <= now)
+        spread_key(tls);
+    if (tls->renew_at <= now)
+        renew_links(tls);
+    if (tls->save_at <= now)
+        br_notes_save(tls);
+    br_tunnels_tick(tls);
+}

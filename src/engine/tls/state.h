@@ -1,0 +1,194 @@
+/*
+ * TLS between members: its state, and what its files do for each other (docs/internals/wire/tls.md).
+ *
+ *     tunnel.c   TLS around one stream or link        opening.c   the frames with which a tunnel begins
+ *     notes.c    revocations, and whom they ban       keys.c      the rules of the datagram key
+ *     datagram.c envelopes                            settings.c  modes, timers, and the renewal of links
+ *
+ * Two rules keep a key from those whom its notes ban. We hold only keys that were made under exactly our notes, and we
+ * tell keys only to a peer whom our notes do not ban.
+ */
+#ifndef BR_ENGINE_TLS_STATE_H
+#define BR_ENGINE_TLS_STATE_H
+
+#include "base/check.h"
+#include "base/token_bucket.h"
+#include "codec/tls/control.h"
+#include "codec/tls/note.h"
+#include "codec/tls/pattern.h"
+#include "codec/tls/replay.h"
+#include "engine/engine.h"
+
+#define BR_TLS_KEYS_MAX 8
+
+struct br_kept_note {
+    struct br_buf *bytes;
+    struct br_tls_note parts; /* points into `bytes` */
+    struct br_buf *serials;   /* the marks of a CRL */
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+    uint8_t issuer[BRUIT_TLS_MARK_SIZE]; /* of a CRL, with `issued` */
+    uint64_t issued;
+    uint32_t arrival; /* br_tls.arrivals when it came in force; 0 while we do not trust its authority */
+    uint8_t lift;     /* enum br_lift, by other notes */
+};
+
+struct br_datagram_key {
+    void *prepared; /* the cipher's; NULL: the place is free */
+    struct br_buf *ledger;
+    int64_t born_ms;       /* on our clock */
+    bruit_time read_until; /* BRUIT_NEVER for the newest, and for the one in use */
+    uint32_t generation;
+    uint32_t id;
+    uint8_t secret[BR_KEY_SECRET_SIZE];
+};
+
+struct br_tunnel_bytes {
+    struct br_buffer memory;
+    size_t size;
+};
+
+enum br_tunnel_stage {
+    BR_TUNNEL_DIALLING,
+    BR_TUNNEL_WAITING, /* for its turn among the handshakes */
+    BR_TUNNEL_HANDSHAKE,
+    BR_TUNNEL_HELLO,  /* theirs is awaited */
+    BR_TUNNEL_UPDATE, /* likewise */
+    BR_TUNNEL_OPEN,
+    BR_TUNNEL_ENDING, /* the last bytes go out */
+};
+
+struct br_tunnel {
+    struct br_tls *tls;
+    void *session;
+    struct bruit_tls_identity peer;
+    struct bruit_addr addr;
+    struct br_buf *name;           /* the peer's; before its hello, that of the member whom we dialled, or NULL */
+    struct br_buf *ledger;         /* of its hello */
+    struct br_tunnel_bytes out;    /* encrypted */
+    struct br_tunnel_bytes flying; /* the same, while the driver gets it */
+    struct br_tunnel_bytes held;   /* WAITING: their bytes. Until OPEN: those of our stream */
+    struct br_tunnel_bytes frame;  /* the body of a frame that is not data */
+    size_t flown;
+    size_t untrusted_size; /* of what came before their hello */
+    bruit_time deadline;   /* of a visit, and of ENDING */
+    bruit_time expires_at; /* of either side's certificates */
+    uint32_t number;
+    uint32_t frame_left;
+    uint32_t told_arrivals; /* they have our notes up to this one */
+    uint32_t told_version;
+    uint32_t epoch;
+    uint8_t head[BR_CONTROL_HEAD];
+    uint8_t head_size;
+    uint8_t stage; /* enum br_tunnel_stage */
+    bool is_dialled;
+    bool has_stream; /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
+    bool is_open_owed;
+    bool is_chunk_out;
+    bool has_data_out; /* `out` has a chunk of the stream, which waits until that is sent */
+    bool has_data_flying;
+    bool is_link;
+    bool is_watched;
+    bool is_broken; /* a write has failed. A pull tells nobody, so the next tick ends it */
+};
+
+struct br_tls {
+    struct bruit_engine *engine;
+    struct br_core *core;
+    const struct bruit_tls_provider *provider; /* NULL until TLS is first switched on */
+    enum bruit_tls_mode mode;
+    uint8_t pattern_text[BR_TLS_PATTERN_MAX];
+    struct bruit_bytes pattern;
+    struct br_wire wire; /* the engine's without keys: nothing is sealed twice */
+    struct br_rng rng;
+
+    struct br_kept_note *notes; /* sorted by ID */
+    uint32_t note_count;
+    uint32_t note_capacity;
+    size_t notes_size;
+    uint32_t arrivals;
+    uint8_t ledger_bytes[BR_LEDGER_SIZE_MAX];
+    struct bruit_bytes ledger;
+
+    struct br_datagram_key keys[BR_TLS_KEYS_MAX];
+    struct br_datagram_key *newest; /* these two are NULL together */
+    struct br_datagram_key *in_use;
+    bruit_time key_lifetime;
+    uint32_t version; /* grows with each change of notes or keys that links must hear of */
+    struct br_replay replay;
+
+    struct br_tunnel **tunnels;
+    uint32_t tunnel_count;
+    uint32_t tunnel_capacity;
+    struct br_buffer plain;  /* what has been decrypted */
+    struct br_buffer joined; /* the head of a frame and the start of its body, which share a record */
+    struct br_token_bucket strangers, members, repairs;
+    uint64_t handshakes;
+    const char *refusal;
+    bruit_time quiet_until; /* of the log about refusals */
+
+    uint32_t epoch;         /* grows when all tunnels are out of date */
+    uint32_t last_plain;    /* the number of the last stream before the change of mode */
+    bruit_time changed_at;  /* of mode or epoch */
+    bruit_time replace_at;  /* timers: the next key */
+    bruit_time spread_at;   /* visits with a new key */
+    bruit_time renew_at;    /* a look for links that are out of date */
+    bruit_time save_at;     /* after a failure of the disk */
+    bruit_time wrap_at;     /* datagrams change from the shared key to ours */
+    bruit_time turn_at;     /* the next waiting handshake */
+};
+
+static inline int64_t br_tls_now_ms(const struct br_tls *tls)
+{
+    return (int64_t)(tls->core->now / BRUIT_MILLISECOND);
+}
+
+/* ---- notes.c ---- */
+
+void br_notes_fini(struct br_tls *tls);
+/* Takes a note without putting it in force yet: br_notes_settle() must follow. BRUIT_ENOENT: another authority. */
+int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes);
+int br_notes_load(struct br_tls *tls, struct bruit_bytes id, struct bruit_bytes bytes);
+/* The trusted authorities may have changed. br_notes_settle() must follow. */
+void br_notes_review(struct br_tls *tls);
+/* Sums the notes up. If some have come since `arrivals`, drops the keys and shuts the banned out. */
+void br_notes_settle(struct br_tls *tls, uint32_t arrivals);
+/* Marks banned members as left, and ends their tunnels. */
+void br_notes_shut_out(struct br_tls *tls);
+void br_notes_save(struct br_tls *tls);
+bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
+void br_notes_expel(struct br_tls *tls, struct bruit_bytes name);
+/* Does `ledger` have our notes, for each authority that we trust and, unless `among` is empty, it lists? */
+bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among);
+
+/* ---- keys.c ---- */
+
+void br_keys_clear(struct br_tls *tls);
+void br_keys_after_notes(struct br_tls *tls);
+/* Makes a key if we have none. Generation 0 yields to every key that two members have agreed on. */
+void br_keys_ensure(struct br_tls *tls, uint32_t generation);
+/* `trusted` is the peer's ledger. Returns whether the peer should hear of our key again. */
+bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted);
+void br_keys_describe(struct br_tls *tls, struct br_tls_update *out);
+struct br_datagram_key *br_keys_in_use(struct br_tls *tls);
+void br_keys_replace(struct br_tls *tls);
+
+/* ---- tunnel.c ---- */
+
+void br_tunnels_fini(struct br_tls *tls);
+struct br_tunnel *br_tunnel_find(const struct br_tls *tls, uint32_t number);
+void br_tunnel_visit(struct br_tls *tls, uint32_t slot);
+void br_tunnel_write(struct br_tunnel *tunnel, enum br_control_type type, struct bruit_bytes body);
+/* Both updates are through: the stream's bytes may flow. */
+void br_tunnel_open(struct br_tunnel *tunnel);
+/* Logs the static sentence, and ends the tunnel and its stream. */
+void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why);
+void br_tunnels_tick(struct br_tls *tls);
+
+/* ---- opening.c ---- */
+
+void br_opening_begin(struct br_tunnel *tunnel);
+void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes body);
+void br_opening_send_update(struct br_tunnel *tunnel);
+void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal);
+
+#endif
