@@ -338,8 +338,9 @@ if(BRUIT_AGENT)
     foreach(target br-agent br-cli bruit)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
     endforeach()
-    # The program has at most 2 MiB. Commands and the reading of settings run once, so their size counts for more.
+    # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
+        src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
         src/codec/tls/*.c src/engine/tls/*.c)
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
     # The page is part of the program.
