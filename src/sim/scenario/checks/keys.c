@@ -108,13 +108,13 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
 
 /* A stop may "say that it could not" hand over, but not to a member with which it was in touch without any fault. */
 static bool could_be_heir(const struct br_run *run, const struct ledger *ledger, const struct value *value,
-                          uint32_t node)
+                          uint32_t holder, uint32_t node)
 {
-    const struct br_truth_pair *pair = br_truth_pair(run, node, value->writer);
-    if (ledger->has_owned_up[value->writer])
+    const struct br_truth_pair *pair = br_truth_pair(run, node, holder);
+    if (ledger->has_owned_up[holder])
         return pair->is_witness &&
-               br_time_max(pair->clear_since, run->nodes[value->writer].well_since) <= value->written;
-    const struct br_truth_pair *back = br_truth_pair(run, value->writer, node);
+               br_time_max(pair->clear_since, run->nodes[holder].well_since) <= value->written;
+    const struct br_truth_pair *back = br_truth_pair(run, holder, node);
     return pair->is_witness || (back->lists && !back->lists_old_address);
 }
 
@@ -138,13 +138,18 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         struct value *value = ledger->values[i];
         bool is_handed_over = value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
                               process->has_ended_in_order;
+        /* An heir that stops too has the same duty as the writer, and may say that it could not do it. */
+        bool is_passed_on = value->writer_ended != BRUIT_NEVER && ledger->has_stopped[node] &&
+                            ledger->has_owned_up[node] && value->copies[node].was_held_at_stop;
         if (is_handed_over)
             value->writer_ended = br_run_now(run);
         for (uint32_t other = 0; other < run->count; other++) {
             value->copies[other].is_owed_when_synced = false; /* the node may have been their source */
+            if (is_passed_on && other != node)
+                value->copies[other].could_be_heir &= could_be_heir(run, ledger, value, node, other);
             if (!is_handed_over || other == node)
                 continue;
-            value->copies[other].could_be_heir = could_be_heir(run, ledger, value, other);
+            value->copies[other].could_be_heir = could_be_heir(run, ledger, value, node, other);
             /* The heir may begin its own stop before the next look. */
             value->copies[other].is_owed |= is_shown_by(run, value, other);
         }
@@ -313,11 +318,22 @@ static bool was_ready_for(const struct br_run *run, const struct value *value, u
            run->truth->nodes[node].sound_since <= value->written;
 }
 
+/* Unlike is_shown_by(), also for a node that stops. */
+static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return br_run_has_module(run, node, &bruit_kv_module) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
 static void judge_handover(struct br_run *run, struct value *value)
 {
     uint32_t taker = BRUIT_SIM_NOBODY;
     if (!br_truth_has_lasted(run, value->writer_ended, IN_FLIGHT))
         return;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (is_held_by(run, value, i) && !is_shown_by(run, value, i))
+            return; /* an heir is still handing it over */
     value->writer_ended = BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++)
         taker = was_ready_for(run, value, i) ? i : taker;
@@ -331,14 +347,6 @@ static void judge_handover(struct br_run *run, struct value *value)
 }
 
 /* ------------------------------------------------------------------ the last holder */
-
-/* Unlike is_shown_by(), also for a node that stops. */
-static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
-{
-    struct bruit_kv_entry entry;
-    return br_run_has_module(run, node, &bruit_kv_module) &&
-           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
-}
 
 /* Whether another process has the value, or a disk that will be read again. */
 static bool is_held_elsewhere(const struct br_run *run, const struct ledger *ledger, const struct value *value)
