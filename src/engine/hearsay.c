@@ -1,10 +1,13 @@
 /*
- * Stale news of members that the view has forgotten.
+ * Stale news of members that have ended.
  *
  * The view keeps a member that has failed or left for gossip_to_the_dead, and ignores older alives meanwhile. A member
  * that was paused for longer still lists it, and would bring it back. So we ask the module that remembers former
  * members, and go on ignoring such alives unless they come from the member itself. In case it does run, we send it the
  * suspicion that it has to refute: its next incarnation is news to everybody.
+ *
+ * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
+ * after the verdict. It is the last word of a process, and no sign that one runs.
  */
 #include "base/check.h"
 #include "codec/addr.h"
@@ -35,6 +38,14 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_suspect_encode(&w, &(struct br_suspect){incarnation, name, engine->core.config.name, 0});
     BR_ASSERT(!w.failed);
     br_engine_send_raw(engine, to, br_writer_bytes(&w));
+}
+
+bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(slot != 0);
+    return core->view.state[slot] == BRUIT_DEAD && slot != core->self &&
+           br_process_repeats_restart(core, slot, br_alive_life(alive));
 }
 
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)

@@ -116,6 +116,13 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
     return (slot == core->self ? core->life : core->view.life[slot]) & BR_TRAIT_RESTARTING;
 }
 
+bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard)
+{
+    BR_ASSERT(slot != core->self);
+    return heard.word & BR_TRAIT_RESTARTING && br_process_is_restarting(core, slot) &&
+           !br_process_is_another(br_life_number(core->view.life[slot]), heard);
+}
+
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
 {
     uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
