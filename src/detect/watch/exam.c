@@ -287,11 +287,15 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
 }
 
-/* If all of five random members answer, we are hardly in a minority. */
+/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
 static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam)
 {
     uint32_t others = br_view_live_count(&w->core->view) - 2;
-    unsigned count = count_witnesses(exam, BR_FOUND_NOTHING_YET, 0);
+    bruit_time age_max = br_time_max(w->window / 4, 3 * w->step);
+    unsigned count = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        count += exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
+                 br_time_since(exam->witnesses[i].reported_at, w->core->now) <= age_max;
     return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
 }
 
@@ -477,6 +481,7 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             BR_TRACE(&w->core->tracer, witness, .node = note->subject, .from = note->from,
                      .what = finding_text(note->flag));
         witness->finding = note->flag;
+        witness->reported_at = w->core->now;
         witness->silence = note->silence_ms * BRUIT_MILLISECOND;
         if (note->flag < BR_FOUND_HELD) {
             judge(w, exam);
@@ -516,8 +521,9 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
-    if (br_time_since(exam->asked_at, now) >= w->window / 4 && !have_all_reported(w, exam) && !exam->is_open)
-        br_roll_call_begin(w, false);
+    if (lateness <= w->step && br_time_since(exam->asked_at, now) >= w->window / 4 &&
+        !have_all_reported(w, exam) && !exam->is_open)
+        br_roll_call_doubt(w, exam->slot, exam->started);
 }
 
 bruit_time br_exams_tick(struct br_watch *w)

@@ -62,6 +62,11 @@ static inline bool br_roll_call_is_cut_off(const struct br_watch *w)
 }
 /* Calls the roll, unless we or another member are doing so. */
 void br_roll_call_begin(struct br_watch *w, bool is_follower);
+/*
+ * The member is silent, and witnesses are missing: calls the roll. A majority that has counted this member as present
+ * before its silence proves nothing any more.
+ */
+void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot);
 /* A member is alive anew: calls the roll if most are back after a cut. */

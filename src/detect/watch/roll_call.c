@@ -147,6 +147,15 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
     begin_passes(w, BR_ROLL_CALL_SAMPLE);
 }
 
+void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since)
+{
+    BR_ASSERT(slot != w->core->self);
+    bool was_counted = !is_silent(w, slot) && mark_of(w, slot) != ENDED;
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && was_counted && silent_since > w->roll.started)
+        br_roll_call_stop(w);
+    br_roll_call_begin(w, false);
+}
+
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
 {
     BR_ASSERT(caller != w->core->self);

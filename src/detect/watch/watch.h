@@ -42,6 +42,7 @@ struct br_exam {
     uint32_t relay_place; /* of the next relay, in the order of the view */
     uint32_t roll; /* the number of the roll call after which the witnesses were chosen */
     struct br_witness {
+        bruit_time reported_at;
         bruit_time silence;
         uint32_t slot;
         uint8_t finding;
