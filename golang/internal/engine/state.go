@@ -14,7 +14,6 @@ package engine
 // #include "module/kv/disk/outage.c"
 // #include "module/kv/disk/records.c"
 // #include "module/kv/disks.c"
-// #include "module/kv/early.c"
 // #include "module/kv/expiry.c"
 // #include "module/kv/fork.c"
 // #include "module/kv/health.c"

@@ -346,7 +346,7 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
             put.owner_life = br_kv_life_of_owner(kv, put.owner);
         }
     }
-    return br_kv_early_put(kv, &put, request);
+    return br_kv_put_local(kv, &put, request);
 }
 
 static int write_local(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,

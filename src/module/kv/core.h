@@ -13,7 +13,6 @@
  *     load.c          reads the records after a restart
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        expired values, values of members that are gone, tombstones
- *     early.c         values with a lifetime that we wrote before the first sync
  *     lives.c         which of the values that we own belong to an earlier life
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
@@ -34,7 +33,6 @@
 #include "module/kv/commit.h"
 #include "module/kv/disk.h"
 #include "module/kv/disks.h"
-#include "module/kv/early.h"
 #include "module/kv/expiry.h"
 #include "module/kv/fork.h"
 #include "module/kv/handover.h"
@@ -60,7 +58,6 @@ struct br_kv {
     struct br_kv_actors actors;
     struct br_kv_upgrade upgrade;
     struct br_kv_expiry expiry;
-    struct br_kv_early early;
     struct br_kv_lives lives;
     struct br_kv_requests requests;
     struct br_kv_disks disks;

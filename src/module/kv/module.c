@@ -127,7 +127,6 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
-    next = br_time_min(next, br_kv_early_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -162,7 +161,6 @@ static void kv_on_time(void *self)
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
-    br_kv_early_tick(kv);
     br_kv_sync_tick(kv);
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
@@ -299,7 +297,6 @@ static int kv_init(void *self, struct bruit_host *host)
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
-    br_kv_early_init(kv);
     br_kv_lives_init(kv);
     br_kv_sync_init(kv);
     br_kv_catchup_init(kv);
@@ -330,7 +327,6 @@ static void kv_fini(void *self)
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
     br_kv_expiry_fini(kv);
-    br_kv_early_fini(kv);
     br_kv_waits_fini(kv);
     br_kv_disk_fini(&kv->disk);
     br_kv_upgrade_fini(kv);

@@ -55,8 +55,6 @@ struct br_write {
     bool is_delete;
     bool is_owned;    /* dies with its writer */
     bruit_time ttl;   /* 0: for ever */
-    bool is_early;    /* has a lifetime, and was to replace all values before its node was synced */
-    uint64_t stamp;   /* of a value, as its writer showed it */
     bool is_buried;   /* replaced or deleted, and everybody who ran knew it */
     bool is_forked;   /* its machine was rolled back, so that its actor has given dots twice */
     bool has_twin;    /* another write has the same dot */
@@ -331,8 +329,6 @@ void br_state_check_twins(struct br_state *state, uint32_t node);
 void br_state_follow_owners(struct bruit_sim *sim, void *context);
 /* False also for a write without a lifetime. */
 bool br_state_may_have_ended(const struct br_state *state, const struct br_write *write);
-/* Is there a newer early write of the key? Its writer removes this one when it is synced. */
-bool br_state_yields_to_early(const struct br_state *state, const struct br_write *write);
 /* A node no longer shows this write. */
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number);
 

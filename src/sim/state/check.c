@@ -187,7 +187,7 @@ static bool is_countable(const struct br_state *state, uint32_t number)
     const struct br_key_history *of_key = &state->history.keys[state->history.writes[number].key];
     const struct br_write *write = &state->history.writes[number];
     return !write->is_delete && !br_state_may_have_ended(state, write) && !write->has_twin &&
-           of_key->writes[of_key->count - 1] == number && !br_state_yields_to_early(state, write);
+           of_key->writes[of_key->count - 1] == number;
 }
 
 /* The writer comes first, so that it is the first to lose its disk. */
@@ -254,7 +254,7 @@ bool br_state_is_replaced(const struct br_state *state, uint32_t number)
     for (uint32_t i = 0; i < of_key->count; i++)
         if (br_history_covers(&state->history, of_key->writes[i], number))
             return true;
-    return br_state_yields_to_early(state, &state->history.writes[number]);
+    return false;
 }
 
 void br_state_check_return(struct br_state *state, uint32_t node)
@@ -377,8 +377,7 @@ static bool is_possible(const struct br_state *state, const struct finding *find
             !state->history.writes[finding->shown[i]].is_forked)
             return false;
     const struct br_write *write = &state->history.writes[number];
-    return (write->is_delete || br_state_may_have_ended(state, write) || write->has_twin ||
-            br_state_yields_to_early(state, write)) &&
+    return (write->is_delete || br_state_may_have_ended(state, write) || write->has_twin) &&
            !is_among(finding->real, finding->real_count, number);
 }
 
@@ -415,8 +414,7 @@ static void judge_write(struct br_state *state, uint32_t number, const struct fi
     bool is_shown = is_among(finding->shown, finding->shown_count, number);
     uint32_t must = who_covers(state, finding->real, finding->must_count, number);
     uint32_t cover = who_covers(state, finding->real, finding->real_count, number);
-    bool is_excused = who_covers(state, finding->real, finding->possible_count, number) != BR_STATE_NONE ||
-                      br_state_yields_to_early(state, write);
+    bool is_excused = who_covers(state, finding->real, finding->possible_count, number) != BR_STATE_NONE;
     if (is_shown && must != BR_STATE_NONE && !write->is_forked)
         br_state_fail(state, state->history.writes[must].is_delete ? "resurrected" : "siblings",
                       "key-%u: all show %s, though w%u (%s at n%u) had replaced it", (unsigned)write->key,

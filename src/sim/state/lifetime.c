@@ -50,17 +50,6 @@ bool br_state_may_have_ended(const struct br_state *state, const struct br_write
            state->nodes[write->node].may_fail_until > write->time;
 }
 
-bool br_state_yields_to_early(const struct br_state *state, const struct br_write *write)
-{
-    const struct br_key_history *of_key = &state->history.keys[write->key];
-    for (uint32_t i = 0; i < of_key->count; i++) {
-        const struct br_write *other = &state->history.writes[of_key->writes[i]];
-        if (other->is_early && other->stamp > write->stamp)
-            return true;
-    }
-    return false;
-}
-
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];

@@ -270,20 +270,6 @@ static void judge_status(struct br_state *state, uint32_t number, const struct p
     br_state_count(state, BR_STATE_COMPARES, status == BRUIT_ECHANGED);
 }
 
-static void note_stamp(struct br_state *state, struct br_write *write, const struct plan *plan)
-{
-    char room[BR_STATE_KEY_SIZE];
-    const struct bruit_engine *engine = bruit_sim_engine(state->sim, write->node);
-    struct bruit_kv_entry entry;
-    struct bruit_kv_stat stat;
-    (void)bruit_kv_stat(engine, &stat); /* every node has the module */
-    for (uint32_t i = 0; bruit_kv_get(engine, br_state_key(state, write->key, room), i, &entry) == 0; i++)
-        if (entry.actor == stat.actor && entry.counter == stat.counter)
-            write->stamp = entry.stamp;
-    write->is_early = br_write_is_mortal(write) && plan->mode != BRUIT_KV_SEEN &&
-                      (stat.synced_at == 0 || !bruit_kv_is_synced(engine));
-}
-
 static void write_at(struct br_state *state, uint32_t node, uint32_t key)
 {
     struct plan plan;
@@ -304,8 +290,6 @@ static void write_at(struct br_state *state, uint32_t node, uint32_t key)
     log_write(state, node, key, number, plan.replaced, plan.replaced_count);
     int status = do_write(state, number, &plan, &request);
     judge_status(state, number, &plan, status);
-    if (status == 0)
-        note_stamp(state, write, &plan);
     note_write(state, number, status, request);
     bruit_sim_kick(state->sim, node);
 }

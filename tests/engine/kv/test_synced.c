@@ -65,46 +65,6 @@ static void test_newcomers_sync_among_dead_members(void **state)
     world_free(w);
 }
 
-/* A newcomer writes at once. Only a write that was to replace all values takes the cluster's older one away. */
-static void test_older_value_does_not_return_after_an_early_one(void **state)
-{
-    (void)state;
-    struct world *w = kv_cluster(1, 2);
-    struct bruit_kv_write expires = {
-        .struct_size = sizeof expires, .lifetime = BRUIT_KV_EXPIRES, .ttl = 20 * S};
-    struct bruit_kv_write owned = {.struct_size = sizeof owned, .lifetime = BRUIT_KV_OWNED};
-    struct bruit_kv_write added = expires, brief = expires;
-    added.mode = BRUIT_KV_SEEN;
-    brief.ttl = S;
-    for (const char *key = "abcde"; *key != 0; key++)
-        kv_put(w, 0, (char[]){*key, 0}, "old");
-    world_run(w, S);
-    uint32_t node = start_expecting(w);
-    kv_tell_time(w, node, 0);
-    assert_int_equal(kv_put_how(w, node, "a", "early", &expires, NULL), 0);
-    assert_int_equal(kv_put_how(w, node, "a", "renewed", &expires, NULL), 0);
-    assert_int_equal(kv_put_how(w, node, "b", "early", &owned, NULL), 0);
-    assert_int_equal(kv_put_how(w, node, "c", "early", &added, NULL), 0);
-    assert_int_equal(kv_put_how(w, node, "d", "early", &brief, NULL), 0);
-    assert_int_equal(kv_put_how(w, node, "e", "early", &expires, NULL), 0);
-    world_run(w, 2 * S);
-    kv_put(w, 1, "e", "later");
-    assert_int_equal(world_join(w, node, 0), 0);
-    world_run(w, 5 * S);
-    assert_true(kv_has(w, 0, "a", "renewed"));
-    assert_true(kv_has(w, 0, "b", "early"));
-    world_kill(w, node);
-    world_run(w, 150 * S);
-    for (uint32_t i = 0; i < 2; i++) {
-        assert_null(kv_get(w, i, "a"));
-        assert_null(kv_get(w, i, "b"));
-        assert_true(kv_has(w, i, "c", "old"));
-        assert_true(kv_has(w, i, "d", "old"));
-        assert_true(kv_has(w, i, "e", "later"));
-    }
-    world_free(w);
-}
-
 static void test_store_says_that_it_gave_up_until_a_member_syncs_it(void **state)
 {
     (void)state;
@@ -754,7 +714,6 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),
         cmocka_unit_test(test_newcomers_sync_among_dead_members),
-        cmocka_unit_test(test_older_value_does_not_return_after_an_early_one),
         cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
         cmocka_unit_test(test_newcomers_stay_incomplete_while_a_seed_is_silent),
         cmocka_unit_test(test_a_silent_seed_counts_also_if_it_is_asked_only_once),
