@@ -10,9 +10,15 @@
  *
  * bruit_announce_restart() writes the record "r", and the next start deletes it. A write names no life if its writer is
  * of an older release or knew none, or if it has come through the store of an older member.
+ *
+ * A process may stop while its disk still has ended values that it has only hidden. Its record is then *narrow*: it
+ * keeps the values that name its life, and counts as no record for all others.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+
+/* In the number of the record "r", above the life. */
+#define RECORD_IS_NARROW (UINT64_C(1) << 32)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -32,28 +38,41 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
         return BRUIT_EFORMAT;
     uint64_t number = br_load_u64(value.data + 1);
-    kv->lives.predecessor = number <= UINT32_MAX ? (uint32_t)number : 0;
-    kv->lives.is_continued = true;
+    kv->lives.has_record = true;
+    kv->lives.predecessor = number < 2 * RECORD_IS_NARROW ? (uint32_t)number : 0;
+    kv->lives.is_continued = number >> 32 != 1;
     return 0;
 }
 
 void br_kv_lives_save(struct br_kv *kv)
 {
     uint8_t bytes[9] = {BR_KV_VERSION};
-    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)));
+    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)) | (kv->lives.is_narrow ? RECORD_IS_NARROW : 0));
     br_kv_disk_save_note(&kv->disk, 'r',
                          kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
-/* The next process could not tell our values from those of an earlier life that we have only hidden so far. */
+static bool names_life(const struct br_kv_store *s, uint32_t sibling, uint32_t life)
+{
+    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(s, sibling));
+    return life != 0 && pending != NULL &&
+           br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(s, sibling)).number == life;
+}
+
+/* If a narrow record would end a value that we show, the hidden ones show again instead. That is the lesser harm. */
 void br_kv_lives_on_restart(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    uint32_t cursor = 0, at;
-    do
-        at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX);
-    while (at != BR_KV_NONE && !br_kv_store_sibling(s, at)->is_expired);
-    kv->lives.is_restarting = at == BR_KV_NONE;
+    uint32_t cursor = 0, life = br_host_life(kv->host, own_node(kv));
+    bool has_hidden = false, has_shown_of_other_life = false;
+    for (uint32_t at;
+         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;) {
+        bool is_hidden = br_kv_store_sibling(s, at)->is_expired;
+        has_hidden |= is_hidden;
+        has_shown_of_other_life |= !is_hidden && !names_life(s, at, life);
+    }
+    kv->lives.is_restarting = true;
+    kv->lives.is_narrow = has_hidden && !has_shown_of_other_life;
     br_kv_lives_save(kv);
 }
 
@@ -61,7 +80,7 @@ void br_kv_lives_on_restart(struct br_kv *kv)
 void br_kv_lives_start(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    if (kv->lives.is_continued)
+    if (kv->lives.has_record)
         br_kv_lives_save(kv);
     kv->lives.is_continued |= kv->upgrade.old_record != NULL;
     if (kv->lives.is_continued)
@@ -69,7 +88,8 @@ void br_kv_lives_start(struct br_kv *kv)
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
-        br_kv_expiry_end_own(kv, at);
+        if (!names_life(s, at, kv->lives.predecessor))
+            br_kv_expiry_end_own(kv, at);
 }
 
 /* ------------------------------------------------------------------ writes */

@@ -9,8 +9,10 @@ struct br_kv;
 struct br_kv_lives {
     uint32_t first;       /* the life with which this process has started; 0: it does not watch */
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
-    bool is_continued;    /* this process keeps the values of the one that wrote the disk */
-    bool is_restarting;   /* the next one is to keep ours */
+    bool has_record;      /* the disk had the record "r" */
+    bool is_continued;    /* this process keeps all values of the one that wrote the disk */
+    bool is_restarting;   /* the next one is to keep ours, */
+    bool is_narrow;       /* but only those that name our life */
 };
 
 void br_kv_lives_init(struct br_kv *kv);
