@@ -15,7 +15,8 @@
  * have known other members for a grace period.
  *
  * A member removes nothing while no majority stands behind the owner's failure. After a time in a minority the grace
- * period begins again, because the owner may be the next to return.
+ * period begins again, because the owner may be the next to return. It also does after a stall, in which we may have
+ * missed that return. So a member removes a value only if it could have heard of the owner for a whole grace period.
  *
  * lives.c decides which of our own values belong to an earlier life. We hide those at once, and remove them as soon as
  * the name is known to be ours.
@@ -38,6 +39,8 @@
 /* So many peers have a short turn. By default a turn takes 1.5 s, in which a delete reaches the next ones. */
 #define PEERS_IN_TURN 16
 #define TURNS_PER_GRACE 20
+/* Gossip repeats the return of a member for about this long, so a shorter stall does not hide it. */
+#define STALL_MIN BRUIT_SECOND
 
 struct br_kv_gone_owner {
     struct br_buf *name; /* held */
@@ -208,12 +211,21 @@ static void remove_leftover(struct br_kv *kv, uint32_t sibling)
         remove_sibling(kv, sibling);
 }
 
-/* The grace period starts again if the owner was back meanwhile. */
+/* Since when we would have heard of the owner's return. A cut does not put a crash or a leave in doubt. */
+static bruit_time listening_since(const struct br_kv *kv, struct bruit_bytes owner)
+{
+    struct bruit_status_member member;
+    bool has_ended = bruit_status_find(bruit_host_engine(kv->host), owner, &member) == 0 &&
+                     (member.status == BRUIT_STATUS_LEFT || member.cause == BRUIT_CAUSE_CRASHED);
+    return br_time_max(kv->expiry.awake_since, has_ended ? 0 : kv->expiry.reach_since);
+}
+
+/* The grace period starts again if the owner was back meanwhile, or may have been. */
 static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
-    bruit_time since = gone_since(kv, owner), now = br_kv_now(kv);
+    bruit_time since = br_time_max(gone_since(kv, owner), listening_since(kv, owner)), now = br_kv_now(kv);
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_status_member former;
     bool is_unknown = bruit_member_find(engine, owner) == 0 && bruit_status_find(engine, owner, &former) != 0;
@@ -305,10 +317,17 @@ void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         owner->since = br_kv_now(kv);
 }
 
+void br_kv_expiry_on_stall(struct br_kv *kv, bruit_time gap)
+{
+    if (gap >= STALL_MIN)
+        kv->expiry.awake_since = br_kv_now(kv);
+}
+
 /* After a restart, or as a newcomer, we list the lost members without having seen them fail. */
 void br_kv_expiry_on_reach(struct br_kv *kv)
 {
     struct bruit_status_member member;
+    kv->expiry.reach_since = br_kv_now(kv);
     if (kv->store.owned_count == 0)
         return;
     for (size_t position = 0; bruit_status_next(bruit_host_engine(kv->host), &position, &member);)

@@ -12,6 +12,9 @@ struct br_kv_expiry {
     uint32_t owner_capacity;
     bruit_time review_at; /* of these, if there are any */
     bool has_walk;        /* the values of one of them may need their alarms */
+
+    bruit_time awake_since; /* the end of our last stall */
+    bruit_time reach_since; /* the last br_kv_expiry_on_reach() */
 };
 
 void br_kv_expiry_fini(struct br_kv *kv);
@@ -19,6 +22,7 @@ void br_kv_expiry_fini(struct br_kv *kv);
 void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling);
 /* A cut has begun or ended, or the remembered members have been listed. */
 void br_kv_expiry_on_reach(struct br_kv *kv);
+void br_kv_expiry_on_stall(struct br_kv *kv, bruit_time gap);
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* The key has a new sibling. Sets an alarm if its owner is gone already. */
 void br_kv_expiry_on_key(struct br_kv *kv, struct bruit_bytes key);

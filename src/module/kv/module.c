@@ -88,6 +88,12 @@ static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
     br_kv_catchup_on_joined(self, contacted);
 }
 
+static void kv_on_stall(void *self, bruit_time gap)
+{
+    br_kv_catchup_on_stall(self, gap);
+    br_kv_expiry_on_stall(self, gap);
+}
+
 static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
@@ -305,7 +311,7 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks,
                                 .on_restart = kv_on_restart,
-                                .on_stall = br_kv_catchup_on_stall,
+                                .on_stall = kv_on_stall,
                                 .on_stop = br_kv_on_stop,
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);

@@ -403,8 +403,7 @@ void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
 void br_kv_catchup_on_progress(struct br_kv *kv);
-/* The hook on_stall. */
-void br_kv_catchup_on_stall(void *self, bruit_time gap);
+void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
 /* A peer has answered a ping. */
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */

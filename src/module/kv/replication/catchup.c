@@ -255,9 +255,8 @@ void br_kv_catchup_on_progress(struct br_kv *kv)
 }
 
 /* Nobody could answer us meanwhile. */
-void br_kv_catchup_on_stall(void *self, bruit_time gap)
+void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 {
-    struct br_kv *kv = self;
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
 }
 

@@ -238,6 +238,17 @@ static void stand_still(struct br_fleet *f)
     say_length(f, one_in(f->draw, 4) ? between(f->draw, 90000, 200000) : draw_length(f->draw));
 }
 
+/* One member sees another one fail, and sleeps while that one returns within the grace of its owned keys. */
+static void sleep_through_return(struct br_fleet *f)
+{
+    uint32_t place = pick(f);
+    say_act(f, "partition", place);
+    say(f->draw, " for 20000ms\n");
+    f->now += between(f->draw, 10000, 19000);
+    say_act(f, "suspend", (place + 1) % f->count);
+    say_length(f, between(f->draw, 30000, 90000));
+}
+
 /* ---- networks ---- */
 
 static void forget_connections(struct br_fleet *f)
@@ -373,7 +384,7 @@ void br_draw_incident(struct br_fleet *f)
         replace_hosts,      lose_power,         force_leave,        stand_still,
         forget_connections, dial_out_only,      reject_near_crash,  cut_one_line,
         split_in_halves,    isolate_briefly,    isolate_for_long,   meet_any_fault,
-        meet_any_fault,
+        meet_any_fault,     sleep_through_return,
     };
     /* Large clusters are rare, and only in them can all five witnesses miss the third zone. */
     if (f->count > 8 && one_in(f->draw, 6))
