@@ -338,12 +338,14 @@ void br_kv_expiry_on_reach(struct br_kv *kv)
 /* Returns whether the owner stays on the list. */
 static bool review_gone_owner(struct br_kv *kv, struct br_kv_gone_owner *owner)
 {
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_bytes name = br_buf_bytes(owner->name);
     bool was_in_doubt = owner->is_in_doubt;
     if (gone_since(kv, name) == BRUIT_NEVER)
         return false;
-    owner->is_in_doubt = bruit_status_is_in_doubt(bruit_host_engine(kv->host), name);
-    if (owner->is_in_doubt && br_kv_is_in_minority(kv))
+    owner->is_in_doubt = bruit_status_is_in_doubt(engine, name);
+    /* The grace period runs on only while a majority collects the answers that settle the failure. */
+    if (owner->is_in_doubt && (br_kv_is_in_minority(kv) || !bruit_status_is_out_of_reach(engine, name)))
         owner->since = br_kv_now(kv);
     if (was_in_doubt && !owner->is_in_doubt)
         begin_owner_walk(kv, owner);

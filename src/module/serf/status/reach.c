@@ -15,6 +15,11 @@
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
 #define STRAGGLER_CALLS 8
 #define STRAGGLER_TIME (2 * BRUIT_SECOND)
+/*
+ * Failures this close together may be one cut that has moved. It covers the 30 s in which a lost member keeps its
+ * owned keys, and the time to notice a loss. A longer time would keep the keys of hosts that really die one by one.
+ */
+#define LOST_TOGETHER (45 * BRUIT_SECOND)
 
 static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
@@ -237,6 +242,31 @@ static bool outnumber_the_refusing(const struct br_status *s)
     return br_is_majority(count.reached, count.total);
 }
 
+/*
+ * Members that no longer count may run all the same: they have restarted, or the cut has moved. Could those that we
+ * lost at about `time` outnumber us together? Announced restarts alone are no sign of a cut.
+ */
+static bool may_be_outnumbered(const struct br_status *s, bruit_time time)
+{
+    struct bruit_status_member member;
+    uint32_t silent = 0, announced = 0, alive = s->roll.count[BRUIT_STATUS_ALIVE];
+    if (s->roll.count[BRUIT_STATUS_FAILED] <= alive)
+        return false;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        if (!e->used || e->status != BRUIT_STATUS_FAILED || br_time_since(e->leave_time, time) > LOST_TOGETHER ||
+            br_time_since(time, e->leave_time) > LOST_TOGETHER)
+            continue;
+        br_roll_describe(&s->roll, entry, &member);
+        if (e->has_announced)
+            announced++;
+        else
+            silent +=
+                br_standing_of(BRUIT_DEAD, br_cause_make(member.cause, member.evidence), false) == BR_OUT_OF_REACH;
+    }
+    return silent > 0 && silent + announced > alive;
+}
+
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
@@ -248,6 +278,8 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return s->reach.is_minority || (name.size > 0 && bruit_host_now(s->host) < s->reach.strangers_until);
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
+    if (may_be_outnumbered(s, member.leave_time))
+        return true;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
         return s->reach.is_minority;
     return bruit_status_is_out_of_reach(engine, name) ||

@@ -32,6 +32,9 @@
 #define LAST_RESORT (100 * BRUIT_SECOND)
 /* Stores are compared every ten seconds, with a random peer. */
 #define REPAIR_MAX (90 * BRUIT_SECOND)
+/* A member keeps a value "if it has lost more members within 45 s of the owner than it still has". */
+#define LOST_TOGETHER_MIN (40 * BRUIT_SECOND)
+#define LOST_TOGETHER_MAX (50 * BRUIT_SECOND)
 #define IN_FLIGHT (2 * BRUIT_SECOND)
 /* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
 #define RECENT (55 * BRUIT_SECOND)
@@ -219,6 +222,55 @@ static bool is_owner_gone(const struct br_run *run, const struct ledger *ledger,
     return false;
 }
 
+/* Whether the observer has lost `other` within `span` of `owner`. */
+static bool were_lost_together(const struct br_run *run, uint32_t observer, uint32_t owner, uint32_t other,
+                               bruit_time span)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, other);
+    bruit_time time = br_truth_pair(run, observer, owner)->lists_since;
+    return other != observer && !pair->lists && br_time_since(pair->lists_since, time) <= span &&
+           br_time_since(time, pair->lists_since) <= span;
+}
+
+/* Whether it has lost a process that runs on behind a cut, and that it has not seen crash. */
+static bool runs_behind_cut(const struct br_run *run, uint32_t observer, uint32_t other)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, other);
+    return br_run_is_member(run, other) && run->truth->nodes[other].side != run->truth->nodes[observer].side &&
+           pair->lists_since > br_time_max(run->nodes[observer].started, run->nodes[other].started);
+}
+
+/* Whoever counts for the observer: more members run behind a cut than on its side, and it lost them with the owner. */
+static bool is_outnumbered(const struct br_run *run, uint32_t observer, uint32_t owner)
+{
+    uint32_t kept = 0, lost = 0;
+    bool has_silent = false;
+    if (!runs_behind_cut(run, observer, owner))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool is_lost =
+            were_lost_together(run, observer, owner, i, LOST_TOGETHER_MIN) && runs_behind_cut(run, observer, i);
+        kept += i == observer || br_truth_pair(run, observer, i)->lists;
+        lost += is_lost;
+        has_silent |= is_lost && bruit_sim_starts(run->sim, i) == 1;
+    }
+    return has_silent && lost > kept;
+}
+
+/* Whether the observer cannot rule that out. */
+static bool may_be_outnumbered(const struct br_run *run, uint32_t observer, uint32_t owner)
+{
+    uint32_t kept = 0, silent = 0, announced = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        kept += i == observer || (br_truth_pair(run, observer, i)->lists && br_run_is_member(run, i));
+        if (bruit_sim_starts(run->sim, i) == 0 || !were_lost_together(run, observer, owner, i, LOST_TOGETHER_MAX))
+            continue;
+        silent += !br_truth_saw_end(run, observer, i);
+        announced += br_truth_saw_end(run, observer, i) && run->nodes[i].has_announced;
+    }
+    return silent > 0 && silent + announced > kept;
+}
+
 static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
     for (uint32_t observer = 0; observer < run->count; observer++)
@@ -227,7 +279,8 @@ static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists &&
-                           !(is_minority && pair->must_count);
+                           !(is_minority && pair->must_count) &&
+                           (ledger->has_rejections || !is_outnumbered(run, observer, subject));
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
         }
 }
@@ -253,7 +306,8 @@ static bruit_time knows_of_end_since(const struct br_run *run, uint32_t node, ui
     if (br_truth_runs(run, owner) || pair->lists)
         return BRUIT_NEVER;
     bool has_seen_crash = br_truth_saw_end(run, node, owner) && !run->nodes[owner].has_announced;
-    bruit_time since = truth->standing == BR_STANDING_MAJORITY ? truth->standing_since : BRUIT_NEVER;
+    bool is_sure = truth->standing == BR_STANDING_MAJORITY && !may_be_outnumbered(run, node, owner);
+    bruit_time since = is_sure ? truth->standing_since : BRUIT_NEVER;
     return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
 }
 
