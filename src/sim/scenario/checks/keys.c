@@ -28,6 +28,8 @@
 /* owner_grace is 30 s from the verdict. The ledger notices a verdict up to a look late, and clocks drift. */
 #define OWNER_GRACE_MIN (25 * BRUIT_SECOND)
 #define OWNER_GRACE_MAX (40 * BRUIT_SECOND)
+/* A member that "was suspended or stalled counts them from when it woke". It surely notices a pause this long. */
+#define SLEEP_MIN (5 * BRUIT_SECOND)
 /* If the first member in turn does not remove the value, any other does so within three periods of grace. */
 #define LAST_RESORT (100 * BRUIT_SECOND)
 /* Stores are compared every ten seconds, with a random peer. */
@@ -278,7 +280,9 @@ static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
             const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
-            bool is_gone = observer != subject && has_store(run, observer) && !pair->lists &&
+            bool is_asleep = run->limits.stall_guard &&
+                             br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN);
+            bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
                            !(is_minority && pair->must_count) &&
                            (ledger->has_rejections || !is_outnumbered(run, observer, subject));
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
