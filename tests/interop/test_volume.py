@@ -83,3 +83,17 @@ def test_a_stop_names_a_removed_database(lab):
         os.remove(folder + "/state.db")
         agent.stop(signal.SIGINT)
         until(lambda: agent.log_since(0, "keys that no other member has are gone"), 20, "the log names the file")
+
+
+@interop(once=True, ours_only=True, needs_serf=False)
+def test_a_write_that_waits_for_a_failed_disk_says_so(lab):
+    with tempfile.TemporaryDirectory() as folder:
+        writer = lab.agent("ours")
+        lab.agent("ours", join=writer)
+        with_disk = lab.agent("ours", flags=["-data-dir=" + folder], join=writer)
+        request = {"Key": b"k", "Value": b"v", "Ack": 3, "Timeout": 200_000_000}
+        until(lambda: not writer.rpc().call("kv-put", request, has_answer=True)["Error"], 30, "all hold a write")
+        with_disk.kill()
+        error = writer.rpc().call("kv-put", request | {"Ack": 2}, has_answer=True)["Error"]
+        if "force-leave" not in error:
+            raise Failure(f"the write ends with {error!r}")

@@ -174,7 +174,8 @@ class Store(LocalStore):
             return await asyncio.sleep(0)  # a loop of writes must not starve other tasks
         error, held = await self._inbox.result("written", request, cancel="forget write")
         if -error == lib.BRUIT_ETIMEOUT:
-            raise Timeout(f"only {held} of {how.ack} members hold the write of {key!r}; it continues to spread")
+            raise Timeout(f"only {held} of {how.ack} members hold the write of {key!r}; it continues to spread "
+                          "(none counts in the place of a member with a disk, even of a failed one)")
         if -error == lib.BRUIT_EBUSY:
             raise Timeout(f"our disk has not taken the write of {key!r} in time; it spreads when the disk answers")
         check(-error, f"the write of {key!r} spreads from memory, but our disk has failed or is full: check data_dir")

@@ -188,6 +188,15 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     return bruit_strerror(error);
 }
 
+/* If enough members run, they may all hold the write, and the count would puzzle the reader. */
+static const char *explain_uncounted(const struct bruit_engine *engine, uint32_t wanted)
+{
+    struct bruit_kv_stat stat;
+    if (bruit_kv_stat(engine, &stat) != 0 || stat.peers + 1 < wanted)
+        return "";
+    return ". No member counts in the place of one with a disk, even of a failed one until \"bruit force-leave\"";
+}
+
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
 static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                          const struct bruit_kv_done *done, uint64_t version)
@@ -195,9 +204,10 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
     char why[BR_WHY_MAX];
     why[0] = 0;
     if (done->error == BRUIT_ETIMEOUT)
-        (void)snprintf(why, sizeof why, "only %u of %u members confirmed it in time: it is written here, %s",
+        (void)snprintf(why, sizeof why, "only %u of %u members confirmed it in time: it is written here, %s%s",
                        done->held, done->wanted,
-                       done->full_member == 0 ? "and goes on spreading" : "but a member refuses writes");
+                       done->full_member == 0 ? "and goes on spreading" : "but a member refuses writes",
+                       explain_uncounted(engine, done->wanted));
     else if (done->error == BRUIT_EBUSY)
         (void)snprintf(
             why, sizeof why,
