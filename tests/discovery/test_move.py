@@ -97,6 +97,21 @@ box$ {health}
 
 
 @discovery()
+def test_a_takeover_is_not_repeated_though_its_first_save_failed(lab: Any) -> None:
+    recorded_site(lab).play(f"""
+box$ mkdir -p data/bruit/services.state.new
+box& consul {SERVER} > log
+box$ grep -q 'Cannot save the registered services' log && rmdir data/bruit/services.state.new
+box$ consul maint -disable > /dev/null && consul services deregister -id=web-2 > /dev/null
+box$ kill "$(cat pid)"
+box$ test ! -e pid
+box& consul {SERVER} > second.log
+box$ {API}/health/service/web?pretty | grep -o '"ID": "web-.*"\\|_node_maintenance'
+"ID": "web-1"
+""")
+
+
+@discovery()
 def test_a_further_takeover_revives_no_report_and_no_maintenance(lab: Any) -> None:
     recorded_site(lab).play(f"""
 box& consul {SERVER} > log

@@ -9,6 +9,7 @@
 #include "agent/service/feature.h"
 #include "agent/service/state.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -243,10 +244,11 @@ static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
 {
     char path[PATH_MAX];
     const struct br_takeover *takeover = BR_LIST_OF(waiter, struct br_takeover, waiter);
-    if (error != NULL) /* the next start takes over again, as after a failure below */
-        return;
+    BR_ASSERT(error == NULL);
     (void)br_dropin_path(takeover->agent, REQUEST_FILE, path);
-    (void)(takeover->is_complete ? unlink(path) : truncate(path, 0));
+    if ((takeover->is_complete ? unlink(path) : truncate(path, 0)) != 0 && errno != ENOENT)
+        BR_LOG(takeover->agent, WARN, "Remove %s, or the next start takes over from Consul again: %s", path,
+               strerror(errno));
 }
 
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
@@ -274,7 +276,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         "%zu. Its keys were not taken over: move them with \"consul kv export\" and \"consul kv import\"; "
         "see " BR_CONSUL_PAGE,
         data_dir, tally.services, tally.checks, tally.maintenance);
-    *takeover = (struct br_takeover){.agent = agent, .is_complete = is_complete, .waiter.saved = on_takeover_saved};
+    *takeover = (struct br_takeover){
+        .agent = agent, .is_complete = is_complete, .waiter = {.saved = on_takeover_saved, .is_patient = true}};
     if (!is_complete)
         br_log_note(
             &agent->log,

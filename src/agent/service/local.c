@@ -386,7 +386,7 @@ void br_local_stop(struct br_local *local)
         br_local_forget_predecessors(local->checks[i]);
     }
     if (local->store != NULL)
-        local->store->waiters = NULL;
+        br_local_cancel_impatient_waits(local);
 }
 
 void br_local_fini(struct br_local *local)

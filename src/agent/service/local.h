@@ -51,6 +51,7 @@ const struct bruit_service *br_local_find_service(const struct br_local *local, 
 struct br_local_waiter {
     /* `error` is NULL, or says that the change is in effect but not saved. */
     void (*saved)(struct br_local_waiter *waiter, const char *error);
+    bool is_patient;              /* it waits through failures, a slow disk and a stop, and gets no error */
     struct br_local_waiter *next; /* private */
     uint64_t version;             /* private */
 };

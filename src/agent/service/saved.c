@@ -108,10 +108,14 @@ static void release_waiters(struct br_local *local, uint64_t version, const char
     char text[BR_WHY_MAX];
     (void)snprintf(text, sizeof text, "The change is in effect, but not saved yet: %.800s",
                    failure == NULL ? "" : failure);
-    for (struct br_local_waiter *waiter;
-         (waiter = local->store->waiters) != NULL && waiter->version <= version;) {
-        local->store->waiters = waiter->next;
+    for (struct br_local_waiter *waiter = local->store->waiters; waiter != NULL && waiter->version <= version;) {
+        if (failure != NULL && waiter->is_patient) {
+            waiter = waiter->next;
+            continue;
+        }
+        br_local_cancel_wait(local, waiter);
         waiter->saved(waiter, failure == NULL ? NULL : text);
+        waiter = local->store->waiters;
     }
 }
 
@@ -192,6 +196,16 @@ void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter
         link = &(*link)->next;
     if (*link != NULL)
         *link = waiter->next;
+}
+
+void br_local_cancel_impatient_waits(struct br_local *local)
+{
+    for (struct br_local_waiter **link = &local->store->waiters; *link != NULL;) {
+        if ((*link)->is_patient)
+            link = &(*link)->next;
+        else
+            *link = (*link)->next;
+    }
 }
 
 /* ------------------------------------------------------------------ at the start */

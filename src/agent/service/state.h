@@ -254,6 +254,9 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
 
+/* At the stop, when the clients are gone. A save that is under way may still succeed. */
+void br_local_cancel_impatient_waits(struct br_local *local);
+
 /* ------------------------------------------------------------------ resume.c */
 
 /* Restores the states of all checks, before the first is published. Blocks. */
