@@ -7,6 +7,7 @@ from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
 from processes import Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states, tie
+from programs import start
 from rig.rpc import Rpc
 from support import Skip
 
@@ -156,3 +157,45 @@ def test_a_wrapper_that_dies_behind_a_silent_connection_is_noticed(lab: Any) -> 
     if done.returncode == 77:
         raise Skip("no network namespaces, or no ip")
     same(done.returncode, 0)
+
+
+@discovery({"new": {"has_crashed": False}, "after_a_crash": {"has_crashed": True}})
+def test_a_slow_start_is_not_deregistered(lab: Any, has_crashed: bool) -> None:
+    """The removal of another service shows that the time is over."""
+    node = Node(lab, config={"check_deregister_interval_min": "300ms"})
+    check = {"ttl": "1h", "deregister_critical_service_after": "300ms"}
+    if has_crashed:
+        first = Wrapped(lab, node)
+        await_passing(node)
+        os.kill(first.pid, signal.SIGKILL)
+        first.wrapper.wait(SECONDS)
+    path = write_file(lab, "web.json", {"service": {"name": "web", "check": check}})
+    wrapper = start(lab, *command(node, "run"), "-drain=0s", "-file=" + path, "--", "sleep", "1000")
+    lab.cleanup.callback(wrapper.terminate)
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.register("clock", Check=check)
+    becomes(lambda: list(node.read("agent/services")), ["web"])
+    node.put("agent/check/pass/service:web")
+    await_passing(node)
+    node.put("agent/check/fail/service:web")
+    becomes(lambda: ports(node), [])
+
+
+@discovery({"passes": {"is_replaced": False}, "is_replaced": {"is_replaced": True}})
+def test_a_starting_service_stays_unlisted_over_a_restart_until_it(lab: Any, is_replaced: bool) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.put("agent/maintenance?enable=false")  # answered once all is saved
+    if is_replaced:
+        freeze(lab, web)
+    restart(node)
+    becomes(lambda: states(node), {"process": "critical" if is_replaced else "passing", "ttl": "critical"})
+    node.register("barrier")
+    becomes(lambda: node.instances("barrier"), ["barrier"])
+    same(node.instances("web"), [])
+    if is_replaced:
+        node.register("web", Check={"TTL": "1h"})
+    else:
+        node.put("agent/check/pass/service:web")
+    becomes(lambda: node.instances("web"), ["web"])

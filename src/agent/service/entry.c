@@ -312,7 +312,7 @@ void br_local_publish(struct br_local *local)
         struct br_local_service *service = local->services[i];
         if (service->publish_at > now)
             continue;
-        if (br_local_is_starting(service)) {
+        if (br_local_is_starting(local, service)) {
             service->publish_at = BRUIT_NEVER;
             continue;
         }

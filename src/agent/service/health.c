@@ -326,7 +326,8 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
                                                     ? BR_LOCAL_TTL_EXPIRED
                                                     : "No result since the restart of the agent"));
         }
-        if (check->deregister_at <= now && check->wrapper != NULL) /* its command is slow to start */
+        if (check->deregister_at <= now &&
+            (check->wrapper != NULL || br_local_wrapper_waits(local, check->service))) /* a slow start */
             schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
         if (check->deregister_at <= now) {
             BR_LOG(local->agent, WARN,

@@ -4,7 +4,8 @@
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
  *      "processes": {ID of a check: the identity of its process, or "" if none runs},
- *      "ended": {ID of a check with "pid": the identity of its process, which has ended}}
+ *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
+ *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet}}
  *
  * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
@@ -113,6 +114,11 @@ static void save_states(struct br_local_states *states)
         if (check->tie != NULL && check->process[0] == 0 && br_tie_fixed_identity(check->tie)[0] != 0)
             br_json_string(&json, check->id, br_tie_fixed_identity(check->tie));
     }
+    br_json_close(&json);
+    br_json_object(&json, "starting");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->service->is_starting && br_local_is_wrapped(local->checks[i]))
+            br_json_string(&json, local->checks[i]->id, local->checks[i]->service->view.id);
     br_json_close_all(&json);
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
@@ -247,9 +253,12 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
             !br_schema_has(local->checks[i]->definition, "pid_identity"))
             br_tie_recall(local->checks[i]->tie, identity);
     }
-    for (size_t i = 0; error == 0 && i < local->check_count; i++)
-        restore_check_state(local->checks[i],
-                            json_object_get(json_object_get(file.root, "checks"), local->checks[i]->id), age);
+    for (size_t i = 0; error == 0 && i < local->check_count; i++) {
+        struct br_local_check *check = local->checks[i];
+        restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age);
+        if (br_local_is_wrapped(check))
+            check->service->is_starting = br_schema_has(json_object_get(file.root, "starting"), check->id);
+    }
     if (error != 0 && error != BRUIT_ENOENT)
         BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
     br_json_file_release(&file);
@@ -269,6 +278,7 @@ static void compare_with_processes(struct br_local *local, const json_t *process
 static void compare_with_record(struct br_local_check *check, const struct bruit_check *published)
 {
     const struct bruit_check *view = br_local_check_view(check);
+    check->service->is_starting = false; /* it was published after the last save */
     if (br_local_is_process(check)) { /* the kernel or the wrapper knows better than the record */
         check->is_pending = check->tie == NULL && published->health != BRUIT_HEALTH_CRITICAL;
     } else if (check->is_alias || (check->runner != NULL && check->valid_until == 0)) {

@@ -242,8 +242,11 @@ int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_
 void br_local_lose_wrapper(struct br_local_check *check);
 
 /* Before a publication: whether it must wait, which ends for good when the service is healthy. And after it. */
-bool br_local_is_starting(struct br_local_service *service);
+bool br_local_is_starting(struct br_local *local, struct br_local_service *service);
 void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service);
+
+/* Whether the service has a connected wrapper, and has not been healthy since that connected. */
+bool br_local_wrapper_waits(struct br_local *local, const struct br_local_service *service);
 
 /* ------------------------------------------------------------------ saved.c */
 

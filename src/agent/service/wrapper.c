@@ -48,6 +48,13 @@ static void tell_wrapper(struct br_call *wrapper, const char *state)
     br_blob_release(&record);
 }
 
+static void set_starting(struct br_local *local, struct br_local_service *service, bool is_starting)
+{
+    if (service->is_starting != is_starting)
+        br_local_note_state(local, true);
+    service->is_starting = is_starting;
+}
+
 /* ------------------------------------------------------------------ registering */
 
 /* Adds the check of a wrapper to a set with one service. Returns its ID, or NULL with a sentence in `why`. */
@@ -130,7 +137,8 @@ static int validate_claim(struct br_local *local, const char *id, const struct b
 static int register_wrapped(struct br_local *local, json_t *set, const char *service_id,
                             const struct br_local_claim *claim, struct br_local_check **out, char *why)
 {
-    bool is_new = br_local_service(local, service_id) == NULL;
+    const struct br_local_service *old = br_local_service(local, service_id);
+    bool is_new = old == NULL, is_unlisted = is_new || old->is_starting;
     const char *id = define_wrapper_check(set, claim->token, why);
     if (id == NULL)
         return BRUIT_EINVAL;
@@ -142,7 +150,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     if (error != 0)
         return error;
     *out = br_local_check(local, id);
-    (*out)->service->is_starting = is_new;
+    set_starting(local, (*out)->service, is_unlisted);
     if (!is_new)
         br_local_void_results(*out);
     return 0;
@@ -183,11 +191,18 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     return 0;
 }
 
-bool br_local_is_starting(struct br_local_service *service)
+bool br_local_is_starting(struct br_local *local, struct br_local_service *service)
 {
-    service->is_starting &= br_checks_health(service->checks, service->view.check_count,
-                                             BRUIT_HEALTH_PASSING) == BRUIT_HEALTH_CRITICAL;
+    if (br_checks_health(service->checks, service->view.check_count, BRUIT_HEALTH_PASSING) !=
+        BRUIT_HEALTH_CRITICAL)
+        set_starting(local, service, false);
     return service->is_starting;
+}
+
+bool br_local_wrapper_waits(struct br_local *local, const struct br_local_service *service)
+{
+    const struct br_local_check *check = find_wrapper_check(local, service);
+    return check != NULL && check->wrapper != NULL && !check->is_confirmed;
 }
 
 void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service)
@@ -258,6 +273,8 @@ void br_local_dismiss_token(struct br_local *local, const char *token)
 void br_local_dismiss_wrapper(struct br_local_check *check)
 {
     br_local_dismiss_token(check->local, br_schema_text(check->definition, "wrapper_token"));
+    if (br_local_is_wrapped(check)) /* also while the wrapper is away */
+        set_starting(check->local, check->service, false);
     br_local_release_wrapper(check);
 }
 
