@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from typing import Any
 
 from harness import SECONDS, Node, becomes, cluster, discovery, folder, same, write_file
@@ -369,6 +370,24 @@ def test_a_result_from_between_two_processes_does_not_count(lab: Any) -> None:
         becomes(lambda: states(node), {"process": "critical", "tcp": "passing"})
     write(path, sleeper(lab).pid)
     becomes(lambda: states(node), {"process": "passing", "tcp": "critical"})
+
+
+@discovery({"file": {"has_file": True}, "number": {"has_file": False}})
+def test_a_report_counts_only_from_the_start_of_the_process_by(lab: Any, has_file: bool) -> None:
+    node, path = Node(lab), os.path.join(folder(lab), "web.pid")
+    for is_older, state in ((False, "passing"), (True, "critical"), (False, "passing")):
+        if is_older:
+            node.put("agent/check/pass/service:web")
+            time.sleep(0.03)    # the kernel rounds the start of a process down to 10 ms
+        process = sleeper(lab)
+        if not is_older:
+            node.request("PUT", "agent/check/pass/service:web")     # unknown in the first round
+        write(path, process.pid)
+        node.register("web", Check={"TTL": "1h", "Status": "passing"},
+                      **({"PidFile": path} if has_file else {"Pid": process.pid}))
+        becomes(lambda: states(node), {"process": "passing", "ttl": state})
+        end(process)
+        becomes(lambda: states(node), {"process": "critical", "ttl": "critical"})
 
 
 @discovery()

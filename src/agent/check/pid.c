@@ -12,6 +12,13 @@
 #include <time.h>
 #include <unistd.h>
 
+static bruit_time read_clock(clockid_t clock)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(clock, &now);
+    return (bruit_time)now.tv_sec * BRUIT_SECOND + (bruit_time)now.tv_nsec;
+}
+
 #ifdef __linux__
 #include <sys/syscall.h>
 
@@ -31,13 +38,6 @@ static bool read_proc_file(const char *path, char *text, size_t room)
         (void)close(fd);
     text[size < 0 ? 0 : size] = 0;
     return size > 0;
-}
-
-static bruit_time read_clock(clockid_t clock)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(clock, &now);
-    return (bruit_time)now.tv_sec * BRUIT_SECOND + (bruit_time)now.tv_nsec;
 }
 
 /* The mounted /proc may be that of an outer PID namespace, so the handle says under which number to look. */
@@ -113,8 +113,10 @@ int br_pid_open(struct br_pid *out, int number, char why[BR_WHY_MAX])
     bool is_described = describe_process(out, number);
     /* If the process still runs afterwards, the description is its own, and not that of a successor. */
     bool runs = poll(&(struct pollfd){.fd = out->fd, .events = POLLIN}, 1, 0) == 0;
-    if (runs && is_described)
+    if (runs && is_described) {
+        out->age = br_time_since(out->started_at, read_clock(CLOCK_REALTIME));
         return 0;
+    }
     (void)close(out->fd);
     if (!runs)
         return br_why(why, BRUIT_ENOENT, "Process %d does not run", number);

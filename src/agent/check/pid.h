@@ -12,6 +12,7 @@
 struct br_pid {
     int fd;                /* becomes readable when the process ends; the caller closes it */
     bruit_time started_at; /* by the wall clock as it is set now; rounded down by at most 10 ms */
+    bruit_time age;        /* the time since `started_at` */
     /* Differs between any two processes of one host, also across boots. */
     char identity[BR_PID_IDENTITY_MAX];
 };

@@ -4,6 +4,7 @@
 #include "agent/check/kind.h"
 #include "agent/check/pid.h"
 #include "agent/config/why.h"
+#include "base/time.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -42,6 +43,7 @@ struct br_tie {
     void *context;
     int fixed_number;                   /* 0: the file says it */
     int number;                         /* of the running process, or 0 */
+    bruit_time started_at;              /* its start, by uv_hrtime() */
     int fd;                             /* its handle */
     uv_poll_t *poll;                    /* owned; watches `fd`; NULL if no process runs */
     char identity[BR_PID_IDENTITY_MAX]; /* of the last process that was believed, or "NUMBER/ended" */
@@ -103,6 +105,7 @@ static int adopt_process(struct br_tie *tie, int number, bruit_time written_at, 
     }
     release_process(tie);
     tie->number = number;
+    tie->started_at = br_time_since(pid.age, uv_hrtime());
     tie->fd = pid.fd;
     tie->poll = poll;
     memcpy(tie->identity, pid.identity, sizeof tie->identity);
@@ -257,7 +260,7 @@ static void review_tie(struct br_tie *tie)
         (void)uv_timer_start(&tie->timer, on_tie_timer, RETRY_MS, 0);
     if (tie->poll != NULL)
         (void)snprintf(output, sizeof output, "Process %d runs", tie->number);
-    tie->on_result(tie->context, tie->number, tie->poll == NULL ? "" : tie->identity, output);
+    tie->on_result(tie->context, tie->number, tie->poll == NULL ? "" : tie->identity, tie->started_at, output);
 }
 
 struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,

@@ -22,8 +22,12 @@ struct br_tie_config {
 
 struct br_tie;
 
-/* Names the process that runs, or 0 and "". The texts are borrowed. The function must not stop this tie. */
-typedef void br_tie_fn(void *context, int number, const char *identity, const char *output);
+/*
+ * Names the process that runs, or 0 and "". `started_at` is its start by uv_hrtime(), at most 10 ms early. The texts
+ * are borrowed. The function must not stop this tie.
+ */
+typedef void br_tie_fn(void *context, int number, const char *identity, bruit_time started_at,
+                       const char *output);
 
 /* Reports the first result before it returns. Returns NULL without memory. */
 struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config, br_tie_fn *on_result,

@@ -82,6 +82,7 @@ void br_local_resume_check(struct br_local_check *check, enum bruit_health healt
 {
     struct bruit_check *view = br_local_check_view(check);
     (void)replace_output(check, view, br_bytes_string(output)); /* nothing is published yet */
+    check->reported_at = 0;
     if (health != view->health)
         schedule_deregistration(check, health);
     view->health = health;
@@ -244,6 +245,7 @@ void br_local_start_check(struct br_local_check *check)
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output)
 {
     BR_ASSERT(check->runner == NULL);
+    check->reported_at = uv_hrtime();
     restart_ttl(check);
     br_local_set_health(check, health, br_bytes_string(output));
 }

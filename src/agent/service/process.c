@@ -27,8 +27,8 @@ static struct br_local_check *check_at(struct br_local *local, const struct br_l
 
 /* ------------------------------------------------------------------ results */
 
-/* With `keeps_reports`, only the results that the agent has fetched itself are void. */
-static void void_other_results(struct br_local_check *process, bool keeps_reports)
+/* Voids the results that the agent has fetched itself, and the reports from before `reports_since`. */
+static void void_other_results(struct br_local_check *process, bruit_time reports_since)
 {
     const char *output = process->process[0] != 0 ? "No result for the new process yet"
                                                   : "No result since the process has ended";
@@ -36,7 +36,8 @@ static void void_other_results(struct br_local_check *process, bool keeps_report
         return;
     for (size_t i = 0; i < process->service->view.check_count; i++) {
         struct br_local_check *other = check_at(process->local, process->service, i);
-        if (other->runner == NULL && (keeps_reports || !br_schema_has(other->definition, "ttl")))
+        if (other->runner == NULL &&
+            (other->reported_at >= reports_since || !br_schema_has(other->definition, "ttl")))
             continue;
         other->is_pending = false;
         br_local_set_health(other, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
@@ -67,7 +68,7 @@ static void set_process(struct br_local_check *check, const char *identity, cons
     if (is_same || check->service->view.id[0] == 0)
         return;
     if (has_run)
-        void_other_results(check, false);
+        void_other_results(check, BRUIT_NEVER);
     else
         br_local_hurry_checks(check->local, check->service);
 }
@@ -79,22 +80,23 @@ void br_local_report_process(struct br_local_check *check, bool runs, const char
 
 void br_local_void_results(struct br_local_check *check)
 {
-    void_other_results(check, false);
+    void_other_results(check, BRUIT_NEVER);
 }
 
 void br_local_compare_process(struct br_local_check *check, const char *identity)
 {
     if (strcmp(identity, check->process) != 0)
-        void_other_results(check, false);
+        void_other_results(check, BRUIT_NEVER);
 }
 
 /* ------------------------------------------------------------------ processes that the agent watches */
 
-static void on_predecessor_result(void *check, int number, const char *identity, const char *output)
+static void on_predecessor_result(void *check, int number, const char *identity, bruit_time started_at,
+                                  const char *output)
 {
-    (void)identity, (void)output;
+    (void)identity, (void)started_at, (void)output;
     if (number == 0 && br_local_is_process(check))
-        void_other_results(check, true);
+        void_other_results(check, 0);
 }
 
 /* A replaced process may go on answering the checks of its successor, so its end voids their results once more. */
@@ -117,7 +119,8 @@ void br_local_forget_predecessors(struct br_local_check *check)
     }
 }
 
-static void on_tie_result(void *context, int number, const char *identity, const char *output)
+static void on_tie_result(void *context, int number, const char *identity, bruit_time started_at,
+                          const char *output)
 {
     struct br_local_check *check = context;
     const char *old_output = br_local_check_view(check)->output;
@@ -128,9 +131,9 @@ static void on_tie_result(void *context, int number, const char *identity, const
         watch_predecessor(check);
     check->process_number = number;
     set_process(check, identity, output);
-    /* In the gap, a worker of the old process may have answered. A report may come before the PID file, so it stays. */
+    /* In the gap, a worker of the old process may have answered. The new one may report before its PID file. */
     if (ends_gap)
-        void_other_results(check, true);
+        void_other_results(check, started_at);
     br_local_note_state(check->local, true); /* the identity is saved */
     check->service->publish_at = 0;
     br_local_wake(check->local, 0);

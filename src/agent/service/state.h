@@ -70,6 +70,7 @@ struct br_local_check {
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
+    bruit_time reported_at; /* its last report, or its first state, by uv_hrtime(); 0: before the agent's start */
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
     int process_number;        /* of that process, if a tie has named it */
