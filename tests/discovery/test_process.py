@@ -418,6 +418,25 @@ def test_a_remembered_process_needs_no_file_after_a_restart(lab: Any) -> None:
     becomes(lambda: states(node), {"process": "critical"})
 
 
+@discovery({"reload": {"is_reload": True}, "client": {"is_reload": False}})
+def test_a_process_needs_no_file_after_a_change_of_its_check_by(lab: Any, is_reload: bool) -> None:
+    path, config = write_file(lab, "web.pid", str(sleeper(lab).pid)), write_file(lab, "web.json", {})
+    node = Node(lab, flags=["-config-file=" + config])
+
+    def define(**check: str) -> str:
+        if is_reload:
+            write(config, json.dumps({"service": {"name": "web", "check": check}}))
+            node.put("agent/reload")
+        else:
+            node.register("web", Check=check)
+        return states(node)["process"]
+
+    same(define(pid_file=path), "passing")
+    os.remove(path)
+    same(define(pid_file=path, notes="changed"), "passing")
+    same(define(pid_file=path + ".other"), "critical")
+
+
 # In a PID namespace of its own, the script can choose the number of the next process.
 REUSE = """
 start() { "$bruit" agent -node=a -bind=$ip -rpc-addr=$ip:7373 -data-dir=data -config-file=a.json >>log & agent=$!

@@ -301,6 +301,13 @@ const char *br_tie_fixed_identity(const struct br_tie *tie)
     return tie->fixed_number == 0 ? "" : tie->identity;
 }
 
+const char *br_tie_identity_for(const struct br_tie *tie, const char *pid_file)
+{
+    if (pid_file[0] == 0)
+        return br_tie_fixed_identity(tie);
+    return tie->fixed_number == 0 && strcmp(pid_file, tie->path) == 0 ? tie->identity : "";
+}
+
 void br_tie_stop(struct br_tie *tie)
 {
     if (tie == NULL)

@@ -42,6 +42,9 @@ void br_tie_recall(struct br_tie *tie, const char *identity);
 /* What the next tie of this fixed number must recall, also after the end of the process. "" for a PID file. */
 const char *br_tie_fixed_identity(const struct br_tie *tie);
 
+/* What a tie that replaces this one must recall, or "". `pid_file` is that of the new tie, or "" for a number. */
+const char *br_tie_identity_for(const struct br_tie *tie, const char *pid_file);
+
 /* No result follows. The memory is freed on a later turn of the loop. NULL is allowed. */
 void br_tie_stop(struct br_tie *tie);
 

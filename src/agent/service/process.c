@@ -154,10 +154,10 @@ void br_local_start_process(struct br_local_check *check)
         .path = br_schema_text(definition, "pid_file"),
         .identity = br_schema_text(definition, "pid_identity"),
     };
-    if (config.number != 0 && check->origin == BR_FROM_FILE) {
+    if (config.number != 0 && check->origin == BR_FROM_FILE)
         config.path = br_schema_text(check->local->sources, check->id);
-        config.identity = config.identity[0] != 0 ? config.identity : check->fixed_process;
-    }
+    if (config.identity[0] == 0)
+        config.identity = check->last_process;
     check->tie = br_tie_start(&check->local->agent->loop, &config, on_tie_result, check);
     if (check->tie == NULL)
         br_local_report_process(check, false, "The agent has no memory to watch the process");
@@ -165,8 +165,9 @@ void br_local_start_process(struct br_local_check *check)
 
 void br_local_end_process(struct br_local_check *check)
 {
-    (void)snprintf(check->fixed_process, sizeof check->fixed_process, "%s",
-                   check->tie == NULL ? "" : br_tie_fixed_identity(check->tie));
+    const char *pid_file = br_schema_text(check->definition, "pid_file"); /* the new one, if it is redefined */
+    (void)snprintf(check->last_process, sizeof check->last_process, "%s",
+                   check->tie == NULL ? "" : br_tie_identity_for(check->tie, pid_file));
     br_tie_stop(check->tie);
     check->tie = NULL;
     br_local_release_wrapper(check);

@@ -74,7 +74,7 @@ struct br_local_check {
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
     int process_number;        /* of that process, if a tie has named it */
-    char fixed_process[BR_PID_IDENTITY_MAX]; /* br_tie_fixed_identity() of its last tie, for the next */
+    char last_process[BR_PID_IDENTITY_MAX]; /* what its last tie has left for the next one to recall */
     struct br_tie *predecessors[BR_LOCAL_PREDECESSORS_MAX]; /* owned, or NULL; the newest first */
 };
 
