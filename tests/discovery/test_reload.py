@@ -2,10 +2,12 @@
 import json
 import os
 import shutil
+import time
 from typing import Any
 
 from certificates import Authority, Secure, ask
 from harness import SECONDS, Node, becomes, discovery, folder, same
+from processes import states, write
 from support import random_key, until
 
 OLD, NEW = random_key(32), random_key(16)
@@ -167,3 +169,36 @@ def test_an_authority_in_a_folder_and_the_keyring_change_beside_a_broken_file(la
     becomes(lambda: listed_keys(secure.node), {OLD: 1, NEW: 1})
     shutil.copy(new.certificate, trusted + "/ca.pem")
     becomes(lambda: [is_admitted(identity) for identity in identities], [False, True])
+
+
+@discovery()
+def test_files_that_keep_changing_put_no_reload_off(lab: Any) -> None:
+    """The second file comes later, so that the two are polled at different times."""
+    tokens, place = Volume(lab, tokens="write old"), folder(lab)
+    write(place + "/a.json", "{}")
+    node = Node(lab, flags=["-auto-reload-config", f"-http-token-file={tokens.path}/tokens", "-config-dir=" + place])
+    time.sleep(0.4)
+    write(place + "/b.json", "{}")
+    node.put("agent/reload?token=old")
+
+    def change_and_ask() -> Any:
+        for name in "ab":
+            os.utime(f"{place}/{name}.json")
+        return node.get("agent/self?token=old").status
+    tokens.update(tokens="write new")
+    becomes(change_and_ask, 403)
+
+
+@discovery()
+def test_the_saves_of_the_agent_in_its_config_dir_start_no_reload(lab: Any) -> None:
+    """A TTL is the clock: a reload would come within two seconds."""
+    place = folder(lab)
+    write(place + "/web.json", '{"service": {"name": "web", "port": 1}}')
+    node = Node(lab, flags=["-auto-reload-config", "-config-dir=" + place, "-data-dir=" + place])
+    node.register("web", Port=2, Check={"TTL": "3s", "Status": "passing"})
+    becomes(lambda: states(node), {"ttl": "critical"})
+    same(node.read("agent/service/web")["Port"], 2)
+    write(place + "/api.hcl", 'service { name = "api" }')
+    becomes(lambda: node.instances("api"), ["api"])
+    os.remove(place + "/api.hcl")
+    becomes(lambda: node.instances("api"), [])

@@ -8,7 +8,11 @@
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
 
+#include <dirent.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <strings.h>
+#include <sys/stat.h>
 
 /* Polling also sees a link that now leads elsewhere, which is how Kubernetes replaces files. */
 #define POLL_INTERVAL_MS 1000
@@ -22,6 +26,7 @@ struct polled_path {
     struct polled_path *next;
     bool is_needed;
     bool is_missing;
+    bool reads_any_name; /* if it is a folder: not only *.json and *.hcl are read */
     bool is_new; /* it may have changed between `read_at` and the first poll */
     struct timespec read_at;
     char path[];
@@ -45,19 +50,63 @@ static void on_auto_reload_timer(uv_timer_t *timer)
         br_reload_start_automatically(agent);
 }
 
+/* Further changes do not put the reload off, or a file that keeps changing would keep a removed token working. */
 static void reload_soon(struct br_agent *agent)
 {
-    br_agent_start_timer(agent, &auto_reload_of(agent)->reload_timer, on_auto_reload_timer,
-                         AUTO_RELOAD_DELAY);
+    br_agent_ensure_timer(agent, &auto_reload_of(agent)->reload_timer, on_auto_reload_timer,
+                          AUTO_RELOAD_DELAY);
+}
+
+static struct polled_path *find_polled_path(const struct br_agent *agent, const char *path)
+{
+    struct polled_path *polled = auto_reload_of(agent)->paths;
+    while (polled != NULL && strcmp(polled->path, path) != 0)
+        polled = polled->next;
+    return polled;
+}
+
+static bool is_new_config_file(const struct polled_path *folder, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    const char *suffix = strrchr(name, '.');
+    if (suffix == NULL || (strcasecmp(suffix, ".json") != 0 && strcasecmp(suffix, ".hcl") != 0))
+        return false;
+    (void)snprintf(path, sizeof path, "%s%s%s", folder->path,
+                   folder->path[strlen(folder->path) - 1] == '/' ? "" : "/", name);
+    const struct polled_path *file = find_polled_path(folder->agent, path);
+    return (file == NULL || file->is_missing) && (stat(path, &status) != 0 || !S_ISDIR(status.st_mode));
+}
+
+/*
+ * Whether a write to this path matters. A folder of configuration files may also hold the agent's data or log. The
+ * files that were read have their own polls, so only a new one counts.
+ */
+static bool has_news(const struct polled_path *polled)
+{
+    DIR *folder = polled->reads_any_name ? NULL : opendir(polled->path);
+    if (folder == NULL)
+        return true;
+    const struct dirent *entry;
+    while ((entry = readdir(folder)) != NULL && !is_new_config_file(polled, entry->d_name))
+        continue;
+    bool has_new_file = entry != NULL;
+    (void)closedir(folder);
+    return has_new_file;
+}
+
+static bool has_new_rights(const uv_stat_t *before, const uv_stat_t *after)
+{
+    return before->st_mode != after->st_mode || before->st_uid != after->st_uid ||
+           before->st_gid != after->st_gid;
 }
 
 /* The first poll also reports a file that was already missing when it was tried. */
 static void on_path_changed(uv_fs_poll_t *poll, int status, const uv_stat_t *before, const uv_stat_t *after)
 {
     struct polled_path *polled = (struct polled_path *)poll;
-    (void)before;
-    (void)after;
-    if (status == 0 || !polled->is_missing)
+    if (status != 0 ? !polled->is_missing
+                    : polled->is_missing || has_new_rights(before, after) || has_news(polled))
         reload_soon(polled->agent);
     polled->is_missing = status != 0;
 }
@@ -72,9 +121,9 @@ static bool has_changed_since_read(struct polled_path *polled)
         polled->is_missing = false;
         return true;
     }
-    return exists &&
-           (changed_at.tv_sec == polled->read_at.tv_sec ? changed_at.tv_nsec > polled->read_at.tv_nsec
-                                                        : changed_at.tv_sec > polled->read_at.tv_sec);
+    bool is_newer = changed_at.tv_sec == polled->read_at.tv_sec ? changed_at.tv_nsec > polled->read_at.tv_nsec
+                                                                : changed_at.tv_sec > polled->read_at.tv_sec;
+    return exists && is_newer && has_news(polled);
 }
 
 /* A poll compares only with its own first look, and a start can take seconds between reading a file and polling it. */
@@ -88,17 +137,26 @@ static void on_new_paths_timer(uv_timer_t *timer)
     }
 }
 
+/* That holds for the folders of authorities, and for all with Consul's -config-format. */
+static bool reads_any_name(const struct br_options *options, const char *path)
+{
+    const char *authorities = options->https_client_ca_file;
+    size_t size = authorities == NULL ? 0 : strlen(authorities);
+    return (size > 0 && strncmp(path, authorities, size) == 0 && (path[size] == 0 || path[size] == '/')) ||
+           (options->consul != NULL && br_setting_text(options->consul, "-config-format")[0] != 0);
+}
+
 static void poll_path(struct br_agent *agent, const struct br_options *options, const char *path,
                       bool exists)
 {
     struct auto_reload *state = auto_reload_of(agent);
     if (path == NULL || path[0] == 0)
         return;
-    for (struct polled_path *known = state->paths; known != NULL; known = known->next) {
-        if (strcmp(known->path, path) == 0) {
-            known->is_needed = true;
-            return;
-        }
+    struct polled_path *known = find_polled_path(agent, path);
+    if (known != NULL) {
+        known->is_needed = true;
+        known->reads_any_name |= reads_any_name(options, path);
+        return;
     }
     struct polled_path *polled = malloc(sizeof *polled + strlen(path) + 1);
     if (polled != NULL) {
@@ -106,6 +164,7 @@ static void poll_path(struct br_agent *agent, const struct br_options *options, 
                                        .next = state->paths,
                                        .is_needed = true,
                                        .is_missing = !exists,
+                                       .reads_any_name = reads_any_name(options, path),
                                        .is_new = true,
                                        .read_at = options->files.read_at};
         memcpy(polled->path, path, strlen(path) + 1);
