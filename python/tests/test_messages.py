@@ -1,6 +1,7 @@
 """Topics and direct messages."""
 import asyncio
 import os
+import sys
 import threading
 
 import pytest
@@ -107,6 +108,29 @@ async def test_a_check_decides_what_is_read(caplog):
         unchecked = b.topic("tx")
         await a.topic("tx").publish("bad")
         assert (await anext(unchecked)).payload == b"bad"
+
+
+async def test_a_message_meets_its_checks_in_order_and_costs_nothing_for_the_others():
+    ran, calls = [], []
+
+    def check(name):
+        return lambda message: ran.append(name) is None
+
+    async with cluster("a", "b") as (a, b):
+        own = b.topic("room/1", check=check("own"))
+        b.subscribe("", check=check("all"))
+        b.subscribe("room/1", check=check("below"))
+        b.topic("room/1", check=check("closed")).close()
+        for number in range(300):
+            b.topic(f"hall/{number % 5}" if number % 2 else "room", check=check("other"))
+        sys.setprofile(lambda frame, event, _: calls.append(frame.f_code.co_filename) if event == "call" else None)
+        try:
+            await a.topic("room/1").publish("")
+            await anext(own)
+        finally:
+            sys.setprofile(None)
+        assert ran == ["own", "all", "below"]
+        assert sum(name.endswith("_topics.py") for name in calls) < 150
 
 
 async def serve(listener, heard):

@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import inspect
+import itertools
 import threading
 import time
 from collections import deque
@@ -102,9 +103,6 @@ class Subscription(AsyncIterator[Message | Lost]):
     async def __aexit__(self, *exception: object) -> None:
         self.close()
 
-    def _covers(self, topic: str) -> bool:
-        return to_bytes(topic).startswith(self._raw_name)
-
     async def __anext__(self) -> Message | Lost:
         if self._inbox.is_turn_over():
             await asyncio.sleep(0)
@@ -147,9 +145,6 @@ class Topic(Subscription):
             raise Invalid("the name of the topic is empty: subscribe('') reads all topics")
         super().__init__(inbox, judge, name, replay, newest, check)
 
-    def _covers(self, topic: str) -> bool:
-        return to_bytes(topic) == self._raw_name
-
     async def publish(self, payload: Data) -> None:
         """Publishes up to 8 MiB. Callers that are faster than the network wait for their turn, in their order."""
         inbox = self._inbox
@@ -177,7 +172,9 @@ class Judge:
 
     def __init__(self, inbox: Inbox) -> None:
         self._inbox = inbox
-        self._checks: dict[Subscription, Check] = {}
+        # By name and flags, so that a message costs nothing for other topics. The numbers keep the order of checks.
+        self._checks: dict[tuple[bytes, int], dict[Subscription, tuple[int, Check]]] = {}
+        self._numbers = itertools.count()
         self._running: set[asyncio.Task[None]] = set()
         self._puller: asyncio.Task[None] | None = None
 
@@ -187,13 +184,24 @@ class Judge:
         if self._inbox.has_started:
             self._inbox.require_open()
         self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=True))
-        self._checks[subscription] = check
+        checks = self._checks.setdefault((subscription._raw_name, subscription._flags), {})
+        checks[subscription] = next(self._numbers), check
         self._inbox.prepare(self._start)
 
     def remove(self, subscription: Subscription) -> None:
-        if self._checks.pop(subscription, None) and all(other.name != subscription.name for other in self._checks):
+        name = subscription._raw_name
+        checks = self._checks.get((name, subscription._flags), {})
+        if checks.pop(subscription, None) is None or checks:
+            return
+        self._checks.pop((name, subscription._flags), None)
+        if (name, Subscription._flags) not in self._checks and (name, Topic._flags) not in self._checks:
             with contextlib.suppress(Closed):
                 self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=False))
+
+    def _checks_of(self, topic: str) -> list[tuple[int, Check]]:
+        name = to_bytes(topic)
+        keys = [(name, Topic._flags), *((name[:size], Subscription._flags) for size in range(len(name) + 1))]
+        return sorted(entry for checks in filter(None, map(self._checks.get, keys)) for entry in list(checks.values()))
 
     def _start(self) -> None:
         if self._puller is None:
@@ -215,8 +223,8 @@ class Judge:
         """A check that raises anything, or returns no verdict, must neither let its message pass nor hold up others."""
         verdict = lib.BRUIT_TOPIC_ACCEPT
         try:
-            for subscription, check in list(self._checks.items()):
-                if verdict == lib.BRUIT_TOPIC_ACCEPT and subscription._covers(message.topic):
+            for _, check in self._checks_of(message.topic):
+                if verdict == lib.BRUIT_TOPIC_ACCEPT:
                     verdict = await run_check(check, message)
         except BaseException as error:
             verdict = lib.BRUIT_TOPIC_IGNORE
