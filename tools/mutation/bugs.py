@@ -51,6 +51,8 @@ def is_spared(node: tree_sitter.Node) -> bool:
 def changes_of_operation(node: tree_sitter.Node) -> Iterator[tuple[str, str, str]]:
     left, operator, right = (text_of(node.child_by_field_name(part)).decode() for part in ("left", "operator", "right"))
     right_form, wrong_form = text_of(node).decode(), f"{left} {OTHER_OPERATOR.get(operator)} {right}"
+    if operator == "&&" and node.parent and node.parent.type == "binary_expression":
+        wrong_form = f"({wrong_form})"  # || binds less tightly, and people must read the bug that runs
     if operator in ("<", "<=", ">", ">="):  # the two differ only for equal operands
         yield "wrong operator", wrong_form, (
             f"({{ __auto_type bug_left = ({left}) + 0; __auto_type bug_right = ({right}) + 0; "

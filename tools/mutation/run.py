@@ -76,7 +76,7 @@ def main() -> None:
     try:
         for number, room, bug, text in drawn:
             trials = workshop.trials_for(number, room)
-            catcher = next((trial for trial in trials if not workshop.passes(trial, number)), None)
+            catcher = workshop.find_catcher(trials, number)
             outcomes[room].append(catcher is not None)
             print(f"{number:3} caught by {catcher.name}: {bug.path}:{bug.line}" if catcher else
                   f"{number:3} SURVIVED {len(trials)} trials that meet it: {text}", flush=True)

@@ -1,21 +1,24 @@
 """What a planted bug has to survive: the tests, stories and seeds that CI runs for its room.
 
 All of it happens in a copy of the source, so that an interrupted run leaves no bug in the checkout. Limits are in CPU
-time, so that a busy machine gives the same result as a quiet one.
+time, so that a busy machine gives the same result as a quiet one. Only a trial that sleeps meets a limit of wall time.
 """
 import json
 import math
 import os
 import re
 import resource
+import signal
 import subprocess
 import sys
+import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from bugs import Bug, with_bugs
 
 SECONDS_MAX = 60
+WALL_SECONDS_MAX = 600
 MEMORY_MAX = 4 << 30
 # As in CI, unit tests run with the slow assertions, and campaigns are optimised.
 BUILDS = {"dev": (["--preset", "dev"], "all"),
@@ -122,18 +125,34 @@ class Workshop:
             trials.pop()
         return trials
 
-    def passes(self, trial: Trial, number: int) -> bool:
-        """A trial that takes many times its usual CPU time hangs, and CI would end it."""
-        return self.run(trial, 5 + 5 * trial.seconds, {"BRUIT_BUG": str(number)})[0]
+    def find_catcher(self, trials: list[Trial], number: int) -> Trial | None:
+        """The first trial that fails twice with the bug, within the bug's time.
+
+        The second run gets more time, so that a trial that hangs catches the bug, and one that is only slow does not.
+        """
+        variables, seconds_left = {"BRUIT_BUG": str(number)}, float(SECONDS_MAX)
+        for trial in trials:
+            if seconds_left < trial.seconds:
+                break
+            has_passed, seconds = self.run(trial, seconds_left, variables)
+            if not has_passed and not self.run(trial, max(SECONDS_MAX, 10 * trial.seconds), variables)[0]:
+                return trial
+            seconds_left -= seconds
+        return None
 
     def run(self, trial: Trial, seconds_max: float, variables: dict[str, str]) -> tuple[bool, float]:
         def limit() -> None:
             resource.setrlimit(resource.RLIMIT_CPU, (math.ceil(seconds_max),) * 2)
             resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MAX,) * 2)
             resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            signal.alarm(WALL_SECONDS_MAX)
 
-        process = subprocess.Popen(trial.command, cwd=self.folder / "build", preexec_fn=limit,
-                                   env=os.environ | {"BRUIT_TEST_RUNS": "10"} | variables, stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        _, process.returncode, usage = os.wait4(process.pid, 0)
-        return process.returncode == 0, max(usage.ru_utime + usage.ru_stime, 0.001)
+        with tempfile.TemporaryFile() as output:
+            process = subprocess.Popen(trial.command, cwd=self.folder / "build", preexec_fn=limit,
+                                       env=os.environ | {"BRUIT_TEST_RUNS": "10"} | variables, stdin=subprocess.DEVNULL,
+                                       stdout=output if "swarm" in trial.command else subprocess.DEVNULL,
+                                       stderr=subprocess.DEVNULL)
+            _, process.returncode, usage = os.wait4(process.pid, 0)
+            output.seek(0)
+            is_only_idle = b"has fallen idle" in output.read()  # which the swarm says only if no seed has failed
+        return process.returncode == 0 or is_only_idle, max(usage.ru_utime + usage.ru_stime, 0.001)
