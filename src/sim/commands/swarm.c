@@ -7,8 +7,9 @@
 
 #define COMMAND "bruit-sim swarm"
 
-/* A check that applies in fewer than one of so many runs has fallen idle. */
-#define IDLE_RUNS 100
+/* A check has fallen idle if it applies in fewer than one of so many runs, or of so many simulated seconds. */
+#define IDLE_RUNS    100
+#define IDLE_SECONDS 200
 
 struct options {
     uint64_t seeds;
@@ -111,14 +112,34 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
     }
 }
 
+/* These judge an instant, such as a verdict or a stop, so their share of the time says nothing. */
+static bool judges_instants(size_t check)
+{
+    return check == br_check_id_departure || check == br_check_id_crashes || check == br_check_id_restarts ||
+           check == br_check_id_handover || check == br_check_id_synced;
+}
+
+static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
+{
+    return coverage->checks[check].runs * IDLE_RUNS < coverage->runs ||
+           (!judges_instants(check) && coverage->checks[check].seconds * IDLE_SECONDS < coverage->seconds);
+}
+
+/* The seeds about topics draw no services and no values, and few faults of members. */
+static bool is_aimed_at(const struct br_swarm_options *wanted, size_t check)
+{
+    bool is_about_topics = wanted->first >= BR_SWARM_TOPIC_SEEDS && wanted->first < BR_SWARM_AGENT_SEEDS;
+    return !(wanted->without >> check & 1u) && (!is_about_topics || check == br_check_id_topics);
+}
+
 /* Names each check that had almost nothing to judge, and returns whether there is one. */
 static bool report_idle_checks(struct br_report *report, const struct br_swarm_options *wanted,
                                const struct br_coverage *coverage)
 {
     bool is_idle = false;
-    for (size_t i = 0; i < BR_CHECK_COUNT && wanted->first < BR_SWARM_TOPIC_SEEDS; i++)
-        if (coverage->checks[i].runs < coverage->runs / IDLE_RUNS && !(wanted->without >> i & 1u)) {
-            br_report_note(report, "The check \"%s\" has fallen idle: the seeds must draw what it judges.",
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (is_aimed_at(wanted, i) && has_fallen_idle(coverage, i)) {
+            br_report_note(report, "The check \"%s\" has fallen idle: run more seeds, or name it in --without.",
                            br_checks[i]->name);
             is_idle = true;
         }
@@ -150,7 +171,8 @@ static int run_swarm(const struct options *options, uint64_t without)
     }
     br_tool_progress_end();
     br_campaign_list_checks(report, &result.coverage);
-    bool is_idle = report_idle_checks(report, &wanted, &result.coverage);
+    bool is_idle =
+        result.failure_count == 0 && !br_tool_stopped() && report_idle_checks(report, &wanted, &result.coverage);
     if (result.failure_count > 0)
         list_failures(report, &result, options->into);
     if (!result.is_whole)

@@ -116,6 +116,8 @@ static void update_machine(const struct br_run *run, uint32_t node)
     truth->sound_since =
         truth->is_sound ? br_time_max(br_time_min(truth->sound_since, now), process->well_since) : BRUIT_NEVER;
     truth->paused_since = is_paused ? br_time_min(truth->paused_since, now) : BRUIT_NEVER;
+    if (br_truth_runs(run, node) && !truth->is_sound && !is_paused)
+        truth->slow_until = now + run->truth->memory;
     truth->has_ever_left |= process->has_left;
 }
 
@@ -233,6 +235,16 @@ static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subj
                           br_truth_pair(run, i, subject)->may_count;
 }
 
+/* A member that is out of reach cannot refute a force-leave. It has ended for all who have heard of it. */
+static bool is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_status_member member;
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    return run->nodes[subject].forced_out != 0 && engine != NULL &&
+           bruit_status_find(engine, bruit_sim_name(run->sim, subject), &member) == 0 &&
+           member.status == BRUIT_STATUS_LEAVING;
+}
+
 static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
@@ -247,6 +259,8 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
         pair->must_count = true;
         pair->lost_at = br_run_now(run);
+    } else if (is_forced_out(run, observer, subject)) {
+        pair->must_count = false;
     }
 }
 
@@ -294,6 +308,43 @@ static bool has_time_to_refute(const struct br_run *run)
                 5 * config->gossip_interval);
 }
 
+/* In a small cluster, retransmit_mult 1 is one transmission of a refutation, which may go to the wrong node. */
+static bool do_refutations_arrive(const struct br_run *run)
+{
+    return run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run);
+}
+
+/*
+ * "A member that is itself too slow may miss the refutation." That excuses the verdicts that it holds, and no others:
+ * its mere suspicions are refuted.
+ */
+static bool has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    return br_run_now(run) < run->truth->nodes[accuser].slow_until &&
+           (!br_truth_pair(run, accuser, subject)->lists || !do_refutations_arrive(run));
+}
+
+/*
+ * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
+ * If `b` has several broken lines, all copies of its refutation may take these (docs/internals/weaknesses.md).
+ */
+static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    uint32_t bridges = 0;
+    if (!nodes[a].watches || !nodes[b].watches || !nodes[a].is_sound || !do_refutations_arrive(run))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (i == a || i == b)
+            continue;
+        if (br_truth_pair(run, i, b)->path != BRUIT_SIM_PATH_CLEAR)
+            return false;
+        bridges += nodes[i].watches && br_run_is_member(run, i) && br_truth_known_since(run, a, i) != BRUIT_NEVER &&
+                   br_truth_known_since(run, i, b) != BRUIT_NEVER;
+    }
+    return bridges >= 2;
+}
+
 /*
  * A minority that watches accuses nobody, but may have gossiped suspicions before it knew. A paused node keeps what it
  * was about to say.
@@ -306,19 +357,19 @@ static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subj
         return false;
     if (truth->paused_since != BRUIT_NEVER)
         return run->truth->nodes[subject].exposed_until > truth->paused_since;
-    if (!truth->is_sound || pair->lists_old_address)
+    if (has_missed_refutation(run, accuser, subject) || pair->lists_old_address)
         return true;
-    if (pair->path == BRUIT_SIM_PATH_CLEAR)
+    if (pair->path == BRUIT_SIM_PATH_CLEAR || (pair->lists && is_bridged(run, accuser, subject)))
         return false;
-    return !truth->watches || truth->standing != BR_STANDING_MINORITY || !has_time_to_refute(run) ||
-           is_machine_in_reach(run, accuser, subject);
+    return !truth->is_sound || !truth->watches || truth->standing != BR_STANDING_MINORITY ||
+           !has_time_to_refute(run) || is_machine_in_reach(run, accuser, subject);
 }
 
-/* Half of the shortest suspicion, so that the successor has time to join. */
+/* "If the new process comes within the suspicion, the others notice no change." */
 static bruit_time quiet_restart_max(const struct br_run *run)
 {
     const struct bruit_config *config = &run->scenario->config.engine;
-    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) / 2;
+    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
 }
 
 /* "An announcement that reaches nobody has no effect." */
@@ -354,9 +405,12 @@ static void update_exposure(const struct br_run *run, uint32_t node)
     bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !is_in_quiet_restart(run, node);
     is_exposed =
         is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out == br_run_now(run));
-    for (uint32_t i = 0; i < run->count && !is_exposed; i++)
-        is_exposed = may_accuse(run, i, node);
-    if (is_exposed)
+    bool is_accused = false;
+    for (uint32_t i = 0; i < run->count && !is_accused; i++)
+        is_accused = may_accuse(run, i, node);
+    if (is_accused)
+        run->truth->nodes[node].accused_at = br_run_now(run);
+    if (is_exposed || is_accused)
         expose(run, node);
 }
 
@@ -403,6 +457,10 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
+    if (has_missed_refutation(run, node, about)) {
+        run->truth->nodes[about].accused_at = br_run_now(run);
+        expose(run, about);
+    }
     for (uint32_t subject = 0; subject < run->count; subject++)
         inherit_count(run, node, subject);
     update_standing(run, node);
@@ -469,11 +527,9 @@ static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
     return scenario->config.link.loss <= loss && (!scenario->has_across || scenario->across.loss <= loss);
 }
 
-/* In a small cluster, retransmit_mult 1 is one transmission of a refutation: one loss is one verdict. */
 bool br_truth_is_fair(const struct br_run *run)
 {
-    uint32_t loss_max =
-        run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run) ? FAIR_LOSS : 0;
+    uint32_t loss_max = do_refutations_arrive(run) ? FAIR_LOSS : 0;
     return run->has_fair_network && !run->is_forgeable && loses_at_most(run->scenario, loss_max);
 }
 

@@ -42,6 +42,8 @@ struct br_truth_node {
     bruit_time sound_since;
     bruit_time cut_since;     /* in a minority: when it lost the first of those who must count */
     bruit_time exposed_until; /* until then somebody may rightly say that it has failed */
+    bruit_time accused_at;    /* when a fault of another node, or of a path, last exposed it */
+    bruit_time slow_until;    /* until then it may be too slow to hear a refutation */
     bruit_time paused_since;  /* BRUIT_NEVER if it is not paused */
     bruit_time clock, clock_read_at;
     bool does_clock_stand;

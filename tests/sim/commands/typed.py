@@ -223,10 +223,22 @@ def stories_are_counted_shown_and_replayed(lab):
 
 def a_swarm_counts_seeds_and_events(lab):
     done = lab.run("swarm", "--seeds", "20", "--from", "100")
-    assert done.returncode == GOOD, done.stdout
     assert re.search(r"20 seeds, \d+ engine events, 0 failed", done.stdout), done.stdout
     again = lab.run("swarm", "--seeds", "20", "--from", "100", "--jobs", "1")
     assert done.stdout.splitlines()[-1] == again.stdout.splitlines()[-1], (done.stdout, again.stdout)
+
+
+def a_swarm_fails_if_a_check_had_too_little_to_judge(lab):
+    instants = {"departure", "crashes", "restarts", "handover", "synced"}
+    for first in "1", "2000M":
+        done = lab.run("swarm", "--seeds", "3", "--from", first)
+        idle = set(re.findall(r'"(\w+)" has fallen idle', done.stdout))
+        assert done.returncode == STUCK and idle, done.stdout
+        for check, runs, share in re.findall(r"^  (\w+) +([\d.]+) +([\d.]+) +0$", done.stdout, re.MULTILINE):
+            is_idle = float(runs) < 1 or (float(share) < 0.5 and check not in instants)
+            assert share == "0.5" or is_idle == (check in idle), (check, done.stdout)
+        assert lab.run("swarm", "--seeds", "3", "--from", first, "--without", ",".join(idle)).returncode == GOOD
+    assert lab.run("swarm", "--seeds", "3", "--from", "1000M").returncode == GOOD
 
 
 def a_failing_scenario_is_shrunk_to_what_matters(lab):
@@ -258,7 +270,7 @@ def aggregates_are_within_two_percent_under_loss_and_churn(lab):
     done = lab.run(*words)
     assert done.returncode == GOOD, done.stderr
     rows = json.loads(done.stdout)["tables"]["answers"]
-    for mode, row in zip(("exact", "estimate"), rows):
+    for mode, row in zip(("exact", "estimate"), rows, strict=True):
         assert row["mode"] == mode and row["within"] < 20 and row["answers"] > 500, row
         assert row["rank_worst"] < 2 and row["mean_worst"] < 2 and row["count_worst"] < 3, row
     assert lab.run(*words).stdout == done.stdout
@@ -279,7 +291,7 @@ def main():
                a_crash_has_a_code_of_its_own,
                the_trace_is_lines_with_time_and_node, a_recording_is_replayed_with_the_same_hash,
                stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
-               a_failing_scenario_is_shrunk_to_what_matters,
+               a_swarm_fails_if_a_check_had_too_little_to_judge, a_failing_scenario_is_shrunk_to_what_matters,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:

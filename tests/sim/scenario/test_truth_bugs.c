@@ -27,6 +27,7 @@ enum bug {
     COUNTS_THE_STOPPED,  /* members that left or announced a restart count as out of reach */
     ALWAYS_IN_MAJORITY,  /* every member believes that it has a majority */
     HIDES_FAILURES,      /* modules are not told that a member has failed */
+    HIDES_JOINS,         /* programs are not told that one has joined again */
     TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
     SERVES_THE_DEAD,     /* the services of a failed member go on passing */
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
@@ -42,7 +43,7 @@ enum bug {
     FORGETS_REFUSALS,    /* any comparison makes a store complete that has refused keys */
 };
 
-static bool has_had_absence; /* in this run */
+static bool has_had_absence, has_had_failure; /* in this run */
 
 /* ------------------------------------------------------------------ the bugs */
 
@@ -51,6 +52,15 @@ PLANT(void, br_hosts_changed, struct bruit_engine *engine, uint32_t slot, uint32
     bool is_wrong = planted_bug == CRASHES_LEAVE && changes == BRUIT_CHANGE_FAILED;
     if (planted_bug != HIDES_FAILURES || changes != BRUIT_CHANGE_FAILED)
         __real_br_hosts_changed(engine, slot, is_wrong ? BRUIT_CHANGE_LEFT : changes);
+}
+
+PLANT(int, br_native_host_emit, struct bruit_host *host, const struct bruit_event *event)
+{
+    bool is_status = event->type == BRUIT_EVENT_STATUS;
+    has_had_failure |= is_status && event->changes == BRUIT_MEMBER_FAILED;
+    if (planted_bug == HIDES_JOINS && has_had_failure && is_status && event->changes == BRUIT_MEMBER_JOIN)
+        return 0;
+    return __real_br_native_host_emit(host, event);
 }
 
 PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive)
@@ -157,16 +167,19 @@ PLANT(void, br_kv_health_synced, struct br_kv *kv, bruit_node node, bool is_peer
 struct proof {
     enum bug bug;
     const char *check;
-    const char *story; /* of three nodes like agents */
+    const char *story; /* of three nodes like agents, unless it says otherwise */
 };
 
 static const struct proof proofs[] = {
     {CRASHES_LEAVE, "causes", "at 12s kill n0"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},
+    {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},
+    {HIDES_JOINS, "restarts", "watch off\nat 12s restart n0 after 20s"},
     {COUNTS_THE_STOPPED, "majority", "at 12s stop n0\nat 20s stop n1"},
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
+    {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
@@ -198,7 +211,7 @@ static bool is_found(const struct proof *proof, enum bug bug)
         others |= (uint64_t)(strcmp(br_checks[i]->name, proof->check) != 0) << i;
     (void)snprintf(text, sizeof text, "nodes 3\nlike agent\nat 0s seed all with all\nfor 200s\n%s\n", proof->story);
     planted_bug = (int)bug;
-    has_had_absence = false;
+    has_had_absence = has_had_failure = false;
     br_swarm_judge_without(br_bytes(text, strlen(text)), others, &verdict);
     if (verdict.outcome == BR_OUTCOME_GOOD)
         return false;

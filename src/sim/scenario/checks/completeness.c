@@ -4,8 +4,11 @@
  * The rule applies when there has been no fault for so long that each member could probe the failed node, suspect it
  * for the longest time, and sync. Then no node may consider it alive or suspect. It must not become alive again
  * either, as long as it does not run.
+ *
+ * The faults of others do not excuse a node that has been in the majority (truth.h) all that time. Nor does it need a
+ * sync about a member that it has listed throughout, because it probes that member itself.
  */
-#include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
 static void look_at(struct br_run *run, uint32_t node, bruit_time since)
 {
@@ -26,12 +29,34 @@ static void look_at(struct br_run *run, uint32_t node, bruit_time since)
     }
 }
 
+static void look_from_majority(struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time limit = br_run_detection_max(run) - 2 * run->limits.push_pull_interval;
+    if (truth->standing != BR_STANDING_MAJORITY || !br_truth_has_lasted(run, truth->standing_since, limit))
+        return;
+    for (uint32_t x = 0; x < run->count; x++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, x);
+        if (run->nodes[x].is_odd || bruit_sim_starts(run->sim, x) == 0 ||
+            !br_truth_has_lasted(run, run->nodes[x].stopped, limit))
+            continue;
+        br_run_applies(run, &br_check_completeness);
+        if (pair->lists && br_truth_has_lasted(run, pair->lists_since, limit))
+            br_run_find(run, &br_check_completeness,
+                        "n%u is in the majority, and still lists n%u, which ended %.1f s ago", (unsigned)node,
+                        (unsigned)x, (double)(br_run_now(run) - run->nodes[x].stopped) / 1e9);
+    }
+}
+
 static void look(struct br_run *run, void *state)
 {
     bruit_time now = br_run_now(run), limit = br_run_detection_max(run), calm = br_run_calm_since(run);
     const struct bruit_config *config = &run->scenario->config.engine;
     bool detects = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
     (void)state;
+    for (uint32_t i = 0; i < run->count && run->truth != NULL && detects; i++)
+        if (br_run_is_member(run, i))
+            look_from_majority(run, i);
     if (!run->has_fair_network || !detects || calm == BRUIT_NEVER || now < limit || calm > now - limit)
         return;
     for (uint32_t i = 0; i < run->count; i++)

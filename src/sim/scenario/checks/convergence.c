@@ -6,10 +6,12 @@
  * status module must be present, and this takes minutes. On links with packet loss suspicions come and go, so a suspect
  * counts as running.
  *
- * The rule does not apply to nodes that were never told to join; to clones; if nodes returned at other addresses and
- * the others know only the old ones; and to parts that do not remember each other, because all nodes of one started
- * without state while the other was unreachable (the check `reunion` covers these if they have seeds).
+ * The rule holds within each *island*: the nodes that remember each other at their present addresses, also through
+ * others. There are several if a node was never told to join, or if all nodes of a part started without state or at
+ * new addresses while the others were unreachable (the check `reunion` covers these if they have seeds). Clones, and
+ * nodes whose address changed while they ran, are on no island.
  */
+#include "codec/addr.h"
 #include "sim/scenario/run.h"
 
 #include <bruit/status.h>
@@ -21,22 +23,15 @@
 /* Where links lose much and suspicions are short, somebody may be wrong at any time, but not all the time. */
 #define LAPSE (300 * BRUIT_SECOND)
 
+struct convergence {
+    bruit_time agreed; /* when all agreed, the last time */
+    uint32_t islands[]; /* by node: the first node of its island, or BRUIT_SIM_NOBODY; then as much room for a queue */
+};
+
 static int begin(struct br_run *run, void **state)
 {
-    (void)run;
-    *state = calloc(1, sizeof(bruit_time)); /* when all agreed, the last time */
+    *state = calloc(1, sizeof(struct convergence) + 2 * (size_t)run->capacity * sizeof(uint32_t));
     return *state == NULL ? BRUIT_ENOMEM : 0;
-}
-
-static bool is_owed(const struct br_run *run)
-{
-    if (!run->has_fair_network || !(run->scenario->modules & 1u))
-        return false;
-    for (uint32_t i = 0; i < run->count; i++)
-        if (run->nodes[i].is_odd || run->nodes[i].has_moved ||
-            (br_run_is_member(run, i) && run->nodes[i].join == BR_JOIN_ALONE))
-            return false;
-    return true;
 }
 
 /* Who runs is alive, or suspect where links lose something; who does not is neither. */
@@ -53,13 +48,20 @@ static bool have_other_seeds(const struct br_run *run, uint32_t a, uint32_t b)
            br_run_cluster_of(run, a) != br_run_cluster_of(run, b);
 }
 
+/* Without `islands`, everybody must know everybody. */
+static bool must_know(const struct br_run *run, const uint32_t *islands, uint32_t observer, uint32_t about)
+{
+    return islands == NULL || (!run->nodes[observer].is_odd && !run->nodes[about].is_odd &&
+                               (islands[about] == BRUIT_SIM_NOBODY || islands[about] == islands[observer]));
+}
+
 /* Somebody who is wrong about somebody; false: nobody is. */
-static bool find_dissent(const struct br_run *run, uint32_t *observer, uint32_t *about)
+static bool find_dissent(const struct br_run *run, const uint32_t *islands, uint32_t *observer, uint32_t *about)
 {
     for (uint32_t o = 0; o < run->count; o++)
         for (uint32_t x = 0; x < run->count && bruit_sim_engine(run->sim, o) != NULL; x++) {
             bool runs = bruit_sim_engine(run->sim, x) != NULL && !have_other_seeds(run, o, x);
-            if (o == x || fits(run, bruit_sim_belief(run->sim, o, x), runs))
+            if (o == x || !must_know(run, islands, o, x) || fits(run, bruit_sim_belief(run->sim, o, x), runs))
                 continue;
             *observer = o;
             *about = x;
@@ -73,7 +75,7 @@ static bool knows_strangers(const struct br_run *run)
 {
     uint64_t running = 0;
     for (uint32_t i = 0; i < run->count; i++)
-        running += bruit_sim_engine(run->sim, i) != NULL;
+        running += bruit_sim_engine(run->sim, i) != NULL || run->nodes[i].is_odd;
     for (uint32_t i = 0; i < run->count; i++) {
         const struct bruit_engine *engine = bruit_sim_engine(run->sim, i);
         if (engine != NULL && bruit_member_alive_count(engine) > running)
@@ -85,16 +87,17 @@ static bool knows_strangers(const struct br_run *run)
 bool br_run_agrees(const struct br_run *run)
 {
     uint32_t observer, about;
-    return !find_dissent(run, &observer, &about) && !knows_strangers(run);
+    return !find_dissent(run, NULL, &observer, &about) && !knows_strangers(run);
 }
 
-/* Nobody contacts a member that has left. */
+/* Nobody contacts a member that has left, or finds one at its old address. */
 static bool looks_for(const struct br_run *run, uint32_t node, uint32_t other)
 {
     struct bruit_status_member member;
+    struct bruit_addr addr = bruit_sim_addr(run->sim, other);
     return bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) ==
                0 &&
-           member.status != BRUIT_STATUS_LEFT;
+           member.status != BRUIT_STATUS_LEFT && br_addr_equal(&member.addr, &addr);
 }
 
 /* Whether one of two remembers the other, if only as one who failed. */
@@ -103,36 +106,41 @@ static bool remembers(const struct br_run *run, uint32_t a, uint32_t b)
     return looks_for(run, a, b) || looks_for(run, b, a);
 }
 
-/* Whether everybody can be reached from the first one who runs, over those who remember. */
-static bool is_one_island(const struct br_run *run)
+static bool needs_island(const struct br_run *run, const uint32_t *islands, uint32_t node)
 {
-    uint32_t *queue = calloc((size_t)run->count * 2, sizeof *queue), first = 0, last = 0, running = 0;
-    uint32_t *is_in = queue + run->count;
-    if (queue == NULL)
-        return true;
-    for (uint32_t i = 0; i < run->count; i++) {
-        if (bruit_sim_engine(run->sim, i) == NULL)
-            continue;
-        if (running++ == 0) {
-            queue[last++] = i;
-            is_in[i] = 1;
-        }
-    }
-    for (; first < last; first++)
-        for (uint32_t i = 0; i < run->count; i++)
-            if (!is_in[i] && bruit_sim_engine(run->sim, i) != NULL && remembers(run, queue[first], i)) {
-                queue[last++] = i;
-                is_in[i] = 1;
-            }
-    free(queue);
-    return last == running;
+    return islands[node] == BRUIT_SIM_NOBODY && bruit_sim_engine(run->sim, node) != NULL && !run->nodes[node].is_odd;
 }
 
-static void tell(struct br_run *run, bruit_time still)
+static void find_islands(const struct br_run *run, uint32_t *islands)
+{
+    uint32_t *queue = islands + run->capacity;
+    for (uint32_t i = 0; i < run->count; i++)
+        islands[i] = BRUIT_SIM_NOBODY;
+    for (uint32_t first = 0; first < run->count; first++) {
+        uint32_t count = 0;
+        if (needs_island(run, islands, first))
+            queue[count++] = islands[first] = first;
+        for (uint32_t next = 0; next < count; next++)
+            for (uint32_t i = first; i < run->count; i++)
+                if (needs_island(run, islands, i) && remembers(run, queue[next], i)) {
+                    islands[i] = first;
+                    queue[count++] = i;
+                }
+    }
+}
+
+static bool do_islands_agree(const struct br_run *run, uint32_t *islands)
+{
+    uint32_t observer, about;
+    find_islands(run, islands);
+    return !find_dissent(run, islands, &observer, &about) && !knows_strangers(run);
+}
+
+static void tell(struct br_run *run, const uint32_t *islands, bruit_time still)
 {
     double time = (double)(br_run_now(run) - still) / 1e9;
     uint32_t o, x;
-    if (!find_dissent(run, &o, &x))
+    if (!find_dissent(run, islands, &o, &x))
         br_run_find(run, &br_check_convergence,
                     "members are known that no node is; nothing has changed for %.0f s", time);
     else
@@ -144,17 +152,18 @@ static void tell(struct br_run *run, bruit_time still)
 
 static void look(struct br_run *run, void *state)
 {
-    bruit_time now = br_run_now(run), still = br_run_still_since(run), *agreed = state;
+    bruit_time now = br_run_now(run), still = br_run_still_since(run);
+    struct convergence *convergence = state;
     bruit_time limit = LIMIT + br_run_detection_max(run);
-    if (still == BRUIT_NEVER || !is_owed(run))
+    if (still == BRUIT_NEVER || !run->has_fair_network || !(run->scenario->modules & 1u))
         return;
     br_run_applies(run, &br_check_convergence); /* the run settles until all agree, or until this finds */
     if (now < still + limit - LAPSE)
         return;
-    if (br_run_agrees(run))
-        *agreed = now;
-    else if (now >= still + limit && now >= *agreed + LAPSE && is_one_island(run))
-        tell(run, still);
+    if (br_run_agrees(run) || do_islands_agree(run, convergence->islands))
+        convergence->agreed = now;
+    else if (now >= still + limit && now >= convergence->agreed + LAPSE)
+        tell(run, convergence->islands, still);
 }
 
 const struct br_check br_check_convergence = {

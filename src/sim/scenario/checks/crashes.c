@@ -3,11 +3,10 @@
  *
  * Each verdict "crashed" about a node needs a process of that node which has ended, and the accuser must not mean the
  * life that runs. One case cannot be told from a crash by any observer: the node's proxy has died, so its connections
- * are closed and refused, and a second fault keeps the node from answering a ping.
+ * are closed and refused, and a fault of the node, the accuser or the path between them holds up a ping.
  */
-#include "sim/scenario/run.h"
-
 #include "base/time.h"
+#include "sim/scenario/truth.h"
 
 #include <string.h>
 
@@ -27,11 +26,12 @@ static bool is_recent(const struct br_run *run, bruit_time until)
     return until > br_time_since(EVIDENCE_LASTS, br_run_now(run));
 }
 
-static bool looks_crashed(const struct br_run *run, uint32_t node)
+static bool looks_crashed(const struct br_run *run, uint32_t accuser, uint32_t node)
 {
-    bool has_second_fault = is_recent(run, run->network_well_since);
-    for (uint32_t i = 0; i < run->count; i++)
-        has_second_fault |= is_recent(run, run->nodes[i].well_since);
+    bool has_bad_path = is_recent(run, run->network_well_since) &&
+                        (run->truth == NULL || is_recent(run, br_truth_pair(run, accuser, node)->clear_since));
+    bool has_second_fault = has_bad_path || is_recent(run, run->nodes[node].well_since) ||
+                            is_recent(run, run->nodes[accuser].well_since);
     return is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault;
 }
 
@@ -50,7 +50,7 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         bruit_member_get(engine, bruit_sim_find(run->sim, node, about), &member) != 0 ||
         !runs_as(run, about, member.life))
         return;
-    if (!looks_crashed(run, about))
+    if (!looks_crashed(run, node, about))
         br_run_find(run, &br_check_crashes, "n%u has called n%u crashed, which runs", (unsigned)node,
                     (unsigned)about);
 }

@@ -19,7 +19,10 @@ static const struct bruit_engine *judged_engine(const struct br_run *run, uint32
     return is_judged ? engine : NULL;
 }
 
-/* After a cut, a node has to hear from the others again. Two rounds of probes reach them all. */
+/*
+ * "A member knows that the cut has ended once it has heard from enough members, at the latest after two rounds of
+ * probes."
+ */
 static bruit_time time_to_recover(const struct br_run *run)
 {
     return (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
@@ -65,8 +68,9 @@ const struct br_check br_check_majority = {
 };
 
 /*
- * With watching, the manual promises 5 s for the default window. Probes have to fail one member after the other, also
- * one whose proxy goes on accepting connections.
+ * With watching, the manual promises 5 s for the default window. This allows a second more, which a cut soon after
+ * another can take (docs/internals/weaknesses.md). Probes have to fail one member after the other, also
+ * one whose proxy goes on accepting connections, "or do not watch, or if the network loses packets".
  */
 static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
 {

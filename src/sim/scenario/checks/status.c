@@ -1,10 +1,12 @@
 /*
  * What `bruit members` shows about a process that has ended, to the nodes that were in touch with it (truth.h).
  *
- * Causes: it is *left* after a leave and *failed* after anything else. A crash is known as such within seconds.
+ * Causes: it is *left* after a leave and *failed* after anything else. A crash is known as such within seconds,
+ * unless "the network loses packets, or the watchers of a member end together with it".
  * Revival: it is not shown as alive again while no process runs under its name. The manual's exception: "about
  * the members that it has lost in a cut, a member believes the others".
- * Restarts: a restart that was not announced is one failure and one join.
+ * Restarts: a restart that was not announced is one failure and one join. "Without watching, a restart that is over
+ * before a verdict goes unnoticed."
  */
 #include "base/time.h"
 #include "sim/scenario/truth.h"
@@ -119,8 +121,9 @@ const struct br_check br_check_revival = {
 
 /* By observer and subject. */
 struct restart {
-    uint32_t failures; /* since the subject's last crash */
+    uint32_t failures, joins; /* since the subject's last crash */
     bool is_owed;
+    bool is_watched; /* by the observer, when it crashed */
 };
 
 static int begin_restarts(struct br_run *run, void **state)
@@ -141,17 +144,29 @@ static void note_crash(struct br_run *run, void *state, uint32_t node)
     bool is_crash = !run->nodes[node].has_left && !run->nodes[node].has_announced;
     for (uint32_t i = 0; state != NULL && i < run->count; i++) {
         const struct br_truth_node *nodes = run->truth->nodes;
-        bool is_owed = is_crash && br_truth_runs(run, i) && is_witness_of_end(run, i, node) && nodes[i].watches &&
-                       nodes[node].watches;
-        *restart_of(run, state, i, node) = (struct restart){.is_owed = is_owed && run->truth->is_lossless};
+        bool is_owed = is_crash && br_truth_runs(run, i) && is_witness_of_end(run, i, node);
+        *restart_of(run, state, i, node) =
+            (struct restart){.is_owed = is_owed, .is_watched = nodes[i].watches && nodes[node].watches};
         restart_of(run, state, node, i)->is_owed = false;
     }
 }
 
-static void count_failure(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
+static void count_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
 {
     if (state != NULL && change == BRUIT_MEMBER_FAILED)
         restart_of(run, state, node, about)->failures++;
+    if (state != NULL && change == BRUIT_MEMBER_JOIN)
+        restart_of(run, state, node, about)->joins++;
+}
+
+/* Whether no fault since the crash may have made another verdict about the subject. */
+static bool is_undisturbed(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    bruit_time crashed = run->nodes[subject].last_stopped;
+    return br_run_calm_since(run) <= crashed ||
+           (run->nodes[observer].well_since <= crashed && run->nodes[subject].well_since <= crashed &&
+            br_truth_pair(run, observer, subject)->clear_since <= crashed &&
+            run->truth->nodes[subject].accused_at < crashed);
 }
 
 /* The count is final once the observer has known the successor for a while, and no fault may have added to it. */
@@ -160,17 +175,19 @@ static void look_at_restart(struct br_run *run, struct restart *restart, uint32_
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
     if (!restart->is_owed || bruit_engine_module(engine, &bruit_status_module) == NULL)
         return;
-    restart->is_owed = br_run_calm_since(run) <= run->nodes[subject].last_stopped;
-    br_run_applies(run, &br_check_restarts);
-    if (!restart->is_owed || !run->truth->nodes[subject].watches ||
+    restart->is_owed = is_undisturbed(run, observer, subject);
+    if (!restart->is_owed ||
         !br_truth_has_lasted(run, br_time_max(br_truth_known_since(run, observer, subject),
                                               br_truth_known_since(run, subject, observer)),
                              run->truth->memory))
         return;
     restart->is_owed = false;
-    if (restart->failures != 1)
-        br_run_find(run, &br_check_restarts, "n%u has crashed once and is back; n%u has reported %u failures",
-                    (unsigned)subject, (unsigned)observer, (unsigned)restart->failures);
+    br_run_applies(run, &br_check_restarts);
+    uint32_t failures_min = restart->is_watched && run->truth->nodes[subject].watches;
+    if (restart->failures < failures_min || restart->failures > 1 || restart->joins != restart->failures)
+        br_run_find(run, &br_check_restarts,
+                    "n%u has crashed once and is back; n%u has reported %u failures and %u joins",
+                    (unsigned)subject, (unsigned)observer, (unsigned)restart->failures, (unsigned)restart->joins);
 }
 
 static void look_at_restarts(struct br_run *run, void *state)
@@ -182,9 +199,9 @@ static void look_at_restarts(struct br_run *run, void *state)
 
 const struct br_check br_check_restarts = {
     .name = "restarts",
-    .sentence = "a restart that was not announced is one failure and one join",
+    .sentence = "a restart that was not announced is one failure and one join; without watching, at most one",
     .begin = begin_restarts,
     .on_stop = note_crash,
-    .on_status = count_failure,
+    .on_status = count_change,
     .look = look_at_restarts,
 };

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/time.h"
+#include "sim/scenario/truth.h"
 
 /* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
 #define STAY_MIN (10 * BRUIT_SECOND)
@@ -17,11 +18,19 @@ static bool has_lasted(const struct br_run *run, bruit_time since, bruit_time le
     return br_run_now(run) - since + length / 8 >= length;
 }
 
+static bool were_paths_clear_since(const struct br_run *run, uint32_t node, bruit_time time)
+{
+    bool were_clear = run->truth != NULL;
+    for (uint32_t i = 0; i < run->count && were_clear; i++)
+        were_clear = i == node || br_truth_pair(run, node, i)->clear_since <= time;
+    return were_clear || run->network_well_since <= time;
+}
+
 static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time time)
 {
     const struct br_run_node *entry = &run->nodes[node];
-    return run->network_well_since <= time && entry->well_since <= time && entry->proxy_dead_until <= time &&
-           !entry->is_odd;
+    return were_paths_clear_since(run, node, time) && entry->well_since <= time &&
+           entry->proxy_dead_until <= time && !entry->is_odd;
 }
 
 /* ---- expired: "No neighbour kept the messages any more: this member was cut off, stopped or too slow." ---- */

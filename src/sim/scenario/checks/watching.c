@@ -174,7 +174,7 @@ int br_run_measure_probes(const struct br_scenario *scenario, struct br_detectio
 
 const struct br_check br_check_watching = {
     .name = "watching",
-    .sentence = "watching fails no more members that a majority reaches than probes alone do",
+    .sentence = "watching does not fail three times as many members that a majority reaches as probes alone do",
     .begin = begin,
     .on_stop = on_stop,
     .on_act = follow_faults,
