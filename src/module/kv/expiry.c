@@ -308,8 +308,21 @@ static void begin_owner_walk(struct br_kv *kv, struct br_kv_gone_owner *owner)
     kv->expiry.has_walk = true;
 }
 
+/* A join may end a cut that we have not counted as one, and the owners behind it may be the next to return. */
+static void renew_grace_of_uncounted(struct br_kv *kv)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    for (uint32_t i = 0; i < kv->expiry.owner_count; i++) {
+        struct br_kv_gone_owner *owner = &kv->expiry.owners[i];
+        if (owner->is_in_doubt && !bruit_status_is_out_of_reach(engine, br_buf_bytes(owner->name)))
+            owner->since = br_kv_now(kv);
+    }
+}
+
 void br_kv_expiry_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
+    if (changes & BRUIT_CHANGE_JOINED)
+        renew_grace_of_uncounted(kv);
     if (kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     struct br_kv_gone_owner *owner = doubt_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node));
@@ -344,8 +357,8 @@ static bool review_gone_owner(struct br_kv *kv, struct br_kv_gone_owner *owner)
     if (gone_since(kv, name) == BRUIT_NEVER)
         return false;
     owner->is_in_doubt = bruit_status_is_in_doubt(engine, name);
-    /* The grace period runs on only while a majority collects the answers that settle the failure. */
-    if (owner->is_in_doubt && (br_kv_is_in_minority(kv) || !bruit_status_is_out_of_reach(engine, name)))
+    /* In a majority the grace period runs on while we wait for the answers or the refusal that end the doubt. */
+    if (owner->is_in_doubt && br_kv_is_in_minority(kv))
         owner->since = br_kv_now(kv);
     if (was_in_doubt && !owner->is_in_doubt)
         begin_owner_walk(kv, owner);

@@ -37,6 +37,8 @@
 /* A member keeps a value "if it has lost more members within 45 s of the owner than it still has". */
 #define LOST_TOGETHER_MIN (40 * BRUIT_SECOND)
 #define LOST_TOGETHER_MAX (50 * BRUIT_SECOND)
+/* An owner that has announced a restart is dialled "every 30 s". */
+#define REDIAL_MAX (45 * BRUIT_SECOND)
 #define IN_FLIGHT (2 * BRUIT_SECOND)
 /* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
 #define RECENT (55 * BRUIT_SECOND)
@@ -259,7 +261,35 @@ static bool is_outnumbered(const struct br_run *run, uint32_t observer, uint32_t
     return has_silent && lost > kept;
 }
 
-/* Whether the observer cannot rule that out. */
+/* Whether a member has announced a restart, and was back behind a cut before the observer could be refused. */
+static bool is_back_behind_cut(const struct br_run *run, const struct ledger *ledger, uint32_t observer,
+                               uint32_t other)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, other);
+    bruit_time started = run->nodes[other].started;
+    return br_run_is_member(run, other) && ledger->keeps_its_values[other] && !pair->is_witness &&
+           run->truth->nodes[other].side != run->truth->nodes[observer].side &&
+           pair->lists_since > run->nodes[observer].started &&
+           br_time_since(pair->lists_since, started) <= OWNER_GRACE_MIN &&
+           br_time_since(started, pair->lists_since) <= OWNER_GRACE_MIN;
+}
+
+/* Whether the observer would be no majority if those counted that have restarted behind a cut with the owner. */
+static bool is_matched_by_restarts(const struct br_run *run, const struct ledger *ledger, uint32_t observer,
+                                   uint32_t owner)
+{
+    uint32_t kept = 0, back = 0;
+    if (!is_back_behind_cut(run, ledger, observer, owner))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        kept += i == observer || br_truth_pair(run, observer, i)->lists;
+        back += were_lost_together(run, observer, owner, i, LOST_TOGETHER_MIN) &&
+                is_back_behind_cut(run, ledger, observer, i);
+    }
+    return back >= kept;
+}
+
+/* Whether the observer cannot rule out one of these. A refusal rules out that an owner has restarted. */
 static bool may_be_outnumbered(const struct br_run *run, uint32_t observer, uint32_t owner)
 {
     uint32_t kept = 0, silent = 0, announced = 0;
@@ -270,7 +300,9 @@ static bool may_be_outnumbered(const struct br_run *run, uint32_t observer, uint
         silent += !br_truth_saw_end(run, observer, i);
         announced += br_truth_saw_end(run, observer, i) && run->nodes[i].has_announced;
     }
-    return silent > 0 && silent + announced > kept;
+    bool is_refused = br_truth_has_lasted(run, br_truth_pair(run, observer, owner)->clear_since, REDIAL_MAX);
+    return (silent > 0 && silent + announced > kept) ||
+           (run->nodes[owner].has_announced && !is_refused && silent + announced >= kept);
 }
 
 static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
@@ -284,7 +316,8 @@ static void follow_verdicts(const struct br_run *run, struct ledger *ledger)
                              br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN);
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
                            !(is_minority && pair->must_count) &&
-                           (ledger->has_rejections || !is_outnumbered(run, observer, subject));
+                           (ledger->has_rejections || !(is_outnumbered(run, observer, subject) ||
+                                                        is_matched_by_restarts(run, ledger, observer, subject)));
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
         }
 }
