@@ -216,3 +216,18 @@ def test_an_export_has_every_key_or_fails(lab):
         code, text, err = consul(lab, node, "export", "z")
         assert code == 1 and "bruit backup" in err and not text.endswith(b"]\n"), err
         call(node, "kv-delete", Key=key)
+
+
+@discovery()
+def test_a_nearly_full_store_takes_its_own_backup(lab):
+    """The keys that must grow come first in the file, and fit only when the later ones have shrunk."""
+    node, path = Node(lab, flags=["-kv-memory=2MiB"]), os.path.join(folder(lab), "keys")
+    for small, large in ((b"b", b"a"), (b"a", b"b")):
+        for prefix, size in ((small, 1), (large, 500000)):
+            for number in range(4):
+                put(node, prefix + b"%d" % number, bytes(size))
+        if large == b"a":
+            saved = contents(node)
+            command(lab, node, "backup", path)
+    assert b"8 keys written" in command(lab, node, "restore", path)
+    same(contents(node), saved)

@@ -2,7 +2,7 @@
  * bruit restore: writes the keys of a backup to a running cluster.
  *
  * It walks the file and the store side by side, one key at a time. The first walk checks the whole file and counts.
- * With -prune the second one deletes, which makes room. The last one writes.
+ * The second one makes room: it deletes with -prune, and replaces the values that shrink. The last one writes the rest.
  */
 #include "cli/backup/writer.h"
 
@@ -38,7 +38,7 @@ static const struct br_flag flags[] = {
      "write -prefix= for all keys."},
 };
 
-enum walk { WALK_PLAN, WALK_DELETE, WALK_WRITE };
+enum walk { WALK_PLAN, WALK_MAKE_ROOM, WALK_WRITE };
 enum change { CHANGE_ADD, CHANGE_REPLACE, CHANGE_DELETE, CHANGE_NONE, CHANGE_COUNT };
 static const char *const change_names[] = {"add", "replace", "delete", "equal"};
 
@@ -58,6 +58,7 @@ struct restoring {
     size_t count;
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
+    bool can_make_room;
     uint64_t deleted, written;
     bruit_time told_at;
 };
@@ -159,6 +160,7 @@ static bool is_same_value(const struct br_backup_record *a, const struct br_back
 struct stored_key {
     bool is_equal; /* to the file's current key */
     bool has_flags;
+    bool shrinks;     /* its values are larger than those of the file */
     bool is_orphaned; /* the owner of one of its values is not alive */
 };
 
@@ -166,13 +168,18 @@ static int compare_values(struct restoring *r, struct stored_key *out)
 {
     struct br_backup_record stored;
     int error = 0;
+    size_t size = 0, new_size = 0;
+    for (size_t i = 0; i < r->count; i++)
+        new_size += r->values[i].value.size;
     out->is_equal = r->source.values.count == r->count;
     for (size_t i = 0; i < r->source.values.count && error == 0; i++) {
         error = br_backup_source_value(&r->source, i, &stored);
         out->is_equal = out->is_equal && is_same_value(&stored, &r->values[i]);
         out->has_flags |= stored.flags != 0;
         out->is_orphaned |= lacks_owner(r, &stored);
+        size += stored.value.size;
     }
+    out->shrinks = size > new_size;
     return error;
 }
 
@@ -228,10 +235,12 @@ static int visit_key(struct restoring *r, enum walk walk)
     enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : in_both;
     /* The backup may have such a key, which we have left out. It ends by itself if its owner has really failed. */
     is_wanted &= !(change == CHANGE_DELETE && stored.is_orphaned);
+    bool makes_room = change == CHANGE_DELETE || (change == CHANGE_REPLACE && stored.shrinks);
+    r->can_make_room |= is_wanted && makes_room;
     if (is_wanted && walk == WALK_PLAN)
         plan_change(r, change, key);
     else if (error == 0 && is_wanted && needs_write(r, change) &&
-             (change == CHANGE_DELETE) == (walk == WALK_DELETE))
+             (walk == WALK_MAKE_ROOM ? makes_room : change != CHANGE_DELETE))
         error = make_change(r, change, key, stored.has_flags);
     if (error == 0 && order >= 0)
         error = br_backup_source_next(&r->source);
@@ -320,7 +329,9 @@ static int plan_and_restore(struct restoring *r)
         br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
         return 0;
     }
-    int error = r->planned[CHANGE_DELETE] > 0 ? walk_keys(r, WALK_DELETE) : 0;
+    int error = r->can_make_room ? walk_keys(r, WALK_MAKE_ROOM) : 0;
+    if (needs_write(r, CHANGE_NONE)) /* the last walk writes those keys again */
+        r->written = 0;
     if (error == 0 && count_writes(r) > 0)
         error = walk_keys(r, WALK_WRITE);
     if (error != 0)
