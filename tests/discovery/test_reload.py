@@ -70,6 +70,16 @@ def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_rel
 
 
 @discovery()
+def test_the_doctor_knows_of_a_setting_that_needs_a_restart(lab: Any) -> None:
+    settings = Volume(lab, rpc_json="{}")
+    node = Node(lab, flags=["-config-dir=" + settings.path])
+    for text, wanted in (('{"rpc_auth": "new"}', ["settings that need a restart"]), ("{}", [])):
+        settings.update(rpc_json=text)
+        node.put("agent/reload")
+        same(not_applied(node), wanted)
+
+
+@discovery()
 def test_changed_tokens_and_keys_are_noticed(lab: Any) -> None:
     tokens, keys = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
     node = Node(lab, flags=["-auto-reload-config", f"-http-token-file={tokens.path}/tokens",

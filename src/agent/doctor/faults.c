@@ -25,7 +25,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_RELOAD] =
         {"reload", "the last reload of this agent has not applied this",
          "The agent runs with what it had before: an old token, key or certificate may still be in use.",
-         "The log has the reason, and `bruit reload` shows it again. Mend the file, and reload."},
+         "The log has the reason, and `bruit reload` shows it again. Mend the file and reload, or else restart."},
     [BR_FAULT_STORE_FULL] =
         {"store-full", "its key-value store is at a limit and refuses writes of other members",
          "Members give different answers for the refused keys.",

@@ -52,6 +52,7 @@ struct br_reload_attempt {
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
+    bool needs_restart; /* for a setting that has changed */
     char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
     char why[BR_WHY_MAX]; /* the first failure, or empty */
@@ -68,6 +69,12 @@ static const char *next_warning(const struct br_reload_attempt *attempt, const c
 static void keep_warning(void *attempt, const char *sentence)
 {
     br_blob_add(&((struct br_reload_attempt *)attempt)->warnings, br_bytes(sentence, strlen(sentence) + 1));
+}
+
+static void keep_restart_warning(void *attempt, const char *sentence)
+{
+    ((struct br_reload_attempt *)attempt)->needs_restart = true;
+    keep_warning(attempt, sentence);
 }
 
 static void keep_https_paths(struct br_reload_attempt *attempt, const struct br_options *options)
@@ -195,7 +202,8 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                            attempt->keeps_keys ? "the gossip keys" : NULL,
                            !is_valid                                    ? "all settings"
                            : attempt->why[0] != 0 && !keeps_certificate ? "some settings"
-                                                                        : NULL};
+                           : attempt->needs_restart ? "settings that need a restart"
+                                                    : NULL};
     reload->failure[0] = 0;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         size_t size = strlen(reload->failure);
@@ -230,7 +238,7 @@ static void on_options_read(void *context)
         apply_fresh_secrets(agent, attempt);
     if (is_valid) {
         attempt->why[0] = 0;
-        br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
+        br_options_note_restarts(&agent->options, &attempt->fresh, keep_restart_warning, attempt);
         br_dropin_note_unapplied(agent, &attempt->fresh);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
