@@ -141,6 +141,9 @@ func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) 
 	}
 	m.input(func(now C.bruit_time) {
 		C.bruit_kv_join_ended(m.engine, now)
+		if isInBackground {
+			C.bruit_kv_expect_join(m.engine, false, now)
+		}
 		m.keepSeeds(seeds)
 	})
 	return nil

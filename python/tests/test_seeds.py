@@ -68,6 +68,8 @@ async def test_a_join_in_the_background_waits_for_its_seed(caplog: pytest.LogCap
     address = f"{HOST}:17947"
     async with member("web", join=[NOBODY, address], join_in_background=True) as web:
         await until(lambda: "Cannot join yet" in caplog.text and address in caplog.text)
+        with pytest.raises(bruit.Timeout):  # another join does not end the wait
+            await web.join(NOBODY, timeout=0.05)
         with pytest.raises(bruit.Unsynced):
             web.kv.get("color")
         with pytest.raises(bruit.Timeout, match="has not got"):

@@ -88,6 +88,7 @@ static void finish_join(struct br_background_join *join)
         return;
     }
     bruit_kv_join_ended(bruit_uv_engine(join->uv), bruit_uv_now(join->uv));
+    (void)bruit_kv_expect_join(bruit_uv_engine(join->uv), false, bruit_uv_now(join->uv)); /* or there is no store */
     drop_seeds(join);
     if (join->report != NULL)
         join->report(join->context, 0, "");

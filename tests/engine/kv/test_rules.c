@@ -931,6 +931,9 @@ static void test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an
         assert_int_equal(bruit_kv_is_synced(engine), !is_expected);
         bruit_kv_join_ended(engine, w->now);
         world_settle(w, 0);
+        assert_int_equal(bruit_kv_is_synced(engine), !is_expected); /* the expected join is another one */
+        assert_true(!is_expected || bruit_kv_expect_join(engine, false, w->now) == 0);
+        world_settle(w, 0);
         assert_true(bruit_kv_is_synced(engine) && !bruit_kv_is_held_back(engine, (char[8]){0}, 8));
         assert_int_equal(world_events(w, 0, BRUIT_EVENT_KV_SYNCED, NULL, 0), is_expected);
     }

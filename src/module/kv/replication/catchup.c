@@ -592,7 +592,6 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
     bruit_host_input(kv->host, now);
     bool was_awaited = kv->catchup.is_awaited;
     await_catchup(kv);
-    kv->catchup.is_expected = false;
     if (!kv->catchup.is_active || !is_only_store(kv))
         return;
     kv->catchup.is_awaited = was_awaited; /* else the program has not seen it unsynced, and needs no event */
