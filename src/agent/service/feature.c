@@ -17,7 +17,8 @@ struct services {
 };
 
 struct services_args {
-    struct bruit_bytes id, text, status, token;
+    struct bruit_bytes id, text, status, token, identity;
+    uint64_t pid;
     bool is_enabled, returns, resumes, runs;
 };
 
@@ -35,7 +36,9 @@ static const struct br_mp_field unwrap_fields[] = {
 };
 static const struct br_mp_field process_fields[] = {
     BR_RPC_FIELD(services_args, text, "Output", BYTES, 0),
-    BR_RPC_FIELD(services_args, runs, "Runs", FLAG, 1),
+    BR_RPC_FIELD(services_args, pid, "Pid", U64, 1),
+    BR_RPC_FIELD(services_args, identity, "PidIdentity", BYTES, 2),
+    BR_RPC_FIELD(services_args, runs, "Runs", FLAG, 3),
 };
 static const struct br_mp_field deregister_fields[] = {BR_RPC_FIELD(services_args, id, "ID", BYTES, 0)};
 static const struct br_mp_field update_fields[] = {
@@ -141,6 +144,8 @@ static const char *execute_service_process(struct br_request *request)
     struct br_local_check *check = find_wrapped_check(local, request->client);
     if (check == NULL)
         return "This connection holds no service: call service-wrap first";
+    if (args->pid <= INT32_MAX)
+        br_local_meet_command(check, (int)args->pid, ARGUMENT(args->identity, BR_PID_IDENTITY_MAX));
     br_local_report_process(check, args->runs, ARGUMENT(args->text, BR_WHY_MAX));
     check->service->publish_at = 0;
     br_local_publish(local);

@@ -383,8 +383,8 @@ void br_local_stop(struct br_local *local)
         local->checks[i]->runner = NULL;
         br_tie_stop(local->checks[i]->tie);
         local->checks[i]->tie = NULL;
-        br_local_forget_predecessors(local->checks[i]);
     }
+    br_local_forget_predecessors(local);
     if (local->store != NULL)
         br_local_cancel_impatient_waits(local);
 }

@@ -9,6 +9,7 @@
  */
 #include "agent/service/state.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 /* In the place of an identity. A wrapper has one command, and br_local_wrap() tells one wrapper from the next. */
@@ -91,32 +92,84 @@ void br_local_compare_process(struct br_local_check *check, const char *identity
 
 /* ------------------------------------------------------------------ processes that the agent watches */
 
-static void on_predecessor_result(void *check, int number, const char *identity, bruit_time started_at,
+/* A replaced process. It is kept by the ID of its service, which may be removed and registered anew meanwhile. */
+struct br_local_predecessor {
+    struct br_local_predecessor *next;
+    struct br_local *local;
+    struct br_tie *tie; /* owned; NULL during its start */
+    bool has_ended;
+    char service_id[];
+};
+
+static void on_predecessor_result(void *context, int number, const char *identity, bruit_time started_at,
                                   const char *output)
 {
+    struct br_local_predecessor *old = context;
+    const struct br_local_service *service = br_local_service(old->local, old->service_id);
     (void)identity, (void)started_at, (void)output;
-    if (number == 0 && br_local_is_process(check))
-        void_other_results(check, 0);
+    old->has_ended = number == 0;
+    if (!old->has_ended || old->tie == NULL)
+        return;
+    for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
+        if (br_local_is_process(check_at(old->local, service, i)))
+            void_other_results(check_at(old->local, service, i), 0);
 }
 
-/* A replaced process may go on answering the checks of its successor, so its end voids their results once more. */
-static void watch_predecessor(struct br_local_check *check)
+/* Keeps the newest `count` of those that still run. */
+static void prune_predecessors(struct br_local *local, size_t count)
 {
-    struct br_tie **ties = check->predecessors;
-    struct br_tie_config config = {.number = check->process_number, .path = "", .identity = check->process};
-    br_tie_stop(ties[BR_LOCAL_PREDECESSORS_MAX - 1]);
-    for (size_t i = BR_LOCAL_PREDECESSORS_MAX - 1; i > 0; i--)
-        ties[i] = ties[i - 1];
-    /* Without memory, the next run of each check finds it out. */
-    ties[0] = br_tie_start(&check->local->agent->loop, &config, on_predecessor_result, check);
-}
-
-void br_local_forget_predecessors(struct br_local_check *check)
-{
-    for (size_t i = 0; i < BR_LOCAL_PREDECESSORS_MAX; i++) {
-        br_tie_stop(check->predecessors[i]);
-        check->predecessors[i] = NULL;
+    for (struct br_local_predecessor **at = &local->predecessors, *old; (old = *at) != NULL;) {
+        if (!old->has_ended && count > 0) {
+            count--;
+            at = &old->next;
+            continue;
+        }
+        *at = old->next;
+        br_tie_stop(old->tie);
+        free(old);
     }
+}
+
+/* Without memory, the next run of each check finds it out. */
+static void watch_predecessor(const struct br_local_check *check)
+{
+    struct br_local *local = check->local;
+    struct br_tie_config config = {
+        .number = check->process_number, .path = "", .identity = check->process_identity};
+    size_t size = strlen(check->service->view.id) + 1;
+    struct br_local_predecessor *old = malloc(sizeof *old + size);
+    if (old == NULL)
+        return;
+    *old = (struct br_local_predecessor){.next = local->predecessors, .local = local};
+    memcpy(old->service_id, check->service->view.id, size);
+    local->predecessors = old;
+    old->tie = br_tie_start(&local->agent->loop, &config, on_predecessor_result, old);
+    prune_predecessors(local, BR_LOCAL_PREDECESSORS_MAX);
+}
+
+void br_local_succeed_process(struct br_local_check *check, int number, const char *identity)
+{
+    if (check->process_number != 0 && strcmp(identity, check->process_identity) != 0)
+        watch_predecessor(check);
+    check->process_number = number;
+    (void)snprintf(check->process_identity, sizeof check->process_identity, "%s", identity);
+}
+
+void br_local_meet_command(struct br_local_check *check, int number, const char *claimed)
+{
+    struct br_pid pid;
+    if (number <= 0 || claimed[0] == 0 || br_pid_open(&pid, number, (char[BR_WHY_MAX]){0}) != 0)
+        return;
+    (void)close(pid.fd);
+    if (br_pid_matches_claim(&pid, claimed))
+        br_local_succeed_process(check, number, pid.identity);
+}
+
+void br_local_forget_predecessors(struct br_local *local)
+{
+    prune_predecessors(local, 0);
+    for (size_t i = 0; i < local->check_count; i++)
+        local->checks[i]->process_number = 0;
 }
 
 static void on_tie_result(void *context, int number, const char *identity, bruit_time started_at,
@@ -127,9 +180,7 @@ static void on_tie_result(void *context, int number, const char *identity, bruit
     if (strcmp(identity, check->process) == 0 && strcmp(output, old_output) == 0)
         return;
     bool ends_gap = identity[0] != 0 && check->process[0] == 0 && old_output[0] != 0;
-    if (check->process_number != 0 && strcmp(identity, check->process) != 0)
-        watch_predecessor(check);
-    check->process_number = number;
+    br_local_succeed_process(check, number, identity);
     set_process(check, identity, output);
     /* In the gap, a worker of the old process may have answered. The new one may report before its PID file. */
     if (ends_gap)

@@ -28,8 +28,8 @@
 /* Above every threshold. */
 #define BR_LOCAL_STREAK_MAX (UINT16_MAX + 1)
 
-/* Replaced processes of one check whose end is awaited. A handover has one; beyond this the oldest is forgotten. */
-#define BR_LOCAL_PREDECESSORS_MAX 4
+/* Replaced processes whose end is awaited. Each takes a descriptor; beyond this the oldest is forgotten. */
+#define BR_LOCAL_PREDECESSORS_MAX 64
 
 /* Characters of the token of a wrapper. */
 #define BR_LOCAL_TOKEN_MAX 32
@@ -73,9 +73,9 @@ struct br_local_check {
     bruit_time reported_at; /* its last report, or its first state, by uv_hrtime(); 0: before the agent's start */
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
-    int process_number;        /* of that process, if a tie has named it */
+    int process_number;        /* of the last process that the agent could see, or 0 */
+    char process_identity[BR_PID_IDENTITY_MAX]; /* likewise */
     char last_process[BR_PID_IDENTITY_MAX]; /* what its last tie has left for the next one to recall */
-    struct br_tie *predecessors[BR_LOCAL_PREDECESSORS_MAX]; /* owned, or NULL; the newest first */
 };
 
 struct br_local_store {
@@ -99,6 +99,7 @@ struct br_local {
     struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
     bruit_time hold_until;          /* when pending checks count as critical, or BRUIT_NEVER */
+    struct br_local_predecessor *predecessors; /* owned; the newest first */
     uv_timer_t timer;
     bruit_time timer_at, aliases_at;
     bool is_refused; /* the last attempt to publish failed, and that is logged */
@@ -193,8 +194,14 @@ int br_local_identify_processes(json_t *set, char why[BR_WHY_MAX]);
 void br_local_start_process(struct br_local_check *check);
 void br_local_end_process(struct br_local_check *check);
 
-/* Ends the watch of replaced processes, which outlasts a new definition. It accepts any check. */
-void br_local_forget_predecessors(struct br_local_check *check);
+/* Notes the check's process, or 0 and "". The one before may still answer checks, so its end voids their results. */
+void br_local_succeed_process(struct br_local_check *check, int number, const char *identity);
+
+/* The same for the command of a wrapper, if the agent sees the process that the wrapper has seen. */
+void br_local_meet_command(struct br_local_check *check, int number, const char *claimed);
+
+/* At the stop: ends the watch of replaced processes, and begins no other. */
+void br_local_forget_predecessors(struct br_local *local);
 
 /* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
 void br_local_compare_process(struct br_local_check *check, const char *identity);

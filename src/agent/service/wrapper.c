@@ -151,6 +151,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
         return error;
     *out = br_local_check(local, id);
     set_starting(local, (*out)->service, is_unlisted);
+    br_local_succeed_process(*out, 0, "");
     if (!is_new)
         br_local_void_results(*out);
     return 0;
@@ -241,10 +242,12 @@ void br_local_lose_wrapper(struct br_local_check *check)
     check->is_confirmed = false;
     if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
         return;
+    /* The command may still run, so the results of its checks stay until another registration takes the ID. */
     if (check->service->is_starting)
         br_local_drop_service(local, check->service);
     else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
-        br_local_report_process(check, false, "\"bruit service run\" has ended, or has lost its connection");
+        br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
+                            br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
     br_local_publish(local);
 }
 
@@ -273,6 +276,8 @@ void br_local_dismiss_token(struct br_local *local, const char *token)
 void br_local_dismiss_wrapper(struct br_local_check *check)
 {
     br_local_dismiss_token(check->local, br_schema_text(check->definition, "wrapper_token"));
+    if (br_local_is_wrapped(check) && check->wrapper == NULL && check->process[0] != 0)
+        br_local_report_process(check, false, "\"bruit service run\" has not come back");
     if (br_local_is_wrapped(check)) /* also while the wrapper is away */
         set_starting(check->local, check->service, false);
     br_local_release_wrapper(check);
