@@ -1,12 +1,15 @@
 """Who owns the service of `bruit service run`, and what holds while the wrapper or its agent is away."""
+import contextlib
 import os
 import shutil
 import signal
+import socket
 import subprocess
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
-from processes import Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states, tie
+from processes import (PORT, Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states,
+                       tie)
 from programs import start
 from rig.rpc import Rpc
 from support import Skip
@@ -199,3 +202,83 @@ def test_a_starting_service_stays_unlisted_over_a_restart_until_it(lab: Any, is_
     else:
         node.put("agent/check/pass/service:web")
     becomes(lambda: node.instances("web"), ["web"])
+
+
+@discovery()
+def test_a_broken_connection_voids_no_report(lab: Any) -> None:
+    node = Node(lab)
+    request = {"Definitions": '{"service": {"name": "web", "check": {"ttl": "1h"}}}', "Token": "c0ffee", "Resume": True}
+    old, new = Rpc(node.rpc_address), Rpc(node.rpc_address)
+    lab.cleanup.callback(new.close)
+    old.call("service-wrap", request)
+    node.put("agent/check/pass/service:web")
+    await_passing(node)
+    old.close()
+    becomes(lambda: states(node)["process"], "critical")
+    new.call("service-wrap", request)
+    same(states(node), {"process": "passing", "ttl": "passing"})
+
+
+@discovery({how: {"how": how} for how in ("from_pid", "to_pid", "kill", "drain")})
+def test_the_end_of_a_predecessor_voids_its_answers(lab: Any, how: str) -> None:
+    """The test answers in the place of the predecessor, which ignores SIGTERM."""
+    node, address = Node(lab), (lab.block.address(9), PORT)
+    flags = ["-name=web", f"-tcp={address[0]}:{PORT}", "-interval=1h"]
+
+    def wrap(drain: str) -> tuple[Any, int]:
+        wrapper = start(lab, *command(node, "run"), *flags, "-drain=" + drain, "--", "sh", "-c",
+                        "trap '' TERM; echo $$; read line", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        lab.cleanup.callback(wrapper.stdin.close)
+        return wrapper, int(wrapper.stdout.readline())
+
+    def register() -> tuple[Any, int]:
+        process = sleeper(lab)
+        subprocess.run([*command(node, "register"), *flags, f"-pid={process.pid}"], check=True, capture_output=True)
+        return process, process.pid
+
+    with socket.create_server(address):
+        first, pid = register() if how == "from_pid" else wrap("1h")
+        await_passing(node)
+        if how in ("kill", "drain"):
+            first.send_signal(signal.SIGKILL if how == "kill" else signal.SIGTERM)
+            becomes(lambda: node.instances("web?passing"), [])
+        _, successor = register() if how == "to_pid" else wrap("0s")
+        becomes(lambda: tie(node), ("passing", f"Process {successor} runs" if how == "to_pid" else "The command runs"))
+        becomes(lambda: states(node), {"process": "passing", "tcp": "passing"})
+    os.kill(pid, signal.SIGKILL)
+    becomes(lambda: states(node), {"process": "passing", "tcp": "critical"})
+
+
+@discovery()
+def test_a_mistyped_command_replaces_nothing(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web")
+    for program, code in (("/no/such/program", 127), ("no-such-program", 127), (write_file(lab, "text", "x"), 126)):
+        refused([*command(node, "run"), "-name=web", "--", program], "Cannot start", code)
+        same(states(node), {})
+
+
+@discovery()
+def test_an_instance_that_was_never_listed_needs_no_drain(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node, "-ttl=1h", "-drain=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    web.wrapper.send_signal(signal.SIGTERM)
+    same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
+
+
+@discovery()
+def test_a_full_stderr_does_not_stop_the_wrapper(lab: Any) -> None:
+    node = Node(lab)
+    reader, writer = os.pipe()
+    lab.cleanup.callback(os.close, reader)
+    lab.cleanup.callback(os.close, writer)
+    os.set_blocking(writer, False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(writer, bytes(4096))
+    os.set_blocking(writer, True)
+    wrapper = start(lab, *command(node, "run"), "-name=web", "-drain=50ms", "--", "sleep", "1000", stderr=writer)
+    await_passing(node)
+    wrapper.terminate()
+    same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, []))

@@ -6,11 +6,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -107,6 +110,33 @@ static int refuse_start(const char *program, int error, char *why)
 {
     (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': %s", program, strerror(error));
     return error == ENOENT ? 127 : 126;
+}
+
+/* Returns 0, or the errno that execve() would give. */
+static int judge_program(const char *path)
+{
+    struct stat file;
+    if (stat(path, &file) != 0)
+        return errno;
+    return S_ISREG(file.st_mode) && (file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0 ? 0 : EACCES;
+}
+
+/* Without PATH each system searches its own folders, so execvp() decides. */
+int br_child_find(const char *program, char why[BR_WHY_MAX])
+{
+    const char *folders = getenv("PATH");
+    bool is_path = strchr(program, '/') != NULL;
+    int error = is_path ? judge_program(program) : folders == NULL ? 0 : ENOENT;
+    while (!is_path && error != 0 && folders != NULL) {
+        char path[PATH_MAX];
+        int size = (int)strcspn(folders, ":");
+        (void)snprintf(path, sizeof path, "%.*s%s%s", size, folders, size > 0 ? "/" : "", program);
+        int result = judge_program(path);
+        if (result == 0 || result == EACCES)
+            error = result;
+        folders = folders[size] == 0 ? NULL : folders + size + 1;
+    }
+    return error == 0 ? 0 : refuse_start(program, error, why);
 }
 
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])

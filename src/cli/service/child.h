@@ -25,6 +25,9 @@ void br_child_catch_signals(void);
 /* Before the start: SIGTERM or SIGINT if one has come, or 0. */
 int br_child_early_stop(void);
 
+/* Whether there is such a program to start. Returns as br_child_start(), which may fail all the same. */
+int br_child_find(const char *program, char why[BR_WHY_MAX]);
+
 /* Starts `argv`, which is searched in PATH. Returns 0, or a shell's exit code (126, 127) with a sentence in `why`. */
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX]);
 

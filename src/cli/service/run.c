@@ -13,7 +13,9 @@
  */
 #include "cli/service/child.h"
 #include "cli/service/definition.h"
+#include "cli/service/notes.h"
 
+#include "agent/check/pid.h"
 #include "cli/dial.h"
 #include "driver/uv/sock.h"
 
@@ -71,7 +73,8 @@ struct wrapper {
     bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
     bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
-    bool was_known;  /* to this agent or an earlier one, so clients may have found the instance */
+    bool was_known;  /* to this agent or an earlier one, so it must be taken out */
+    bool may_be_listed; /* an agent has said so, or may have while we could not hear it */
     bool is_removed; /* by us or by somebody else; we do not register again */
     char last_trouble[BR_WHY_MAX]; /* so that each is said once */
 };
@@ -91,7 +94,7 @@ static void start_drain(struct wrapper *w, const char *how)
     const struct options *options = w->cli->options;
     char drain[32];
     br_duration_format(options->drain, drain);
-    br_cli_warn(w->cli, "%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
+    br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
     w->drained_at = br_time_add(br_clock_now(), options->drain);
 }
 
@@ -99,7 +102,7 @@ static void accept_removal(struct wrapper *w)
 {
     if (w->phase >= DRAINING) /* the answer to service-unwrap says whose doing it was */
         return;
-    br_cli_warn(w->cli, "%s was deregistered or replaced at the agent; the command keeps running", w->id);
+    br_note("%s was deregistered or replaced at the agent; the command keeps running", w->id);
     w->is_removed = true;
 }
 
@@ -107,8 +110,9 @@ static void on_agent_record(void *context, struct br_reply record)
 {
     struct wrapper *w = context;
     if (br_reply_is(record, "State", "registered")) {
-        br_cli_warn(w->cli, "%s is registered", w->id);
+        br_note("%s is registered", w->id);
         w->complain_at = BRUIT_NEVER;
+        w->may_be_listed = true;
     } else if (br_reply_is(record, "State", "removed")) {
         accept_removal(w);
     }
@@ -158,7 +162,9 @@ static int remove_service(struct wrapper *w)
     if (error != 0 && !is_replaced)
         return error;
     w->is_removed = true;
-    if (w->phase == DRAINING)
+    if (w->phase == DRAINING && !is_replaced && !w->may_be_listed) /* its record would precede this answer */
+        w->drained_at = br_clock_now();
+    else if (w->phase == DRAINING)
         start_drain(w, is_replaced ? "was replaced at the agent, and stays" : "is taken out");
     return 0;
 }
@@ -167,18 +173,25 @@ static void lose_agent(struct wrapper *w)
 {
     struct br_session *session = &w->cli->session;
     if (!w->is_removed && w->phase < DRAINING && strcmp(session->why, w->last_trouble) != 0)
-        br_cli_warn(w->cli, "the agent at %s does not have %s (%s); trying again until it does",
-                    w->cli->rpc_addr, w->id, session->why);
+        br_note("the agent at %s does not have %s (%s); trying again until it does",
+                w->cli->rpc_addr, w->id, session->why);
     memcpy(w->last_trouble, session->why, sizeof w->last_trouble);
     br_session_close(session);
+    w->may_be_listed |= w->was_known;
     w->lost_at = br_time_min(w->lost_at, br_clock_now());
     w->redial_at = w->is_removed ? BRUIT_NEVER : next_attempt(w->lost_at);
 }
 
 static int report_process(struct wrapper *w, bool runs, const char *output)
 {
-    br_pack_map(&w->cli->request, NULL, 2);
+    struct br_pid pid;
+    bool is_seen = runs && br_pid_open(&pid, w->child.pid, (char[BR_WHY_MAX]){0}) == 0;
+    if (is_seen)
+        (void)close(pid.fd);
+    br_pack_map(&w->cli->request, NULL, 4);
     br_pack_string(&w->cli->request, "Output", output);
+    br_pack_uint(&w->cli->request, "Pid", is_seen ? (uint64_t)w->child.pid : 0);
+    br_pack_string(&w->cli->request, "PidIdentity", is_seen ? pid.identity : "");
     br_pack_bool(&w->cli->request, "Runs", runs);
     return call_agent(w, "service-process", NULL);
 }
@@ -194,7 +207,7 @@ static void update_agent(struct wrapper *w)
         accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
         error = remove_service(w);
-    } else if (error == 0 && w->phase == SERVING && !w->agent_knows) {
+    } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected)) {
         error = report_process(w, true, "The command runs");
         w->was_known |= w->agent_knows = error == 0;
     }
@@ -237,13 +250,12 @@ static void complain_of_slow_start(struct wrapper *w)
 {
     w->complain_at = BRUIT_NEVER;
     if (w->phase == STARTING)
-        br_cli_warn(w->cli,
-                    "%s is not registered yet, because %s does not accept. If the command listens elsewhere, "
-                    "give -address, a check, or -no-wait",
-                    w->id, w->port);
+        br_note("%s is not registered yet, because %s does not accept. If the command listens elsewhere, "
+                "give -address, a check, or -no-wait",
+                w->id, w->port);
     else if (w->phase == SERVING && w->agent_knows && !w->is_removed)
-        br_cli_warn(w->cli, "%s is not registered yet, because a check fails: \"bruit check list\" says why",
-                    w->id);
+        br_note("%s is not registered yet, because a check fails: \"bruit check list\" says why",
+                w->id);
 }
 
 static void take_instance_out(struct wrapper *w)
@@ -261,10 +273,9 @@ static void take_instance_out(struct wrapper *w)
         return;
     bruit_time limit = br_time_add(REMOVAL_PATIENCE, options->drain);
     br_duration_format(limit, patience);
-    br_cli_warn(w->cli,
-                "cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
-                "command gets the signal in %s, or at the next one",
-                w->id, w->last_trouble, w->cli->rpc_addr, patience);
+    br_note("cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
+            "command gets the signal in %s, or at the next one",
+            w->id, w->last_trouble, w->cli->rpc_addr, patience);
     w->drained_at = br_time_add(br_clock_now(), limit);
 }
 
@@ -278,7 +289,7 @@ static void follow_stop_signals(struct wrapper *w)
     if (w->phase == DRAINING && w->child.stop_count == 1 && br_clock_now() < w->drained_at)
         return;
     if (w->phase == DRAINING && !w->is_removed)
-        br_cli_warn(w->cli, "no agent has confirmed that %s is out; the command gets the signal now", w->id);
+        br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
     w->phase = STOPPING;
     w->drained_at = BRUIT_NEVER;
     w->stops_passed = w->child.stop_count;
@@ -307,31 +318,41 @@ static void supervise(struct wrapper *w)
     }
 }
 
-/* A mistake that the agent finds ends the run before the command has started. An absent or stopping agent does not. */
+/*
+ * A mistake in the command ends the run before a registration is replaced, and one that the agent finds before the
+ * command has started. An absent or stopping agent does not.
+ */
 static int run_command(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
     char why[BR_WHY_MAX];
     br_child_catch_signals();
+    int code = br_child_find(cli->words[0], why);
+    if (code != 0) {
+        (void)br_cli_error(cli, "%s", why);
+        return code;
+    }
     int error = connect_to_agent(w), stop_signal = br_child_early_stop();
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
     if (error == BRUIT_EINVAL ||
         (error == BRUIT_EREMOTE && strcmp(cli->session.why, BR_DEFINITION_AGENT_STOPS) != 0))
         return br_cli_session_error(cli);
-    if (error != 0)
-        lose_agent(w);
-    int code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
+    code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
         (void)br_cli_error(cli, "%s", why);
         return code;
     }
+    br_notes_open();
+    if (error != 0)
+        lose_agent(w);
     w->started_at = br_clock_now();
     w->complain_at = w->started_at + START_PATIENCE;
     supervise(w);
     br_child_describe_end(&w->child, why);
     if (cli->session.state == BR_SESSION_OPEN && !w->is_removed)
         (void)report_process(w, false, why); /* the end of the connection says the same, without the reason */
+    br_notes_close();
     return br_child_imitate_end(&w->child);
 }
 
