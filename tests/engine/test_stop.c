@@ -294,6 +294,45 @@ static void test_event_reaches_a_member_that_stays_with_either_detector(void **s
     }
 }
 
+/* No datagram arrives. The others have clocks that are ahead, and refuse n2's event: after a restart, or as too old. */
+static void test_event_that_every_heir_refuses_is_reported(void **state)
+{
+    enum { BOTH_RESTARTED, FAR_AHEAD, ONE_RESTARTED, ROUNDS };
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct world *w = world_new(12);
+        char text[100];
+        w->config = ((struct world *)*state)->config;
+        w->latency = MS;
+        world_cluster(w, 3);
+        world_run(w, 5 * S);
+        w->loss = 1000;
+        for (uint32_t node = 0; node < 2; node++)
+            bruit_event_witness(ENGINE(node), round == FAR_AHEAD ? 600 : 3);
+        for (uint32_t node = round == ONE_RESTARTED; node < 2 && round != FAR_AHEAD; node++)
+            bruit_event_ignore_before(ENGINE(node), 4);
+        assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 2, 2 * S), round == ONE_RESTARTED ? 0 : BRUIT_EUNSENT);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_USER, NULL, 0), round == ONE_RESTARTED);
+        (void)bruit_stop_remains(ENGINE(2), text, sizeof text);
+        assert_string_equal(text, round == ONE_RESTARTED ? "" : "user events: 1");
+        world_free(w);
+    }
+}
+
+/* The first events of the burst are too old for any sync to list them. */
+static void test_stop_after_a_long_burst_of_events_reports_nothing(void **state)
+{
+    struct world *w = *state;
+    for (unsigned i = 0; i < 2 * 700; i++) {
+        assert_int_equal(bruit_user_event(ENGINE(1 + i % 2), bruit_text("e"), (struct bruit_bytes){payload, i % 2},
+                                          false, w->now), 0);
+        world_settle(w, 1 + i % 2);
+        world_run(w, 2 * MS);
+    }
+    assert_int_equal(leave(w, 2), 0);
+}
+
 /* n2 is cut off, and its failure is settled. n1 restarts from its disk, and later is the last member of its side. */
 static void test_member_that_fell_silent_before_a_restart_may_stay(void **state)
 {
@@ -523,6 +562,8 @@ int main(void)
         TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
         TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
         TEST(test_event_reaches_a_member_that_stays_with_either_detector),
+        TEST(test_event_that_every_heir_refuses_is_reported),
+        TEST(test_stop_after_a_long_burst_of_events_reports_nothing),
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),

@@ -55,6 +55,7 @@ struct events {
     /* For a stop. */
     uint64_t unheard;     /* our events since a sync last showed a clock as high as ours */
     bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
+    struct br_unseen unseen;
     struct br_heir_search heir;
 };
 
@@ -117,6 +118,13 @@ static uint32_t find_known(const struct events *e, const struct br_serf_event *e
     return UNKNOWN;
 }
 
+/* Another member holds this event. One of ours is the first of its time, because no other had reached that time. */
+static void note_seen(struct events *e, const struct br_serf_event *event)
+{
+    if (e->unseen.count > 0 && find_known(e, event) == 0)
+        br_unseen_remove(&e->unseen, event->ltime);
+}
+
 /* The index of the event that was remembered last under this time. */
 static uint32_t newest_of(const struct events *e, uint64_t ltime)
 {
@@ -166,6 +174,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
 {
     bool is_replayed = message.size == 0;
     br_lamport_witness(&e->clock, event->ltime);
+    br_unseen_advance(&e->unseen, e->clock.time);
     if (event->ltime < e->min_time)
         return;
     if (br_recall_is_old(&e->recall, e->clock.time, event->ltime)) {
@@ -209,6 +218,7 @@ static void event_on_message(void *self, struct bruit_bytes message, struct brui
         return;
     }
     BR_TRACE(e->tracer, user_event, .name = event.name, .ltime = event.ltime);
+    note_seen(e, &event);
     take_user_event(e, &event, message);
 }
 
@@ -274,10 +284,13 @@ static int send_event(struct events *e, struct br_serf_event *event)
     br_writer_init(&w, buffer, sizeof buffer);
     br_serf_event_encode(&w, event);
     BR_ASSERT(!w.failed);
-    int status = remember(e, event);
+    int status = br_unseen_reserve(&e->unseen, br_host_alloc(e->host));
+    if (status == 0)
+        status = remember(e, event);
     if (status != 0)
         return status;
     br_lamport_increment(&e->clock);
+    br_unseen_add(&e->unseen, event->ltime, bruit_host_now(e->host));
     tell(e, event, false);
     e->newest_at = bruit_host_now(e->host);
     e->unheard++;
@@ -366,6 +379,9 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     bool has_hope = is_owed && br_heir_is_possible(&e->heir, e->host);
     if (is_owed)
         unconfirmed = e->unheard > 0 ? e->unheard : has_hope || out->has_unreached || e->newest_at > out->away_since;
+    br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
+    if (unconfirmed < e->unseen.count + e->unseen.lost)
+        unconfirmed = e->unseen.count + e->unseen.lost;
     out->what = "user events";
     out->count = unsent > unconfirmed ? unsent : unconfirmed;
     out->progress = unsent + e->heir.passed_count;
@@ -440,6 +456,16 @@ static int event_export_section(void *self, struct bruit_document *document, con
     return br_lamport_export(&e->clock, document);
 }
 
+static void note_listed(struct events *e, struct br_mp_list times)
+{
+    struct br_serf_slot slot;
+    while (e->unseen.count > 0 && br_serf_next_slot(&times, &slot)) {
+        struct br_serf_event event = {.ltime = slot.ltime};
+        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
+            note_seen(e, &event);
+    }
+}
+
 /* Section 6, steps 2, 5 and 6. */
 static void event_merge_sections(void *self, const struct bruit_document *document, bool join, bool active)
 {
@@ -449,7 +475,9 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     uint64_t theirs = br_lamport_merge(&e->clock, document, "EventLTime");
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
-    br_heir_merge(&e->heir, e->host, document, theirs);
+    note_listed(e, times); /* before their clock and their events push ours out */
+    br_unseen_advance(&e->unseen, e->clock.time);
+    br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0);
     if (theirs >= e->clock.time || e->heir.is_found)
         e->unheard = 0;
     while (br_serf_next_slot(&times, &slot)) {
@@ -500,6 +528,7 @@ static void event_fini(void *self)
     struct events *e = self;
     br_outbox_fini(&e->outbox);
     br_recall_fini(&e->recall);
+    br_unseen_fini(&e->unseen, br_host_alloc(e->host));
 }
 
 static const uint8_t event_message_types[] = {BR_SERF_USER_EVENT};
@@ -554,6 +583,8 @@ size_t bruit_event_held(const struct bruit_engine *engine)
 void bruit_event_witness(struct bruit_engine *engine, uint64_t seen)
 {
     struct events *e = events_of(engine);
-    if (e != NULL)
-        br_lamport_witness(&e->clock, seen);
+    if (e == NULL)
+        return;
+    br_lamport_witness(&e->clock, seen);
+    br_unseen_advance(&e->unseen, e->clock.time);
 }

@@ -6,10 +6,15 @@
 #include "base/time.h"
 #include "codec/msgpack.h"
 #include "module/host.h"
+#include "module/serf/recent.h"
 
 /* How long a sync may be without an answer before the next one begins. The pause doubles up to the second value. */
 #define HEIR_PAUSE_MIN (100 * BRUIT_MILLISECOND)
 #define HEIR_PAUSE_MAX (1600 * BRUIT_MILLISECOND)
+/* An answer is written before our events are merged, and Serf may still be merging at the next. The third has them. */
+#define HEIR_LACKS_MAX 3
+/* If our clock moves by more in one step, we have missed many events, and the others may have missed ours. */
+#define UNSEEN_LEAP (BR_RECALL_TIMES / 4)
 
 int br_heir_export(struct bruit_host *host, struct bruit_document *document)
 {
@@ -32,8 +37,26 @@ static bool may_inherit_events(const struct br_heir_search *search, const struct
     return bruit_host_is_staying(host, node);
 }
 
+static void pass_over(struct br_heir_search *search, bruit_node node)
+{
+    if (search->passed_count == BR_HEIR_PASSED_MAX)
+        return;
+    search->passed[search->passed_count++] = node;
+    search->ask_at = search->pause = 0;
+}
+
+/* Only a later answer of the same member shows whether it has taken what this sync has brought it. */
+static void note_lack(struct br_heir_search *search, bruit_node node)
+{
+    search->lack_count = node == search->lacker ? search->lack_count + 1 : 1;
+    search->lacker = node;
+    search->is_lacker_next = true;
+    if (search->lack_count == HEIR_LACKS_MAX)
+        pass_over(search, node);
+}
+
 void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock)
+                   uint64_t clock, bool has_unseen)
 {
     const struct bruit_engine *engine = bruit_host_engine(host);
     struct br_reader r;
@@ -42,14 +65,17 @@ void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const
     br_reader_init(&r, bruit_document_find(document, "Stopping"));
     if (br_reader_left(&r) == 0) {
         bruit_node node = br_host_answerer(host);
-        search->is_found |= node != 0 && clock >= search->clock && may_inherit_events(search, host, node);
+        if (node == 0 || !may_inherit_events(search, host, node))
+            return;
+        if (has_unseen)
+            note_lack(search, node);
+        else
+            search->is_found |= clock >= search->clock;
         return;
     }
     bruit_node node = bruit_member_find(engine, br_mp_read_bytes(&r));
-    if (node != 0 && may_inherit_events(search, host, node) && search->passed_count < BR_HEIR_PASSED_MAX) {
-        search->passed[search->passed_count++] = node;
-        search->ask_at = search->pause = 0;
-    }
+    if (node != 0 && may_inherit_events(search, host, node))
+        pass_over(search, node);
 }
 
 bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host)
@@ -65,6 +91,8 @@ static bruit_node pick_heir(const struct br_heir_search *search, struct bruit_ho
 {
     bruit_node picked = 0;
     uint64_t seen = 0;
+    if (search->is_lacker_next && may_inherit_events(search, host, search->lacker))
+        return search->lacker;
     for (bruit_node node = 0; (node = bruit_member_next(bruit_host_engine(host), node)) != 0;)
         if (may_inherit_events(search, host, node) && bruit_host_random_below(host, ++seen) == 0)
             picked = node;
@@ -81,8 +109,71 @@ bool br_heir_seek(struct br_heir_search *search, struct bruit_host *host, uint64
         return true;
     if (search->clock == 0) /* later events are those of others, who have heard that we stop */
         search->clock = clock;
+    search->is_lacker_next = false;
     (void)br_host_ask_heir(host, node); /* without memory: there is a next time */
     search->pause = br_time_min(br_time_max(2 * search->pause, HEIR_PAUSE_MIN), HEIR_PAUSE_MAX);
     search->ask_at = br_time_add(bruit_host_now(host), search->pause);
     return true;
+}
+
+/* ---- our events that nobody has been seen to hold ---- */
+
+int br_unseen_reserve(struct br_unseen *unseen, struct br_alloc *alloc)
+{
+    if (unseen->sent_at == NULL)
+        unseen->sent_at = br_alloc_array(alloc, BR_RECALL_TIMES, sizeof unseen->sent_at[0]);
+    return unseen->sent_at == NULL ? BRUIT_ENOMEM : 0;
+}
+
+void br_unseen_fini(struct br_unseen *unseen, struct br_alloc *alloc)
+{
+    br_alloc_free(alloc, unseen->sent_at, BR_RECALL_TIMES * sizeof unseen->sent_at[0]);
+}
+
+static uint64_t window_start(uint64_t clock)
+{
+    return clock > BR_RECALL_TIMES ? clock - BR_RECALL_TIMES : 0;
+}
+
+void br_unseen_add(struct br_unseen *unseen, uint64_t ltime, bruit_time now)
+{
+    BR_ASSERT(unseen->sent_at != NULL);
+    br_unseen_advance(unseen, ltime + 1);
+    BR_ASSERT(unseen->sent_at[ltime % BR_RECALL_TIMES] == 0);
+    unseen->sent_at[ltime % BR_RECALL_TIMES] = br_time_max(now, 1);
+    unseen->count++;
+}
+
+void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime)
+{
+    if (unseen->count == 0 || ltime < window_start(unseen->clock) || ltime >= unseen->clock)
+        return;
+    unseen->count -= unseen->sent_at[ltime % BR_RECALL_TIMES] != 0;
+    unseen->sent_at[ltime % BR_RECALL_TIMES] = 0;
+}
+
+/* In a long burst events grow old before any sync lists them. Without a leap we trust that gossip has spread them. */
+void br_unseen_advance(struct br_unseen *unseen, uint64_t clock)
+{
+    BR_ASSERT(clock >= unseen->clock);
+    if (clock - unseen->clock > UNSEEN_LEAP)
+        unseen->doubted_until = unseen->clock;
+    for (uint64_t ltime = window_start(unseen->clock); unseen->count > 0 && ltime < window_start(clock); ltime++) {
+        bruit_time sent_at = unseen->sent_at[ltime % BR_RECALL_TIMES];
+        if (sent_at != 0 && ltime < unseen->doubted_until) {
+            unseen->lost++;
+            unseen->lost_at = sent_at;
+        }
+        br_unseen_remove(unseen, ltime);
+    }
+    unseen->clock = clock;
+}
+
+void br_unseen_excuse(struct br_unseen *unseen, bruit_time spread_until, uint64_t oldest)
+{
+    if (unseen->lost_at <= spread_until)
+        unseen->lost = 0;
+    for (uint64_t ltime = window_start(unseen->clock); unseen->count > 0 && ltime < unseen->clock; ltime++)
+        if (ltime < oldest || unseen->sent_at[ltime % BR_RECALL_TIMES] <= spread_until)
+            br_unseen_remove(unseen, ltime);
 }

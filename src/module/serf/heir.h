@@ -4,9 +4,15 @@
  * Gossip has no receipts. But a sync carries all remembered events, and its answer has the event clock of the other
  * side, so we sync with one member after the other. A member that stops too says so in its syncs, under the key
  * "Stopping". All this works with both detectors, and Serf agents can be heirs.
+ *
+ * The clock alone proves too little: a member refuses events from before its restart, and those far behind its clock.
+ * So each of our own events is *unseen* until another member shows that it holds it, by gossip or in a sync, and
+ * nobody is an heir while one is unseen.
  */
 #ifndef BR_MODULE_SERF_HEIR_H
 #define BR_MODULE_SERF_HEIR_H
+
+#include "base/alloc.h"
 
 #include <bruit/module.h>
 
@@ -19,15 +25,44 @@ struct br_heir_search {
     bruit_time pause;
     bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too */
     uint32_t passed_count;
+    bruit_node lacker;   /* the last member whose answer lacked events of ours */
+    uint32_t lack_count; /* its answers that did */
+    bool is_lacker_next;
     bool is_found;
 };
+
+/* Our own events that no other member has been seen to hold. No two of them have the same Lamport time. */
+struct br_unseen {
+    bruit_time *sent_at;    /* by time modulo BR_RECALL_TIMES, 0: none. Owned; NULL before the first event */
+    uint32_t count;         /* of those */
+    uint64_t clock;         /* they are from the BR_RECALL_TIMES times before it */
+    uint64_t doubted_until; /* our clock before its last leap */
+    uint64_t lost;          /* doubted ones that have become too old for anybody to take */
+    bruit_time lost_at;     /* when the newest of these was sent */
+};
+
+/* Makes room for br_unseen_add(). Returns 0 or BRUIT_ENOMEM. */
+int br_unseen_reserve(struct br_unseen *unseen, struct br_alloc *alloc);
+void br_unseen_fini(struct br_unseen *unseen, struct br_alloc *alloc);
+
+/* We have sent an event, and our clock is now `ltime` + 1. */
+void br_unseen_add(struct br_unseen *unseen, uint64_t ltime, bruit_time now);
+
+/* Another member holds our event of this time, if we have one. */
+void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime);
+
+/* Follows our event clock. Call it whenever that may have moved. */
+void br_unseen_advance(struct br_unseen *unseen, uint64_t clock);
+
+/* Forgets the events that were sent until `spread_until`, and those with a time below `oldest`. */
+void br_unseen_excuse(struct br_unseen *unseen, bruit_time spread_until, uint64_t oldest);
 
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
 int br_heir_export(struct bruit_host *host, struct bruit_document *document);
 
-/* Reads the document of any sync, whose event clock is `clock`. */
+/* Reads the document of any sync, whose event clock is `clock`. `has_unseen`: events of ours are still unseen. */
 void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock);
+                   uint64_t clock, bool has_unseen);
 
 /* Is there a member that may stay, as far as we know? */
 bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host);
