@@ -490,3 +490,24 @@ def test_a_reused_number_is_not_taken_for_the_service(lab: Any) -> None:
     for name, state in (("before", "passing"), ("after", "critical"), ("touched", "critical"), ("edited", "critical")):
         with open(os.path.join(place, name), encoding="utf-8") as file:
             same([check["status"] for check in json.load(file)["checks"]], [state] * 3)
+
+
+@discovery({"changed": {"is_moved": True}, "names_an_ended_process": {"is_moved": False}})
+def test_the_old_process_is_dropped_after_a_restart_if_the_pid_file(lab: Any, is_moved: bool) -> None:
+    place = folder(lab)
+
+    def define(name: str) -> None:
+        write(place + "/web.json", json.dumps({"service": {"name": "web", "pid_file": f"{place}/{name}"}}))
+    write(place + "/old.pid", sleeper(lab).pid)
+    define("old.pid")
+    node = Node(lab, flags=["-data-dir=" + folder(lab), f"-config-file={place}/web.json"])
+    await_passing(node)
+    node.agent.stop(signal.SIGTERM)
+    if is_moved:
+        define("new.pid")
+    else:
+        successor = sleeper(lab)
+        write(place + "/old.pid", successor.pid)
+        end(successor)
+    node.start()
+    same(states(node), {"process": "critical"})

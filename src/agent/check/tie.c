@@ -232,8 +232,11 @@ static int follow_pid_file(struct br_tie *tie, char *why)
     bruit_time written_at = 0;
     int watch_error = watch_path(tie, why);
     int error = read_pid_file(tie->path, &number, &written_at, watch_error == 0 ? why : unused);
-    if (error == 0 && number != tie->number)
+    if (error == 0 && number != tie->number) {
         error = adopt_process(tie, number, written_at, why);
+        if (error == BRUIT_ENOENT) /* the successor has ended before we met it */
+            release_process(tie);
+    }
     return watch_error != 0 ? watch_error : error;
 }
 

@@ -5,6 +5,7 @@
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
  *      "processes": {ID of a check: the identity of its process, or "" if none runs},
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
+ *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet}}
  *
  * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
@@ -107,6 +108,12 @@ static void save_states(struct br_local_states *states)
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->tie != NULL)
             br_json_string(&json, local->checks[i]->id, local->checks[i]->process);
+    br_json_close(&json);
+    br_json_object(&json, "pid_files");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->tie != NULL)
+            br_json_string(&json, local->checks[i]->id,
+                           br_schema_text(local->checks[i]->definition, "pid_file"));
     br_json_close(&json);
     br_json_object(&json, "ended");
     for (size_t i = 0; i < local->check_count; i++) {
@@ -232,6 +239,14 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
     }
 }
 
+/* As at a reload, a process that was found in another way says nothing about this PID file. */
+static bool has_new_pid_file(const struct br_local_check *check, const json_t *root)
+{
+    const char *path = br_schema_text(check->definition, "pid_file");
+    const char *saved = json_string_value(json_object_get(json_object_get(root, "pid_files"), check->id));
+    return path[0] != 0 && saved != NULL && strcmp(path, saved) != 0;
+}
+
 /* Returns the identities of the processes that the states are about, or NULL. The caller frees them. */
 static json_t *restore_saved_states(struct br_local *local, const char *path)
 {
@@ -249,7 +264,7 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
         const char *identity = br_schema_text(processes, local->checks[i]->id);
         if (error == 0 && identity[0] == 0)
             identity = br_schema_text(json_object_get(file.root, "ended"), local->checks[i]->id);
-        if (local->checks[i]->tie != NULL && identity[0] != 0 &&
+        if (local->checks[i]->tie != NULL && identity[0] != 0 && !has_new_pid_file(local->checks[i], file.root) &&
             !br_schema_has(local->checks[i]->definition, "pid_identity"))
             br_tie_recall(local->checks[i]->tie, identity);
     }
