@@ -511,3 +511,20 @@ def test_the_old_process_is_dropped_after_a_restart_if_the_pid_file(lab: Any, is
         end(successor)
     node.start()
     same(states(node), {"process": "critical"})
+
+
+@discovery()
+def test_a_service_that_a_full_store_has_dropped_is_reported(lab: Any) -> None:
+    def unpublished() -> list[str]:
+        return [found["who"] for found in node.read("bruit/doctor")["findings"] if found["id"] == "unpublished"]
+    node = Node(lab, flags=["-kv-memory=1MiB"])
+    node.register("web", Check={"TTL": "1h", "Status": "passing"})
+    await_passing(node)
+    for size in (100000, 10000, 1000, 100, 10, 0):
+        count = 0
+        while node.request("PUT", f"kv/{size}/{count}", "x" * size).status == 200:
+            count += 1
+    node.put("agent/check/fail/service:web?note=" + "x" * 250)
+    becomes(unpublished, ["web"])
+    node.request("DELETE", "kv/100000?recurse").expect(200)
+    becomes(lambda: (unpublished(), node.instances("web")), ([], ["web"]))

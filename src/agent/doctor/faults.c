@@ -32,6 +32,11 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
          "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow. If a member has failed "
          "meanwhile, bring it back or `bruit force-leave` it."},
+    [BR_FAULT_UNPUBLISHED] =
+        {"unpublished", "the store does not take this service of the agent, and perhaps others",
+         "No client finds the service, even while it is healthy.",
+         "The store is probably full: see `bruit kv stat`. Delete keys, or raise -kv-memory on all agents. The agent "
+         "then publishes the service by itself."},
     [BR_FAULT_STORE_BEHIND] =
         {"store-behind", "it began to serve without the keys of its cluster, and is fetching them now",
          "It may deny keys and services that exist. If the other members stop now, what it lacks may be lost.",

@@ -50,5 +50,8 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
     else if (br_reply_is(stat, "seeds", "silent") && br_reply_uint(stat, "peers") > 0) /* else it is `alone` */
         br_diagnosis_add_peer(diagnosis, BR_FAULT_UNSYNCED, diagnosis->self);
     find_full_stores(diagnosis, stat);
+    struct bruit_bytes unpublished = br_reply_text(stat, "unpublished");
+    if (unpublished.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_UNPUBLISHED, "%.*s", BR_PRINT_BYTES(unpublished));
     find_wrong_clock(diagnosis, stat);
 }

@@ -3,6 +3,8 @@
 
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "agent/service/feature.h"
+#include "agent/service/local.h"
 #include "module/kv_version.h"
 
 #include <inttypes.h>
@@ -342,9 +344,12 @@ static const char *execute_kv_watch(struct br_request *request)
 /* ------------------------------------------------------------------ the feature */
 
 /* Writes the entries of `kv-stat` that exist only while something is wrong. */
-static void write_faults(struct br_blob *out, const struct bruit_engine *engine,
-                         const struct bruit_kv_stat *stat)
+static void write_faults(struct br_blob *out, struct br_agent *agent, const struct bruit_kv_stat *stat)
 {
+    const struct bruit_engine *engine = agent->engine;
+    const char *unpublished = br_local_first_unpublished(br_agent_local(agent));
+    if (unpublished != NULL)
+        br_pack_string(out, "unpublished", BR_ESCAPED(br_bytes_string(unpublished)));
     if (stat->has_given_up)
         br_pack_string(out, "seeds", "silent");
     if (stat->limit != BRUIT_KV_LIMIT_NONE)
@@ -398,7 +403,7 @@ static const char *execute_kv_stat(struct br_request *request)
     br_pack_uint(out, "clock_ahead", stat.clock_ahead);
     br_pack_uint(out, "bytes_out", stat.bytes_out);
     br_pack_uint(out, "bytes_in", stat.bytes_in);
-    write_faults(out, request->agent->engine, &stat);
+    write_faults(out, request->agent, &stat);
     br_rpc_end_map(out, 0);
     return NULL;
 }

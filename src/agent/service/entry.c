@@ -9,6 +9,9 @@
 /* The delay before a service that the engine refused is offered again. */
 #define PUBLISH_RETRY (2 * BRUIT_SECOND)
 
+/* A write may be put off for a moment, so a service counts as unpublished only after a second attempt. */
+#define MISSES_MAX 2
+
 static int order_local_service(const void *id, const void *service)
 {
     return strcmp(id, ((const struct br_local_service *)service)->view.id);
@@ -303,15 +306,47 @@ static int publish_service(struct br_agent *agent, struct bruit_service view)
     return error == BRUIT_ECLOSED ? 0 : error;
 }
 
+/* The engine accepts a change that does not fit into the store, and withdraws the outdated record. */
+static bool is_missing_in_store(struct br_agent *agent, const struct br_local_service *service)
+{
+    return service->view.id[0] != 0 && agent->state < BR_AGENT_LEAVING && bruit_kv_is_synced(agent->engine) &&
+           bruit_service_find(agent->engine, br_bytes_string(agent->options.name), service->view.id) == NULL;
+}
+
+static void count_miss(struct br_agent *agent, struct br_local_service *service, bool is_missing)
+{
+    if (is_missing && service->miss_count == MISSES_MAX - 1)
+        BR_LOG(agent, ERROR,
+               "The service %s is not in the catalogue, because the store does not take its record: see "
+               "\"bruit doctor\"",
+               BR_ESCAPED(br_bytes_string(service->view.id)));
+    if (!is_missing && service->miss_count == MISSES_MAX)
+        BR_LOG(agent, INFO, "The service %s is in the catalogue now",
+               BR_ESCAPED(br_bytes_string(service->view.id)));
+    if (!is_missing)
+        service->miss_count = 0;
+    else if (service->miss_count < MISSES_MAX)
+        service->miss_count++;
+}
+
+const char *br_local_first_unpublished(const struct br_local *local)
+{
+    for (size_t i = 0; i < local->service_count; i++)
+        if (local->services[i]->miss_count == MISSES_MAX)
+            return local->services[i]->view.id;
+    return NULL;
+}
+
 void br_local_publish(struct br_local *local)
 {
     struct br_agent *agent = local->agent;
     BR_ASSERT(agent->state != BR_AGENT_STOPPED);
     bruit_time now = br_agent_now(agent);
+    bool has_put_node = false; /* it comes first; if its record does not fit, all services are withdrawn */
     br_local_review_hold(local);
     for (size_t i = 0; i < local->service_count; i++) {
         struct br_local_service *service = local->services[i];
-        if (service->publish_at > now)
+        if (service->publish_at > now && !(has_put_node && is_missing_in_store(agent, service)))
             continue;
         if (br_local_is_starting(local, service)) {
             service->publish_at = BRUIT_NEVER;
@@ -327,10 +362,13 @@ void br_local_publish(struct br_local *local)
                    BR_ESCAPED(br_bytes_string(service->view.id)),
                    error == BRUIT_EFULL ? "replicated state is full: delete keys, or raise -kv-memory"
                                         : br_agent_strerror(error));
-        if (error == 0)
+        bool is_missing = is_missing_in_store(agent, service);
+        count_miss(agent, service, is_missing);
+        has_put_node |= service->view.id[0] == 0;
+        if (error == 0 && !is_missing)
             br_local_confirm_to_wrapper(local, service);
         local->is_refused = error != 0;
-        service->publish_at = error == 0 ? BRUIT_NEVER : now + PUBLISH_RETRY;
+        service->publish_at = error == 0 && !is_missing ? BRUIT_NEVER : now + PUBLISH_RETRY;
         br_local_wake(local, 0); /* the timer sends the output, so no event interrupts our caller */
     }
     br_local_save(local);

@@ -47,6 +47,9 @@ int br_local_set_maintenance(struct br_local *local, const char *id, bool is_ena
 const struct bruit_service *br_local_service_at(const struct br_local *local, size_t index);
 const struct bruit_service *br_local_find_service(const struct br_local *local, const char *id);
 
+/* The ID of the first service that belongs in the store and is not there, or NULL. */
+const char *br_local_first_unpublished(const struct br_local *local);
+
 /* A client whose confirmation waits for -data-dir. */
 struct br_local_waiter {
     /* `error` is NULL, or says that the change is in effect but not saved. */
