@@ -212,3 +212,15 @@ def test_the_saves_of_the_agent_in_its_config_dir_start_no_reload(lab: Any) -> N
     becomes(lambda: node.instances("api"), ["api"])
     os.remove(place + "/api.hcl")
     becomes(lambda: node.instances("api"), [])
+
+
+@discovery()
+def test_only_an_explicit_false_ends_automatic_reloads(lab: Any) -> None:
+    place = folder(lab)
+    write(place + "/a.json", '{"auto_reload_config": true, "service": {"name": "web"}}')
+    node = Node(lab, flags=["-config-dir=" + place])
+    os.remove(place + "/a.json")
+    becomes(lambda: node.instances("web"), [])
+    write(place + "/a.json", '{"auto_reload_config": false, "service": {"name": "web"}}')
+    becomes(lambda: node.instances("web"), ["web"])
+    becomes(lambda: bool(node.log_since(0, "auto_reload_config is off now")), True)

@@ -214,10 +214,26 @@ static void set_polled_files(struct br_agent *agent, const struct br_options *op
     }
 }
 
+static bool is_setting_given(const struct br_options *options)
+{
+    if (options->consul != NULL)
+        return br_setting(options->consul, "auto_reload_config") != NULL;
+    for (const struct br_config_value *value = options->files.values; value != NULL; value = value->next)
+        if (value->option != NULL && value->option->flag.offset == offsetof(struct br_options, auto_reload_config))
+            return true;
+    return false;
+}
+
+/* The file with the setting may be away for a moment. Without polls, nobody would notice its return. */
 static void follow_options(struct br_agent *agent, struct br_options *options)
 {
     bool is_on = options->consul != NULL ? br_setting_is_on(options->consul, "auto_reload_config")
                                          : options->auto_reload_config;
+    if (!is_on && auto_reload_of(agent)->paths != NULL) {
+        is_on = br_reload_is_automatic(agent) && !is_setting_given(options);
+        if (!is_on)
+            BR_LOG(agent, WARN, "auto_reload_config is off now: changed files take effect only at a reload");
+    }
     set_polled_files(agent, is_on ? options : NULL);
 }
 
