@@ -391,3 +391,17 @@ old$ consul kv import @newer.json > /dev/null && bruit consul kv get -recurse a
 a/b:c
 a/new:d
 """)
+
+
+@discovery()
+def test_a_start_that_fails_to_join_does_not_use_up_the_takeover(lab: Any) -> None:
+    """Consul runs on after that start: a service goes, another comes, and the node's maintenance ends."""
+    recorded_site(lab).play(f"""
+box$ consul {SERVER} -join=127.0.0.1:9 > first; echo $?
+1
+box$ rm data/services/* && find data/checks -type f -delete
+box$ echo '{{"Service":{{"ID":"new","Service":"new"}}}}' > data/services/$(printf new | md5sum | cut -c1-32)
+box& consul {SERVER} > log
+box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; consul maint
+"ID":"new"
+""")

@@ -29,4 +29,7 @@ int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
  */
 void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options);
 
+/* The start can no longer fail. */
+void br_dropin_note_start(struct br_agent *agent);
+
 #endif

@@ -240,15 +240,54 @@ static void leave_out_served(const struct tally *tally, struct br_registrations 
     }
 }
 
-static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
+/* While the first request stands, all that the registry has from clients came from a start that has failed. */
+static void discard_failed_takeover(struct br_local *local)
+{
+    for (size_t i = local->service_count; i-- > 1;) /* the first is the node */
+        if (local->services[i]->origin == BR_FROM_CLIENT)
+            br_local_drop_service(local, local->services[i]);
+    for (size_t i = local->check_count; i-- > 0;)
+        if (local->checks[i]->origin == BR_FROM_CLIENT)
+            br_local_drop_check(local->checks[i]);
+}
+
+static uint64_t registry_version(struct br_agent *agent)
+{
+    const struct br_local *local = br_agent_local(agent);
+    return local->store == NULL ? 0 : local->store->version;
+}
+
+/* Removes the request, or leaves one for a further take-over, which only adds. */
+static void end_first_request(struct br_agent *agent, bool is_done)
 {
     char path[PATH_MAX];
-    const struct br_takeover *takeover = BR_LIST_OF(waiter, struct br_takeover, waiter);
-    BR_ASSERT(error == NULL);
-    (void)br_dropin_path(takeover->agent, REQUEST_FILE, path);
-    if ((takeover->is_complete ? unlink(path) : truncate(path, 0)) != 0 && errno != ENOENT)
-        BR_LOG(takeover->agent, WARN, "Remove %s, or the next start takes over from Consul again: %s", path,
+    (void)br_dropin_path(agent, REQUEST_FILE, path);
+    if ((is_done ? unlink(path) : truncate(path, 0)) != 0 && errno != ENOENT)
+        BR_LOG(agent, WARN, "Remove %s, or the next start takes over from Consul again: %s", path,
                strerror(errno));
+}
+
+static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
+{
+    struct br_takeover *takeover = BR_LIST_OF(waiter, struct br_takeover, waiter);
+    BR_ASSERT(error == NULL);
+    takeover->is_saved = true;
+    if (takeover->has_started)
+        end_first_request(takeover->agent, takeover->is_complete);
+}
+
+void br_takeover_note_start(struct br_takeover *takeover)
+{
+    takeover->has_started = true;
+    if (takeover->is_saved)
+        end_first_request(takeover->agent, takeover->is_complete);
+}
+
+/* What a client has changed during the failed start must not be discarded. */
+void br_takeover_stop(const struct br_takeover *takeover)
+{
+    if (takeover->is_saved && !takeover->has_started && registry_version(takeover->agent) != takeover->version)
+        end_first_request(takeover->agent, false);
 }
 
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
@@ -263,7 +302,9 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
-    if (!is_first_takeover(agent))
+    if (is_first_takeover(agent))
+        discard_failed_takeover(tally.local);
+    else
         leave_out_served(&tally, &found);
     take_services(&tally, &found);
     take_other_checks(&tally, &found);
@@ -276,8 +317,10 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         "%zu. Its keys were not taken over: move them with \"consul kv export\" and \"consul kv import\"; "
         "see " BR_CONSUL_PAGE,
         data_dir, tally.services, tally.checks, tally.maintenance);
-    *takeover = (struct br_takeover){
-        .agent = agent, .is_complete = is_complete, .waiter = {.saved = on_takeover_saved, .is_patient = true}};
+    *takeover = (struct br_takeover){.agent = agent,
+                                     .is_complete = is_complete,
+                                     .version = registry_version(agent),
+                                     .waiter = {.saved = on_takeover_saved, .is_patient = true}};
     if (!is_complete)
         br_log_note(
             &agent->log,

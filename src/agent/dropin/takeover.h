@@ -3,7 +3,8 @@
  *
  * A later start must not do so, because it would bring back what clients have ended since. But the first start may
  * fail, as it does while Consul still holds the ports. So the first start creates the file `take-over` in our folder,
- * every start that finds this file takes over, and the file goes once the result is saved.
+ * every start that finds this file takes over, and the file goes once the result is saved and the start has
+ * succeeded. Consul may run on after a failed start, so the next one discards what that has taken.
  */
 #ifndef BR_AGENT_DROPIN_TAKEOVER_H
 #define BR_AGENT_DROPIN_TAKEOVER_H
@@ -16,6 +17,8 @@
 struct br_takeover {
     struct br_agent *agent;
     bool is_complete; /* all of Consul's files could be read */
+    bool is_saved, has_started;
+    uint64_t version; /* of the registry after the take-over */
     struct br_local_waiter waiter;
 };
 
@@ -24,6 +27,10 @@ int br_takeover_plan(struct br_agent *agent);
 
 /* Call it when the local registry is open, before the agent joins. What cannot be taken over gets a warning. */
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent);
+
+/* Call these when the start has succeeded, and when the agent stops. `takeover` may be all zero. */
+void br_takeover_note_start(struct br_takeover *takeover);
+void br_takeover_stop(const struct br_takeover *takeover);
 
 /*
  * Goes through the take-over of `data_dir` by an agent with `options`, and changes nothing. `warn` hears of all that

@@ -8,6 +8,7 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/dropin/feature.h"
 #include "base/time.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
@@ -346,6 +347,7 @@ static void finish_startup(struct br_agent *agent)
 {
     struct joins *joins = br_feature_state(agent, &br_feature_join);
     br_agent_set_state(agent, BR_AGENT_RUNNING);
+    br_dropin_note_start(agent);
     br_log_blank(&agent->log);
     br_log_step(&agent->log, "Log data will now stream in as it occurs:");
     br_log_blank(&agent->log);
