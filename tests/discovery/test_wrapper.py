@@ -282,3 +282,28 @@ def test_a_full_stderr_does_not_stop_the_wrapper(lab: Any) -> None:
     await_passing(node)
     wrapper.terminate()
     same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, []))
+
+
+@discovery()
+def test_a_restarted_agent_keeps_the_id_for_its_wrapper(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-drain=50ms")
+    web.await_log("is registered")
+    freeze(lab, web)
+    restart(node)
+    subprocess.run([*command(node, "run"), "-name=web", "--", "false"], capture_output=True, timeout=SECONDS,
+                   check=False)
+    web.wrapper.send_signal(signal.SIGCONT)
+    becomes(lambda: (states(node), ports(node)), ({"process": "passing"}, [PORT]))
+
+
+@discovery()
+def test_a_frozen_agent_does_not_delay_the_signal_beyond_the_limit(lab: Any) -> None:
+    """The limit is 4 s and the drain. One more wait for an answer would add 2 s."""
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=50ms")
+    web.await_log("is registered")
+    node.pause()
+    lab.cleanup.callback(node.resume)
+    web.wrapper.send_signal(signal.SIGTERM)
+    same(web.wrapper.wait(5.9), 7)

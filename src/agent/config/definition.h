@@ -19,6 +19,9 @@
 
 /* The refusals of a registration that are no fault of the definition. "bruit service run" recognises them. */
 #define BR_DEFINITION_AGENT_STOPS "This agent is stopping"
+
+/* The refusal of a new wrapper, which tries again, while the one from before the agent's restart may return. */
+#define BR_DEFINITION_RESERVED "This agent has restarted, and still waits for the last owner of this ID"
 #define BR_DEFINITION_DISMISSED "The service was deregistered or replaced meanwhile"
 
 /* Whether `key` is service, services, check or checks. */

@@ -126,6 +126,8 @@ static int validate_claim(struct br_local *local, const char *id, const struct b
             why, BRUIT_EBUSY,
             "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
             BR_ESCAPED(br_bytes_string(id)));
+    if (is_outdated && !claim->returns && rival->is_pending && local->hold_until != BRUIT_NEVER)
+        return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
     if (old != NULL && old->origin == BR_FROM_FILE) /* the next reload would take it back */
         return br_why(
             why, BRUIT_EBUSY,

@@ -118,9 +118,15 @@ static void on_agent_record(void *context, struct br_reply record)
     }
 }
 
+/* A silent agent must not delay the signal for the command. */
+static bruit_time answer_deadline(const struct wrapper *w)
+{
+    return br_time_min(br_clock_now() + AGENT_PATIENCE, w->drained_at);
+}
+
 static int call_agent(struct wrapper *w, const char *command, struct br_reply *reply)
 {
-    w->cli->session.deadline = br_clock_now() + AGENT_PATIENCE;
+    w->cli->session.deadline = answer_deadline(w);
     return br_session_request(&w->cli->session, command, &w->cli->request, reply);
 }
 
@@ -132,8 +138,7 @@ static bool is_refused_with(const struct wrapper *w, int error, const char *sent
 static int connect_to_agent(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
-    int error =
-        br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + AGENT_PATIENCE);
+    int error = br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, answer_deadline(w));
     if (error != 0)
         return error;
     br_socket_watch_closely(cli->session.fd); /* as the agent does, so that both give up together */
@@ -267,16 +272,16 @@ static void take_instance_out(struct wrapper *w)
         start_drain(w, "was deregistered or replaced before");
         return;
     }
+    bruit_time limit = br_time_add(REMOVAL_PATIENCE, options->drain);
+    w->drained_at = br_time_add(br_clock_now(), limit);
     w->redial_at = 0;
     update_agent(w);
     if (w->is_removed)
         return;
-    bruit_time limit = br_time_add(REMOVAL_PATIENCE, options->drain);
     br_duration_format(limit, patience);
     br_note("cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
-            "command gets the signal in %s, or at the next one",
+            "command gets the signal within %s, or at the next one",
             w->id, w->last_trouble, w->cli->rpc_addr, patience);
-    w->drained_at = br_time_add(br_clock_now(), limit);
 }
 
 static void follow_stop_signals(struct wrapper *w)
@@ -320,7 +325,7 @@ static void supervise(struct wrapper *w)
 
 /*
  * A mistake in the command ends the run before a registration is replaced, and one that the agent finds before the
- * command has started. An absent or stopping agent does not.
+ * command has started. An absent, stopping or restarting agent does not.
  */
 static int run_command(struct wrapper *w)
 {
@@ -335,8 +340,9 @@ static int run_command(struct wrapper *w)
     int error = connect_to_agent(w), stop_signal = br_child_early_stop();
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
-    if (error == BRUIT_EINVAL ||
-        (error == BRUIT_EREMOTE && strcmp(cli->session.why, BR_DEFINITION_AGENT_STOPS) != 0))
+    bool may_pass = is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS) ||
+                    is_refused_with(w, error, BR_DEFINITION_RESERVED);
+    if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !may_pass))
         return br_cli_session_error(cli);
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
