@@ -68,6 +68,10 @@ async def test_a_member_that_cannot_hold_the_store_says_so(caplog):
             for read in lambda: small.kv.get("d"), small.kv.items, lambda: small.services.find("web"):
                 with pytest.raises(bruit.Incomplete, match="raise kv_memory"):
                     read()
+            watch = small.kv.watch()
+            await anext(watch)  # the one key that fits
+            with pytest.raises(bruit.Incomplete):
+                await asyncio.wait_for(anext(watch), PATIENCE)
             for work in small.kv.wait_synced, lambda: small.kv.put("d", "", version=0), lambda: small.kv.delete("d"):
                 with pytest.raises(bruit.Incomplete):
                     await work()

@@ -189,12 +189,21 @@ class Watch(AsyncIterator[Change]):
         self._cursor = 0
         self._versions: dict[str, int] = {}  # as last reported
         self._pending: list[str] = []  # the next key is the last
+        self._was_incomplete = False
 
     async def __anext__(self) -> Change:
         with self._inbox.until_stopped():
             while (change := self._next_change()) is None:
+                self._report_incomplete()
                 await self._inbox.news()
         return change
+
+    def _report_incomplete(self) -> None:
+        """Raises once each time that the store stops fitting, so a program that catches it can go on watching."""
+        doubt, was_incomplete = self._store._doubt(), self._was_incomplete
+        self._was_incomplete = isinstance(doubt, Incomplete)
+        if isinstance(doubt, Incomplete) and not was_incomplete:
+            raise doubt
 
     def _next_change(self) -> Change | None:
         while self._pending or self._fetch_keys():
