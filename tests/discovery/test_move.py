@@ -405,3 +405,18 @@ box& consul {SERVER} > log
 box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; consul maint
 "ID":"new"
 """)
+
+
+@discovery()
+def test_a_registration_survives_a_first_start_that_is_killed_while_it_joins(lab: Any) -> None:
+    silent = "import socket, time; s = socket.create_server((str(), 9999)); print(1, flush=True); time.sleep(600)"
+    recorded_site(lab).play(f"""
+box$ python3 -c '{silent}' > silent 2>&1 & until [ -s silent ]; do sleep 0.01; done
+box$ consul {SERVER} -join=127.0.0.1:9999 > first 2>&1 & until {API}/agent/self > /dev/null; do sleep 0.01; done
+box$ {API}/agent/service/register -X PUT -d '{{"Name":"early"}}'; wc -c < data/bruit/take-over
+0
+box$ pid=$(cat pid); kill -9 $pid; while {API}/agent/self > /dev/null; do sleep 0.01; done
+box& consul {SERVER} > log
+box$ {API}/agent/services | grep -o '"ID":"early"'
+"ID":"early"
+""")

@@ -132,12 +132,6 @@ void br_dropin_note_start(struct br_agent *agent)
     br_takeover_note_start(&dropin->takeover);
 }
 
-static void stop_dropin(struct br_agent *agent)
-{
-    const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
-    br_takeover_stop(&dropin->takeover);
-}
-
 static void explain_missing_rpc(struct br_agent *agent)
 {
     if (agent->options.rpc_use == BR_RPC_OFF)
@@ -210,6 +204,5 @@ const struct br_feature br_feature_dropin = {
     .error_prefix = "",
     .start = explain_missing_rpc,
     .engine_event = meet_consul,
-    .stop = stop_dropin,
     .fini = remove_pid_file,
 };

@@ -283,10 +283,11 @@ void br_takeover_note_start(struct br_takeover *takeover)
         end_first_request(takeover->agent, takeover->is_complete);
 }
 
-/* What a client has changed during the failed start must not be discarded. */
-void br_takeover_stop(const struct br_takeover *takeover)
+/* This start may still fail or be killed, and the next one must not discard what a client has changed. */
+static void before_registry_save(void *context)
 {
-    if (takeover->is_saved && !takeover->has_started && registry_version(takeover->agent) != takeover->version)
+    const struct br_takeover *takeover = context;
+    if (!takeover->has_started && registry_version(takeover->agent) != takeover->version)
         end_first_request(takeover->agent, false);
 }
 
@@ -321,6 +322,10 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
                                      .is_complete = is_complete,
                                      .version = registry_version(agent),
                                      .waiter = {.saved = on_takeover_saved, .is_patient = true}};
+    if (tally.local->store != NULL) {
+        tally.local->store->before_save = before_registry_save;
+        tally.local->store->context = takeover;
+    }
     if (!is_complete)
         br_log_note(
             &agent->log,

@@ -28,9 +28,8 @@ int br_takeover_plan(struct br_agent *agent);
 /* Call it when the local registry is open, before the agent joins. What cannot be taken over gets a warning. */
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent);
 
-/* Call these when the start has succeeded, and when the agent stops. `takeover` may be all zero. */
+/* Call it when the start has succeeded. `takeover` may be all zero. */
 void br_takeover_note_start(struct br_takeover *takeover);
-void br_takeover_stop(const struct br_takeover *takeover);
 
 /*
  * Goes through the take-over of `data_dir` by an agent with `options`, and changes nothing. `warn` hears of all that
