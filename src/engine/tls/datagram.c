@@ -7,6 +7,7 @@ int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer,
 {
     const struct bruit_env *env = &tls->engine->env;
     uint8_t address[BR_ENVELOPE_ADDRESS_MAX];
+    BR_ASSERT(tls->provider != NULL);
     br_keys_ensure(tls, 0);
     const struct br_datagram_key *key = br_keys_in_use(tls);
     struct br_envelope envelope = {.kind = send->slot != 0 ? BR_ENVELOPE_NAMED : BR_ENVELOPE_ADDRESSED};

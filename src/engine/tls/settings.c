@@ -92,6 +92,7 @@ static void end_plain_streams(struct br_tls *tls)
 
 static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
 {
+    BR_ASSERT(mode != tls->mode);
     bool has_peers = br_is_anybody_else_live(tls->core);
     tls->mode = mode;
     tls->last_plain = tls->engine->streams.last;
@@ -126,6 +127,7 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
     if (is_on) {
         struct bruit_bytes pattern = br_bytes_string(options->pattern);
         is_outdating |= !br_bytes_equal(pattern, tls->pattern);
+        BR_ASSERT(pattern.size <= sizeof tls->pattern_text); /* bruit_tls_check() has refused a longer one */
         memcpy(tls->pattern_text, pattern.data, pattern.size);
         tls->pattern = br_bytes(tls->pattern_text, pattern.size);
         tls->provider = options->provider;

@@ -389,7 +389,7 @@ void br_tunnels_tick(struct br_tls *tls)
 
 /* ---- what the driver is told ---- */
 
-/* `flying` stays as it is while the driver has it, whatever later pulls add to `out`. */
+/* The driver writes from the tunnel's buffer `flying`, so new bytes wait in its buffer `out` until that write ends. */
 static bool take_tunnel_op(struct br_tunnel *tunnel, struct bruit_stream_op *out)
 {
     *out = (struct bruit_stream_op){.stream = tunnel->number, .to = tunnel->addr, .type = BRUIT_STREAM_OPEN};

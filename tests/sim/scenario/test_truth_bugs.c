@@ -38,7 +38,7 @@ enum bug {
     TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
     SAYS_STORES_EQUAL,   /* comparisons find no difference, so what gossip has missed stays missing */
     SYNCED_AT_ONCE,      /* a store counts as synced from its start */
-    HAS_NO_DOUBTS,       /* newcomers found a cluster whatever their seeds do */
+    HAS_NO_DOUBTS,       /* a new member begins an empty store although its seed has not answered */
     MARKS_NO_DISK,       /* a restart makes a store forget that it is incomplete */
     FORGETS_REFUSALS,    /* any comparison makes a store complete that has refused keys */
 };

@@ -10,6 +10,7 @@
  * A store tells its peers only its own doubts, or two of them would keep each other waiting for ever. No doubt lasts
  * longer than reconnect_timeout, or beyond the force-leave of its member.
  */
+#include "base/check.h"
 #include "codec/addr.h"
 #include "module/kv/core.h"
 #include "module/search.h"
@@ -38,6 +39,7 @@ static bool has_lost_source(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     struct bruit_status_member lost;
+    BR_ASSERT(c->is_active);
     if (c->was_incomplete)
         return br_kv_has_failed_member(kv, 0);
     return c->lost_peer != NULL &&

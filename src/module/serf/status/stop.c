@@ -1,4 +1,5 @@
 /* Tells an orderly stop which members may run, or come back, although we do not reach them. */
+#include "base/check.h"
 #include "module/serf/status/core.h"
 
 static bool is_away_for_restart(const struct br_roll_entry *e)
@@ -21,6 +22,7 @@ void br_status_on_process(void *self, bruit_node node)
     uint32_t entry = br_roll_of_node(&s->roll, node);
     if (entry == BR_ROLL_NONE || br_status_is_self(s, entry))
         return;
+    BR_ASSERT(s->roll.entries[entry].used);
     bool is_restarting = br_host_is_restarting(s->host, node);
     if (is_restarting && !is_anybody_away(s))
         s->away_since = bruit_host_now(s->host);
