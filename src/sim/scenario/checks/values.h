@@ -7,6 +7,11 @@
 
 #include <bruit/kv.h>
 
+#define VALUES_MAX 64
+/* Stores are compared every ten seconds, with a random peer. */
+#define REPAIR_MAX (90 * BRUIT_SECOND)
+#define IN_FLIGHT (2 * BRUIT_SECOND)
+
 /* One value at one node. */
 struct copy {
     bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
@@ -30,6 +35,29 @@ struct value {
     bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
     struct copy copies[BR_TRUTH_NODES_MAX];
 };
+
+struct ledger {
+    uint32_t count;
+    bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
+    bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
+    bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
+    bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
+    bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
+    bruit_time crashed_at; /* when a process last ended without a stop, and so may have broken a promise */
+    /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
+    bruit_time *gone_since;
+    struct value *values[VALUES_MAX];
+};
+
+/* lifetimes.c. Follow the verdicts at each look, before asking the other two. */
+void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
+bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
+const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node);
+
+/* handover.c: the stop of a node is done; its process ends; and at each look. */
+void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error);
+void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node);
+void br_judge_handover(struct br_run *run, struct value *value);
 
 /* complete.c. Call it at each look, after the copies are up to date. */
 void br_judge_completeness(struct br_run *run, struct value *value);

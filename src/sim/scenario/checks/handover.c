@@ -1,0 +1,156 @@
+/*
+ * A value outlives the orderly stop of its writer, or the stop says that it could not hand it over. The same holds for
+ * its last holder, whoever wrote it, and whatever that holder believes of the others. See docs/concepts/stopping.md.
+ */
+#include "base/time.h"
+#include "sim/scenario/checks/values.h"
+
+#include <bruit/status.h>
+
+/* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
+#define RECENT (55 * BRUIT_SECOND)
+
+/* ------------------------------------------------------------------ the writer */
+
+/* A stop may "say that it could not" hand over, but not to a member with which it was in touch without any fault. */
+static bool could_be_heir(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                          uint32_t holder, uint32_t node)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, holder);
+    if (ledger->has_owned_up[holder])
+        return pair->is_witness &&
+               br_time_max(pair->clear_since, run->nodes[holder].well_since) <= value->written;
+    const struct br_truth_pair *back = br_truth_pair(run, holder, node);
+    return pair->is_witness || (back->lists && !back->lists_old_address);
+}
+
+static bool is_shown_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return has_store(run, node) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
+void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    if (!ledger->has_stopped[node])
+        ledger->crashed_at = br_run_now(run);
+    for (uint32_t i = 0; i < ledger->count; i++) {
+        struct value *value = ledger->values[i];
+        bool is_handed_over = value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
+                              process->has_ended_in_order;
+        /* An heir that stops too has the same duty as the writer, and may say that it could not do it. */
+        bool is_passed_on = value->writer_ended != BRUIT_NEVER && ledger->has_stopped[node] &&
+                            ledger->has_owned_up[node] && value->copies[node].was_held_at_stop;
+        if (is_handed_over)
+            value->writer_ended = br_run_now(run);
+        for (uint32_t other = 0; other < run->count; other++) {
+            if (is_passed_on && other != node)
+                value->copies[other].could_be_heir &= could_be_heir(run, ledger, value, node, other);
+            if (!is_handed_over || other == node)
+                continue;
+            value->copies[other].could_be_heir = could_be_heir(run, ledger, value, node, other);
+            /* The heir may begin its own stop before the next look. */
+            value->copies[other].is_owed |= is_shown_by(run, value, other);
+        }
+    }
+}
+
+/* Whether the node could have taken the value from its writer at any time. */
+static bool was_ready_for(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    return value->copies[node].could_be_heir && has_store(run, node) &&
+           run->truth->nodes[node].sound_since <= value->written;
+}
+
+/* Unlike is_shown_by(), also for a node that stops. */
+static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return br_run_has_module(run, node, &bruit_kv_module) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
+void br_judge_handover(struct br_run *run, struct value *value)
+{
+    uint32_t taker = BRUIT_SIM_NOBODY;
+    if (!br_truth_has_lasted(run, value->writer_ended, IN_FLIGHT))
+        return;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (is_held_by(run, value, i) && !is_shown_by(run, value, i))
+            return; /* an heir is still handing it over */
+    value->writer_ended = BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->count; i++)
+        taker = was_ready_for(run, value, i) ? i : taker;
+    if (taker == BRUIT_SIM_NOBODY || value->may_end || !run->truth->is_lossless)
+        return;
+    br_run_applies(run, &br_check_handover);
+    for (uint32_t i = 0; i < run->count; i++)
+        if (value->copies[i].is_owed && (i != value->writer || br_truth_runs(run, i)))
+            return;
+    find(run, &br_check_handover, value, taker, "ran on, but nobody has what a member accepted before its stop");
+}
+
+/* ------------------------------------------------------------------ the last holder */
+
+/* Whether another process has the value, or a disk that will be read again. */
+static bool is_held_elsewhere(const struct br_run *run, const struct ledger *ledger, const struct value *value)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool is_back_soon = run->scenario->config.engine.has_store && !run->nodes[i].has_left;
+        if (ledger->has_stopped[i] ? is_back_soon && value->copies[i].was_held_at_stop : is_held_by(run, value, i))
+            return true;
+    }
+    return false;
+}
+
+/* Whether `other` has run throughout the stop of `node`, which knew of it and had no proof that it was gone. */
+static bool has_stayed(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                       uint32_t node, uint32_t other)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, other);
+    const struct br_run_node *process = &run->nodes[other];
+    struct bruit_status_member member;
+    if (!has_store(run, other) || process->is_odd || process->has_moved || process->has_announced ||
+        process->started > ledger->stop_began[node] ||
+        bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) != 0 ||
+        (member.status != BRUIT_STATUS_ALIVE && member.status != BRUIT_STATUS_FAILED))
+        return false;
+    if (process->last_stopped == BRUIT_NEVER)
+        return true;
+    /* The node may have seen the end of an earlier process. A firewall that rejects then looks like a proof. */
+    if (ledger->has_rejections)
+        return false;
+    return process->started < value->written || (!pair->lists && pair->lists_since < ledger->stop_began[node]);
+}
+
+static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
+{
+    value->copies[node].was_held_at_stop = is_held_by(run, value, node);
+    if (!value->copies[node].was_held_at_stop)
+        return;
+    value->is_reported |= bruit_stop_remains(bruit_sim_engine(run->sim, node), NULL, 0) > 0;
+    if (value->may_end || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
+        ledger->has_wrong_clock || br_run_now(run) > value->written + RECENT ||
+        ledger->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
+        return;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != node && has_stayed(run, ledger, value, node, other)) {
+            find(run, &br_check_handover, value, node, "was the last to hold a value, and has stopped in silence");
+            return;
+        }
+}
+
+void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error)
+{
+    ledger->has_owned_up[node] = error != 0;
+    ledger->has_stopped[node] = true;
+    for (uint32_t i = 0; i < ledger->count; i++)
+        judge_last_holder(run, ledger, ledger->values[i], node);
+}
+
+const struct br_check br_check_handover = {
+    .name = "handover",
+    .sentence = "a value outlives the orderly stops of its writer and of its last holder",
+};
