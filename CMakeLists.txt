@@ -288,8 +288,8 @@ endfunction()
 
 bruit_library(bruit EXPORTS "bruit_*" LAYERS ${BRUIT_CORE_LAYERS})
 if(BRUIT_OPENSSL)
-    bruit_library(bruit-openssl EXPORTS "bruit_cipher_*" "bruit_entropy_*" LAYERS cipher LINK bruit ${CMAKE_DL_LIBS}
-        ${BRUIT_LIBCRYPTO} SHARED_ONLY_LINK br-base)
+    bruit_library(bruit-openssl EXPORTS "bruit_cipher_*" "bruit_entropy_*" "bruit_tls_openssl*" LAYERS cipher
+        LINK bruit ${CMAKE_DL_LIBS} ${BRUIT_LIBCRYPTO} SHARED_ONLY_LINK br-base)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread disk text

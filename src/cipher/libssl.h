@@ -1,8 +1,8 @@
-/* The functions of libssl and libcrypto that tls.h needs. They are declared here, so the build needs no OpenSSL. */
+/* The functions of libssl and libcrypto that <bruit/tls.h> needs; declared here, so the build needs no OpenSSL. */
 #ifndef BR_CIPHER_LIBSSL_H
 #define BR_CIPHER_LIBSSL_H
 
-#include "cipher/tls.h"
+#include <bruit/tls.h>
 
 typedef void br_ssl_free_fn(void *);
 typedef int br_ssl_password_fn(char *, int, int, void *);
@@ -123,7 +123,7 @@ struct br_ssl {
 
 /* ---- x509.c ---- */
 
-int br_ssl_read_files(struct br_ssl *ssl, const struct br_tls_pem *pem, struct br_ssl_files *out, const char **why);
+int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
 /* `chain` is verified. The caller frees out->names, also after false. */
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out);

@@ -1,4 +1,4 @@
-/* Loads libssl, and runs its sessions on the engine's buffers; see tls.h. */
+/* Loads libssl, and runs its sessions on the engine's buffers; see <bruit/tls.h>. */
 #include "base/bytes.h"
 #include "base/check.h"
 #include "cipher/libssl.h"
@@ -219,7 +219,7 @@ static bool load_libssl(struct br_ssl *ssl)
 #endif
 }
 
-int br_tls_openssl(struct bruit_tls_provider *out, const struct br_tls_pem *pem, const char **why)
+int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why)
 {
     struct br_ssl found = {0};
     *why = "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)";
@@ -245,14 +245,14 @@ int br_tls_openssl(struct bruit_tls_provider *out, const struct br_tls_pem *pem,
     ssl->epoch = ssl->ASN1_TIME_set(NULL, 0);
     int error = ssl->epoch == NULL ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
     if (error == 0)
-        error = br_tls_openssl_renew(out, pem, why);
+        error = bruit_tls_openssl_renew(out, pem, why);
     if (error != 0)
-        br_tls_openssl_close(out);
+        bruit_tls_openssl_close(out);
     return error;
 }
 
 /* Sessions hold the context that they began with. */
-int br_tls_openssl_renew(struct bruit_tls_provider *provider, const struct br_tls_pem *pem, const char **why)
+int bruit_tls_openssl_renew(struct bruit_tls_provider *provider, const struct bruit_tls_pem *pem, const char **why)
 {
     struct br_ssl *ssl = provider->context;
     struct br_ssl_files files;
@@ -264,7 +264,7 @@ int br_tls_openssl_renew(struct bruit_tls_provider *provider, const struct br_tl
     return 0;
 }
 
-void br_tls_openssl_close(struct bruit_tls_provider *provider)
+void bruit_tls_openssl_close(struct bruit_tls_provider *provider)
 {
     struct br_ssl *ssl = provider->context;
     provider->context = NULL;

@@ -1,4 +1,4 @@
-/* Certificates, CRLs and signatures, for the provider of tls.h. */
+/* Certificates, CRLs and signatures, for the provider of <bruit/tls.h>. */
 #include "base/bytes.h"
 #include "cipher/libssl.h"
 
@@ -208,7 +208,7 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
     return is_taken ? NULL : "our key is not that of our certificate, or is too weak";
 }
 
-int br_ssl_read_files(struct br_ssl *ssl, const struct br_tls_pem *pem, struct br_ssl_files *out, const char **why)
+int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why)
 {
     void *authorities = read_certificates(ssl, pem->authorities), *chain = read_certificates(ssl, pem->certificate);
     void *bio = open_pem(ssl, pem->key);
@@ -242,7 +242,7 @@ static bool is_administrator(const struct br_ssl_identity *signer)
 {
     struct br_reader r;
     for (br_reader_init(&r, br_bytes(signer->names, signer->names_size)); br_reader_left(&r) > 0;)
-        if (br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), br_bytes_string(BR_TLS_ADMIN_URI)))
+        if (br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), br_bytes_string(BRUIT_TLS_ADMIN_URI)))
             return true;
     return false;
 }

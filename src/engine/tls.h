@@ -1,4 +1,4 @@
-/* Where TLS between members (base/tls.h) meets the rest of the engine. tls/state.h is the map of its room. */
+/* Where TLS between members (<bruit/tls.h>) meets the rest of the engine. tls/state.h is the map of its room. */
 #ifndef BR_ENGINE_TLS_H
 #define BR_ENGINE_TLS_H
 

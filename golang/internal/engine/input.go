@@ -68,6 +68,7 @@ package engine
 // #include "abi/query.c"
 // #include "abi/service.c"
 // #include "abi/status.c"
+// #include "abi/tls.c"
 // #include "abi/topic.c"
 // #include "abi/version.c"
 // #include "abi/wire.c"

@@ -14,7 +14,8 @@
 #define BR_CODEC_TLS_CONTROL_H
 
 #include "base/bytes.h"
-#include "base/tls.h"
+
+#include <bruit/tls.h>
 
 enum br_control_type {
     BR_CONTROL_DATA,    /* bytes of the stream or link */

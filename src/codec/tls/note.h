@@ -11,7 +11,8 @@
 #define BR_CODEC_TLS_NOTE_H
 
 #include "base/bytes.h"
-#include "base/tls.h"
+
+#include <bruit/tls.h>
 
 #define BR_ORDER_NONCE_SIZE 16
 /* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */

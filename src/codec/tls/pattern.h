@@ -1,5 +1,5 @@
 /*
- * The pattern for the names in members' certificates, such as "{name}.prod.example" (base/tls.h).
+ * The pattern for the names in members' certificates, such as "{name}.prod.example" (<bruit/tls.h>).
  *
  * Case does not count in a DNS name, and does in a URI, which is an alternative with a colon. A wildcard in a
  * certificate is no name of a member.

@@ -6,6 +6,7 @@
 #include <bruit/error.h>
 #include <bruit/kv.h>
 #include <bruit/status.h>
+#include <bruit/tls.h>
 
 #include <stdio.h>
 
@@ -39,11 +40,13 @@ static int load_record(void *context, struct bruit_bytes space, struct bruit_byt
         load->counts->loaded++;
         return 0;
     }
-    if (!br_bytes_equal(space, br_bytes_text("kv"))) {
+    /* A revocation that cannot be read does prevent it: the member would let the revoked one in. */
+    bool is_note = br_bytes_equal(space, br_bytes_text("tls"));
+    if (!is_note && !br_bytes_equal(space, br_bytes_text("kv"))) {
         load->counts->unknown++;
         return 0;
     }
-    int error = bruit_kv_load(load->engine, key, value);
+    int error = (is_note ? bruit_tls_load : bruit_kv_load)(load->engine, key, value);
     if (error == 0)
         load->counts->loaded++;
     else if (error == BRUIT_EFORMAT)

@@ -10,8 +10,8 @@ struct br_disk_counts {
 };
 
 /*
- * Loads all records, before the first input of the engine. Returns 0, or an error of br_sqlite_read() or
- * bruit_kv_load() with a sentence in `why`.
+ * Loads all records, before the first input of the engine. Returns 0, or an error of br_sqlite_read(),
+ * bruit_kv_load() or bruit_tls_load() with a sentence in `why`.
  */
 int br_disk_load(struct br_sqlite *store, struct bruit_engine *engine, struct br_disk_counts *counts,
                  char why[BR_WHY_MAX]);

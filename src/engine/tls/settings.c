@@ -1,4 +1,4 @@
-/* The functions of base/tls.h, the timers, and the replacement of links whose TLS is out of date. */
+/* The functions of <bruit/tls.h>, the timers, and the replacement of links whose TLS is out of date. */
 #include "codec/tls/envelope.h"
 #include "engine/tls/state.h"
 #include "member/pick.h"

@@ -5,12 +5,16 @@
  * make, pass on only inside TLS, and replace each hour and at each revocation. Drivers need no change. Serf agents and
  * older releases cannot take part (docs/internals/decisions/0090-tls.md).
  *
- * This header is not public yet, and neither the agent nor a library calls it.
+ * Since 0.4. Only struct bruit_tls_options and struct bruit_tls_status may grow.
  */
-#ifndef BR_BASE_TLS_H
-#define BR_BASE_TLS_H
+#ifndef BRUIT_TLS_H
+#define BRUIT_TLS_H
 
 #include <bruit/engine.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
 
 /* A *mark* is the SHA-256 of a public key, or of an issuer's mark and a serial number. Revocations name marks. */
 #define BRUIT_TLS_MARK_SIZE 32
@@ -19,6 +23,8 @@
 #define BRUIT_TLS_NOTES_MAX 1024
 #define BRUIT_TLS_NOTE_SIZE_MAX 65536
 #define BRUIT_TLS_NOTES_SIZE_MAX 4194304
+/* A certificate with this URI is an administrator's, and may sign notes. */
+#define BRUIT_TLS_ADMIN_URI "urn:bruit:admin"
 
 /* ------------------------------------------------------------------ the provider: all cryptography */
 
@@ -47,7 +53,7 @@ struct bruit_tls_crl {
 /* Takes bytes for the network. Returns 0, or BRUIT_ENOMEM, which fails the session. */
 typedef int (*bruit_tls_send_fn)(void *owner, struct bruit_bytes bytes);
 
-/* TLS 1.3 without sockets. cipher/tls.h has one. No function may call the engine. */
+/* TLS 1.3 without sockets. bruit_tls_openssl() makes one. No function may call the engine. */
 struct bruit_tls_provider {
     void *context;
     const struct bruit_cipher *cipher;
@@ -80,6 +86,35 @@ struct bruit_tls_provider {
     const char *(*failure)(void *session);
 };
 
+/* ------------------------------------------------------------------ the provider on OpenSSL: libbruit-openssl */
+
+/* The contents of three files in PEM; borrowed for the call. */
+struct bruit_tls_pem {
+    struct bruit_bytes authorities;
+    struct bruit_bytes certificate; /* ours, and then any intermediates */
+    struct bruit_bytes key;         /* without a password */
+};
+
+/*
+ * Loads libssl (3 or 4) and fills `out`. The provider speaks TLS 1.3 only, demands a certificate of both sides, and
+ * trusts only these authorities. It has neither tickets nor early data, since resumption would skip the verification.
+ * Only one thread at a time may use it. Returns 0; or, with a static sentence in *why,
+ *   BRUIT_ENOSYS  no usable libssl
+ *   BRUIT_EKEY    a file is wrong, or they do not belong together
+ *   BRUIT_ENOMEM
+ */
+BRUIT_API int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why);
+
+/*
+ * New sessions use these files; then call bruit_tls_configure() with `is_renewed`. After an error, as above, the old
+ * ones stay in force.
+ */
+BRUIT_API int bruit_tls_openssl_renew(struct bruit_tls_provider *provider, const struct bruit_tls_pem *pem,
+                                      const char **why);
+
+/* Free the engine first. */
+BRUIT_API void bruit_tls_openssl_close(struct bruit_tls_provider *provider);
+
 /* ------------------------------------------------------------------ switching it on */
 
 /* The steps from a shared key to TLS. Take each on all members before the next; each can be taken back. */
@@ -105,7 +140,7 @@ struct bruit_tls_options {
 };
 
 /* Returns NULL if the member of this name can use `options`; otherwise a static sentence that says what to do. */
-const char *bruit_tls_check(const struct bruit_tls_options *options, struct bruit_bytes name);
+BRUIT_API const char *bruit_tls_check(const struct bruit_tls_options *options, struct bruit_bytes name);
 
 /*
  * Switches TLS on or off, or changes its settings, at any time. Returns 0, or
@@ -113,13 +148,13 @@ const char *bruit_tls_check(const struct bruit_tls_options *options, struct brui
  *   BRUIT_ENOSYS  there is no env.entropy
  *   BRUIT_ENOMEM
  */
-int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now);
+BRUIT_API int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now);
 
 /*
  * Takes back a record of the space "tls" from the disk, before the first input, also if TLS is off. Returns 0,
  * BRUIT_EFORMAT, BRUIT_EFULL or BRUIT_ENOMEM.
  */
-int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value);
+BRUIT_API int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value);
 
 struct bruit_tls_status {
     enum bruit_tls_mode mode;
@@ -135,7 +170,7 @@ struct bruit_tls_status {
 };
 
 /* Before TLS was first switched on, all is zero. */
-void bruit_tls_status_get(const struct bruit_engine *engine, struct bruit_tls_status *out);
+BRUIT_API void bruit_tls_status_get(const struct bruit_engine *engine, struct bruit_tls_status *out);
 
 /* ------------------------------------------------------------------ revocation */
 
@@ -148,6 +183,23 @@ void bruit_tls_status_get(const struct bruit_engine *engine, struct bruit_tls_st
  *   BRUIT_EFULL    there are too many notes
  *   BRUIT_ENOMEM
  */
-int bruit_tls_add_note(struct bruit_engine *engine, struct bruit_bytes note, bruit_time now);
+BRUIT_API int bruit_tls_add_note(struct bruit_engine *engine, struct bruit_bytes note, bruit_time now);
+
+/* ------------------------------------------------------------------ sizes of structs: <bruit/version.h> */
+
+BRUIT_API const char *bruit_tls_check_sized(const struct bruit_tls_options *options, struct bruit_bytes name,
+                                            size_t size);
+BRUIT_API int bruit_tls_configure_sized(struct bruit_engine *engine, const struct bruit_tls_options *options,
+                                        bruit_time now, size_t size);
+BRUIT_API void bruit_tls_status_get_sized(const struct bruit_engine *engine, struct bruit_tls_status *out, size_t size);
+#ifndef BRUIT_NATIVE
+#define bruit_tls_check(...) bruit_tls_check_sized(__VA_ARGS__, sizeof(struct bruit_tls_options))
+#define bruit_tls_configure(...) bruit_tls_configure_sized(__VA_ARGS__, sizeof(struct bruit_tls_options))
+#define bruit_tls_status_get(...) bruit_tls_status_get_sized(__VA_ARGS__, sizeof(struct bruit_tls_status))
+#endif
+
+#ifdef __cplusplus
+}
+#endif
 
 #endif
