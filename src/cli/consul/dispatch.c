@@ -21,18 +21,28 @@
 /* clang-format off */
 static const struct br_flag consul_flags[] = {
     SWITCH(acquire, "Refused by the agent: a lock needs consensus."),
+    FLAG("additional-dnsname", LIST, dns_names, "name", NULL, "Another name in the certificate; may be repeated."),
+    FLAG("additional-ipaddress", LIST, addresses, "ip", NULL, "Another address in it; may be repeated."),
+    FLAG("additional-name-constraint", LIST, constraints, "domain", NULL,
+         "With -name-constraint: another domain; may be repeated."),
     TEXT("address", address, "address", "The address of the service. Default: that of the node."),
     SWITCH(base64, "Values are in base64."),
+    TEXT("ca", ca, "path", "The authority. Default: DOMAIN-agent-ca.pem."),
     SWITCH(cas, "Refused by the agent: check-and-set needs consensus."),
+    SWITCH(cli, "A certificate for commands, which admits no member."),
+    SWITCH(client, "A certificate for client.DC.DOMAIN."),
     TEXT("config-format", config_format, "json|hcl", "Read all files in this format, whatever their names."),
+    FLAG("days", INT, days, "days", NULL, "How long it is valid. Default: a year, and five for an authority."),
+    FLAG("dc", TEXT, dc, "name", "dc1", "The datacenter."),
     SWITCH(detailed, "Show all fields."),
     SWITCH(disable, "End the maintenance."),
+    FLAG("domain", TEXT, domain, "domain", "consul", "The domain of the cluster."),
     SWITCH(enable, "Begin a maintenance."),
     TEXT("filter", filter, "expression", "Only the entries for which this holds."),
     TEXT("flags", flags, "number", "A number that is stored with the value."),
     TEXT("id", id, "id", "The ID of the service. Default: its name."),
     TEXT("install", install, "key", "Add this key to the keyrings of all members."),
-    TEXT("key", key, "key", "With -type=key: the key."),
+    TEXT("key", key, "key", "With -type=key: the key. For a certificate: the file of the authority's key."),
     SWITCH(keys, "List the keys with this prefix, up to the next separator."),
     TEXT("kind", kind, "kind", "Refused by the agent: kinds belong to a service mesh."),
     SWITCH(list, "List the installed keys."),
@@ -40,6 +50,7 @@ static const struct br_flag consul_flags[] = {
     FLAG("meta", LIST, meta, "key=value", NULL, "Metadata of the service; may be repeated."),
     TEXT("modify-index", modify_index, "index", "With -cas."),
     TEXT("name", name, "name", "The name."),
+    FLAG("name-constraint", SWITCH, name_constraint, NULL, NULL, "It may sign only for the domain and localhost."),
     TEXT("near", near, "node", "Sort by the round-trip time from this node; _agent is the agent's own."),
     TEXT("node", node, "node", "Only for this node."),
     FLAG("node-meta", LIST, node_meta, "key=value", NULL, "Only for nodes with this metadata; may be repeated."),
@@ -54,6 +65,7 @@ static const struct br_flag consul_flags[] = {
     TEXT("remove", remove, "key", "Remove this key from the keyrings of all members."),
     TEXT("segment", segment, "name", "Without effect: there are no segments."),
     FLAG("separator", TEXT, separator, "/", "/", "With -keys: where a listed key is cut."),
+    SWITCH(server, "A certificate for server.DC.DOMAIN."),
     TEXT("service", service, "service", "Only for this service."),
     TEXT("session", session, "id", "With -acquire or -release."),
     FLAG("shell", SWITCH, shell, NULL, "true", "Give the command to a shell; -shell=false runs it directly."),
@@ -116,6 +128,10 @@ static const struct consul_command {
     {"services deregister", "[FILE...]", QUERY "|id", ANY_COUNT, br_invoke_deregister, "Removes services"},
     {"services register", "[FILE...]", QUERY "|address|id|kind|meta|name|port|tag|tagged-address", ANY_COUNT,
      br_invoke_register, "Registers services"},
+    {"tls ca create", "", "additional-name-constraint|days|domain|name-constraint", 0, br_invoke_tls_ca,
+     "Makes a certificate authority"},
+    {"tls cert create", "", "additional-dnsname|additional-ipaddress|ca|cli|client|days|dc|domain|key|node|server", 0,
+     br_invoke_tls_cert, "Makes a key and a certificate"},
     {"validate", "PATH...", "config-format|quiet", ANY_COUNT, br_invoke_validate, "Checks files of an agent"},
     {"version", "", "", 0, br_invoke_version, "Prints the version"},
     {"watch", "[COMMAND...]", QUERY "|filter|key|name|passingonly|prefix|service|shell|state|tag|type", ANY_COUNT,
@@ -130,7 +146,6 @@ static const char *const absent_commands[][2] = {
     {"operator", "bruit has no servers and no Raft: \"consul members\" shows the cluster"},
     {"snapshot", "bruit has no servers: \"bruit backup\" or \"consul kv export\" saves the keys"},
     {"exec", "bruit runs no remote commands: fire an event, and give the agents a watch"},
-    {"tls", "make certificates with openssl"},
     {"rtt", "use \"bruit rtt\""},
     {"debug", "use \"bruit doctor\""},
 };
@@ -306,6 +321,21 @@ static int complete_consul_line(const char *line)
     return 0;
 }
 
+/* Returns how many words at the front of `argv` name the command, or 0. */
+static int count_name_words(const struct consul_command *command, int argc, char **argv)
+{
+    const char *rest = command->name;
+    for (int i = 0; i < argc; i++) {
+        size_t size = strcspn(rest, " ");
+        if (strlen(argv[i]) != size || strncmp(rest, argv[i], size) != 0)
+            break;
+        if (rest[size] == 0)
+            return i + 1;
+        rest += size + 1;
+    }
+    return 0;
+}
+
 static int run_consul(int argc, char **argv)
 {
     const char *word = argc > 0 ? argv[0] : "", *next = argc > 1 ? argv[1] : "";
@@ -318,12 +348,13 @@ static int run_consul(int argc, char **argv)
         return br_autocomplete_set(strstr(word, "uninstall") == NULL);
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
         const struct consul_command *command = &consul_commands[i];
-        if (strcmp(command->name, word) == 0)
-            return command->run == NULL ? br_agent_consul_main(argc - 1, argv + 1)
-                                        : run_consul_command(command, argc - 1, argv + 1);
-        if (is_in_group(command, word) && strcmp(command->name + strlen(word) + 1, next) == 0)
-            return run_consul_command(command, argc - 2, argv + 2);
+        int used = count_name_words(command, argc, argv);
+        if (used > 0)
+            return command->run == NULL ? br_agent_consul_main(argc - used, argv + used)
+                                        : run_consul_command(command, argc - used, argv + used);
     }
+    if (strcmp(word, "tls") == 0 && br_word_is_one_of(next, "ca|cert")) /* these are groups too */
+        next = argc > 2 ? argv[2] : "";
     return explain_consul_commands(word, next);
 }
 

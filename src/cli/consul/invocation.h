@@ -21,11 +21,11 @@ struct br_invocation {
         *tls_server_name, *datacenter;
     const char *status, *segment, *near, *filter, *service, *node, *separator, *flags, *prefix, *session,
         *modify_index, *name, *id, *address, *kind, *reason, *config_format, *install, *use, *remove,
-        *log_level, *type, *key, *state;
-    struct br_values node_meta, tag, meta, tagged_address;
-    int64_t port;
+        *log_level, *type, *key, *state, *ca, *dc, *domain;
+    struct br_values node_meta, tag, meta, tagged_address, constraints, dns_names, addresses;
+    int64_t port, days;
     bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune,
-        quiet, list, passingonly, shell;
+        quiet, list, passingonly, shell, name_constraint, server, client, cli;
 
     /* The next request. */
     struct br_blob target, body;
@@ -110,6 +110,9 @@ br_invocation_fn br_invoke_preflight;
 
 /* services.c */
 br_invocation_fn br_invoke_register, br_invoke_deregister, br_invoke_maint;
+
+/* tls.c */
+br_invocation_fn br_invoke_tls_ca, br_invoke_tls_cert;
 
 /* watch.c */
 br_invocation_fn br_invoke_watch;

@@ -1,0 +1,168 @@
+/* bruit tls ca and bruit tls cert: an authority and certificates, for those who have none. */
+#include "cli/command.h"
+#include "cli/tls/issue.h"
+
+#include <bruit/tls.h>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct options {
+    const char *out, *ca_file, *ca_key_file, *domain;
+    int64_t days;
+    bool is_admin;
+};
+
+#define FLAG(name, kind, member, argument, initial, help) \
+    {name, BR_FLAG_##kind, offsetof(struct options, member), argument, initial, help}
+#define OUT_FLAG FLAG("out", TEXT, out, "path", "", "Write into this directory, and not into the current one.")
+
+static const struct br_flag authority_flags[] = {
+    FLAG("days", INT, days, "days", BR_ISSUE_AUTHORITY_DAYS, "How long the authority is valid."),
+    OUT_FLAG,
+};
+
+static const struct br_flag certificate_flags[] = {
+    FLAG("admin", SWITCH, is_admin, NULL, NULL,
+         "Make an administrator's certificate: it signs for \"bruit revoke\", and admits no member."),
+    FLAG("ca-file", TEXT, ca_file, "path", "ca.pem", "The certificate of the authority."),
+    FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem", "Its key."),
+    FLAG("days", INT, days, "days", BR_ISSUE_DAYS, "How long the certificate is valid."),
+    FLAG("domain", TEXT, domain, "domain", "bruit.internal",
+         "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own."),
+    OUT_FLAG,
+};
+
+/* Returns 0, or the exit code of an error. */
+static int place_files(struct br_cli *cli, struct br_issue *issue, const char *stem)
+{
+    const char *out = ((const struct options *)cli->options)->out;
+    if (br_issue_place(issue, "%s%s%s", out, out[0] == 0 || out[strlen(out) - 1] == '/' ? "" : "/", stem))
+        return 0;
+    return br_cli_error(cli, "Error: %s, and no key is ever replaced: choose another directory with -out", issue->why);
+}
+
+static int write_files(struct br_cli *cli, struct br_issue *issue)
+{
+    const struct options *options = cli->options;
+    issue->days = options->days;
+    if (options->out[0] != 0)
+        (void)mkdir(options->out, 0700); /* the write tells what is wrong */
+    if (!br_issue_write(issue)) {
+        bool lacks_authority = issue->authority_file != NULL && access(issue->authority_key_file, F_OK) != 0;
+        return br_cli_error(cli, "Error: %s%s", issue->why,
+                            lacks_authority ? ": run \"bruit tls ca\" first, or give -ca-file and -ca-key-file" : "");
+    }
+    br_cli_line(cli, "Wrote %s and %s, valid for %" PRId64 " days.", issue->file, issue->key_file, issue->days);
+    br_cli_print_progress(cli);
+    br_json_string(&cli->json, "cert_file", issue->file);
+    br_json_string(&cli->json, "key_file", issue->key_file);
+    br_json_uint(&cli->json, "days", (uint64_t)issue->days);
+    return 0;
+}
+
+static int make_authority(struct br_cli *cli)
+{
+    struct br_issue issue = {.subject = "bruit authority"};
+    if (place_files(cli, &issue, "ca") != 0 || write_files(cli, &issue) != 0)
+        return 1;
+    br_cli_line(cli, "Whoever has the key can admit and revoke members: keep it off their hosts.\n\n"
+                     "Next, make a certificate for each member:");
+    if (((const struct options *)cli->options)->out[0] == 0)
+        br_cli_line(cli, "  bruit tls cert NAME...");
+    else
+        br_cli_line(cli, "  bruit tls cert -ca-file=%s -ca-key-file=%s NAME...", issue.file, issue.key_file);
+    return 0;
+}
+
+/* Returns 0, or the exit code of an error. The caller releases `names`. */
+static int prepare_certificate(struct br_cli *cli, struct br_issue *issue, const char *name)
+{
+    const struct options *options = cli->options;
+    char full[BR_WHY_MAX];
+    *issue = (struct br_issue){.authority_file = options->ca_file,
+                               .authority_key_file = options->ca_key_file,
+                               .subject = name,
+                               .is_client_only = options->is_admin};
+    (void)snprintf(full, sizeof full, "%s.%s", name, options->domain); /* a cut one is too long */
+    if (name[0] == '*')
+        return br_cli_error(cli, "Error: a certificate is for one member: give each name instead of *");
+    if (!br_issue_add_name(issue, "DNS", full))
+        return br_cli_error(cli, "Error: %s", issue->why);
+    if (options->is_admin) {
+        br_blob_release(&issue->names);
+        br_blob_text(&issue->names, "URI:" BRUIT_TLS_ADMIN_URI);
+    }
+    return place_files(cli, issue, name);
+}
+
+static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
+{
+    const struct options *options = cli->options;
+    if (options->is_admin) {
+        br_cli_line(cli, "Whoever has such a key can revoke any member: keep it off their hosts.\n\n"
+                         "\"bruit revoke -help\" says how to use it.");
+        return;
+    }
+    br_cli_line(cli, "\nNext, copy %s and its own two files to each member, and start it like this,\n"
+                     "with -join=ADDRESS on all but the first:\n"
+                     "  bruit agent -node=%s -tls-name='{name}.%s' \\\n"
+                     "    -tls-ca-file=%s -tls-cert-file=%s -tls-key-file=%s",
+                options->ca_file, last->subject, options->domain, options->ca_file, last->file, last->key_file);
+}
+
+static int make_certificates(struct br_cli *cli)
+{
+    struct br_issue issue;
+    int code = 0;
+    BR_ASSERT(cli->word_count > 0);
+    for (int i = 0; i < cli->word_count && code == 0; i++) { /* a mistake in the last name writes nothing */
+        code = prepare_certificate(cli, &issue, cli->words[i]);
+        br_blob_release(&issue.names);
+    }
+    br_json_array(&cli->json, "certificates");
+    for (int i = 0; i < cli->word_count && code == 0; i++) {
+        br_json_object(&cli->json, NULL);
+        br_json_string(&cli->json, "name", cli->words[i]);
+        code = prepare_certificate(cli, &issue, cli->words[i]) != 0 || write_files(cli, &issue) != 0;
+        br_blob_release(&issue.names);
+        if (code == 0) /* an error has replaced the result */
+            br_json_close(&cli->json);
+    }
+    if (code == 0)
+        tell_next_command(cli, &issue);
+    return code;
+}
+
+const struct br_command br_command_tls = {
+    .name = "tls",
+    .synopsis = "Makes an authority, and certificates for members",
+    .usage = "Usage: bruit tls <command> [options] [arguments]\n\n"
+             "  Makes the files for TLS between members, without a network or an agent.\n",
+    .completes = "ca|cert",
+};
+
+const struct br_command br_command_tls_ca = {
+    .name = "tls ca",
+    .synopsis = "Makes a certificate authority",
+    .usage = "Usage: bruit tls ca [options]\n\n"
+             "  Writes ca.pem, which all members trust, and its P-256 key ca-key.pem.\n"
+             "  It never replaces a file.\n",
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA,
+    BR_COMMAND_FLAGS(authority_flags),
+    .arity = {.max = 0, .too_many = "Too many command line arguments. The authority takes no name."},
+    .run = make_authority,
+};
+
+const struct br_command br_command_tls_cert = {
+    .name = "tls cert",
+    .synopsis = "Makes a key and a certificate for each member",
+    .usage = "Usage: bruit tls cert [options] name...\n\n"
+             "  Writes NAME.pem and its P-256 key NAME-key.pem for each member's name.\n"
+             "  It never replaces a file. To renew, write into another directory with -out,\n"
+             "  and move the new files over the old: the member takes them as it runs.\n",
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(certificate_flags),
+    .arity = {.min = 1, .too_few = "The name of a member must be specified, as in \"bruit tls cert web-1\"."},
+    .run = make_certificates,
+};

@@ -1,0 +1,260 @@
+/* Keys and certificates from libcrypto; see issue.h. */
+#include "cli/tls/issue.h"
+
+#include "driver/disk/library.h"
+
+#include <bruit/cipher.h>
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Declared here, so the build needs no OpenSSL. Its objects are all `void *`. */
+#define CRYPTO_FUNCTIONS(X)                                                                      \
+    X(void *, EVP_PKEY_Q_keygen, (void *, const char *, const char *, ...))                      \
+    X(void, EVP_PKEY_free, (void *))                                                             \
+    X(void *, PEM_read_X509, (FILE *, void *, void *, void *))                                   \
+    X(void *, PEM_read_PrivateKey, (FILE *, void *, void *, void *))                             \
+    X(int, PEM_write_X509, (FILE *, void *))                                                     \
+    X(int, PEM_write_PrivateKey, (FILE *, void *, void *, void *, int, void *, void *))          \
+    X(int, ASN1_INTEGER_set_uint64, (void *, uint64_t))                                          \
+    X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                           \
+    X(void *, X509_new, (void))                                                                  \
+    X(void, X509_free, (void *))                                                                 \
+    X(int, X509_check_ca, (void *))                                                              \
+    X(int, X509_check_private_key, (void *, void *))                                             \
+    X(int, X509_set_version, (void *, long))                                                     \
+    X(int, X509_set_pubkey, (void *, void *))                                                    \
+    X(int, X509_set_issuer_name, (void *, void *))                                               \
+    X(void *, X509_get_subject_name, (void *))                                                   \
+    X(void *, X509_get_serialNumber, (void *))                                                   \
+    X(void *, X509_getm_notBefore, (void *))                                                     \
+    X(void *, X509_getm_notAfter, (void *))                                                      \
+    X(void *, X509_time_adj_ex, (void *, int, long, void *))                                     \
+    X(int, X509_NAME_add_entry_by_txt, (void *, const char *, int, const char *, int, int, int)) \
+    X(void, X509V3_set_ctx, (void *, void *, void *, void *, void *, int))                       \
+    X(void *, X509V3_EXT_nconf, (void *, void *, const char *, const char *))                    \
+    X(int, X509_add_ext, (void *, void *, int))                                                  \
+    X(void, X509_EXTENSION_free, (void *))                                                       \
+    X(int, X509_sign, (void *, void *, const void *))
+
+/* Constants of OpenSSL's headers, which are part of its ABI. */
+#define VERSION_3 2
+#define TEXT_UTF8 0x1000
+
+#define COMMON_NAME_MAX 64
+#define DNS_NAME_MAX 253
+#define DAYS_MAX 36500
+/* A host whose clock is behind must accept a certificate that was just made. */
+#define BACKDATED_SECONDS 3600
+
+static struct libcrypto {
+#define MEMBER(result, name, parameters) result(*name) parameters; /* NOLINT(bugprone-macro-parentheses) */
+    CRYPTO_FUNCTIONS(MEMBER)
+#undef MEMBER
+} crypto;
+
+struct key_pair {
+    void *certificate, *key;
+};
+
+__attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(issue->why, sizeof issue->why, format, arguments); /* may be cut */
+    va_end(arguments);
+    return false;
+}
+
+static bool load_libcrypto(struct br_issue *issue)
+{
+#ifdef BRUIT_STATIC
+    return refuse(issue, "the static program has no TLS: use a package of bruit, or openssl");
+#else
+#define ROW(result, name, parameters) {#name, offsetof(struct libcrypto, name)},
+    static const struct br_library_function functions[] = {CRYPTO_FUNCTIONS(ROW){0}};
+#undef ROW
+    static const char *const libraries[] = {"libcrypto.so.3", "libcrypto.so.4", "libcrypto.3.dylib"};
+    for (size_t i = 0; i < sizeof libraries / sizeof libraries[0]; i++)
+        if (br_library_resolve(dlopen(libraries[i], RTLD_LAZY | RTLD_LOCAL), functions, &crypto))
+            return true;
+    return refuse(issue, "certificates need OpenSSL's libcrypto, version 3 or 4, which was not found "
+                         "(on Debian: apt-get install libssl3)");
+#endif
+}
+
+/* ---- names ---- */
+
+bool br_issue_place(struct br_issue *issue, const char *format, ...)
+{
+    struct br_blob stem = BR_BLOB_EMPTY;
+    struct stat about;
+    BR_BLOB_FORMAT(&stem, format);
+    /* A path that is cut here is too long for open() as well. */
+    (void)snprintf(issue->file, PATH_MAX, "%s.pem", br_blob_string(&stem));
+    (void)snprintf(issue->key_file, PATH_MAX, "%s-key.pem", br_blob_string(&stem));
+    br_blob_release(&stem);
+    const char *taken = lstat(issue->file, &about) == 0       ? issue->file
+                        : lstat(issue->key_file, &about) == 0 ? issue->key_file
+                                                              : NULL;
+    return taken == NULL || refuse(issue, "%s already exists", taken);
+}
+
+/* OpenSSL takes all names as one text, in which a comma would begin another name. */
+bool br_issue_add_name(struct br_issue *issue, const char *kind, const char *name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    struct in6_addr address;
+    const char *rest = name + (strncmp(name, "*.", 2) == 0 ? 2 : 0);
+    if (strcmp(kind, "IP") == 0) {
+        if (inet_pton(AF_INET, name, &address) != 1 && inet_pton(AF_INET6, name, &address) != 1)
+            return refuse(issue, "\"%s\" is no IP address", name);
+    } else if (rest[0] == 0 || rest[0] == '.' || rest[strspn(rest, allowed)] != 0 || strstr(rest, "..") != NULL ||
+               rest[strlen(rest) - 1] == '.' || strlen(name) > DNS_NAME_MAX) {
+        return refuse(issue, "\"%.300s\" is no DNS name: use at most 253 letters, digits, - and _, with single dots "
+                             "between them", name);
+    }
+    bool is_constraint = issue->authority_file == NULL;
+    const char *start = issue->names.size > 0 ? "," : is_constraint ? "critical," : "";
+    br_blob_printf(&issue->names, "%s%s%s:%s", start, is_constraint ? "permitted;" : "", kind, name);
+    return true;
+}
+
+/* ---- the authority ---- */
+
+static FILE *open_input(struct br_issue *issue, const char *path)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        (void)refuse(issue, "open %s: %s", path, strerror(errno));
+    return file;
+}
+
+/* While one authority replaces another, the file has both. OpenSSL asks for the password of a key that has one. */
+static bool read_authority(struct br_issue *issue, struct key_pair *out)
+{
+    int days = 0, seconds = 0;
+    FILE *file = open_input(issue, issue->authority_key_file);
+    if (file == NULL)
+        return false;
+    out->key = crypto.PEM_read_PrivateKey(file, NULL, NULL, NULL);
+    (void)fclose(file);
+    if (out->key == NULL)
+        return refuse(issue, "%s has no private key in PEM, or the password is wrong", issue->authority_key_file);
+    if ((file = open_input(issue, issue->authority_file)) == NULL)
+        return false;
+    while ((out->certificate = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL &&
+           (crypto.X509_check_ca(out->certificate) != 1 ||
+            crypto.X509_check_private_key(out->certificate, out->key) != 1))
+        crypto.X509_free(out->certificate);
+    (void)fclose(file);
+    if (out->certificate == NULL)
+        return refuse(issue, "%s has no authority with the key in %s", issue->authority_file,
+                      issue->authority_key_file);
+    if (crypto.ASN1_TIME_diff(&days, &seconds, NULL, crypto.X509_getm_notAfter(out->certificate)) != 1 ||
+        (days <= 0 && seconds <= 0))
+        return refuse(issue, "the authority in %s has expired: make a new one", issue->authority_file);
+    days += seconds > 0;
+    issue->days = issue->days < days ? issue->days : days;
+    return true;
+}
+
+/* ---- the certificate ---- */
+
+static bool add_extensions(struct br_issue *issue, void *certificate, void *issuer)
+{
+    bool is_authority = certificate == issuer, is_added = !issue->names.failed;
+    const char *const extensions[][3] = {
+        /* its name, its value for an authority, and that for others */
+        {"basicConstraints", "critical,CA:TRUE", "critical,CA:FALSE"},
+        {"keyUsage", "critical,digitalSignature,keyCertSign,cRLSign", "critical,digitalSignature"},
+        {"extendedKeyUsage", "", issue->is_client_only ? "clientAuth" : "serverAuth,clientAuth"},
+        {"subjectKeyIdentifier", "hash", "hash"},
+        {"authorityKeyIdentifier", "", "keyid,issuer"},
+        {"nameConstraints", br_blob_string(&issue->names), ""},
+        {"subjectAltName", "", br_blob_string(&issue->names)},
+    };
+    void *context[32] = {0}; /* an X509V3_CTX, which has eight words in OpenSSL 3 */
+    crypto.X509V3_set_ctx((void *)context, issuer, certificate, NULL, NULL, 0);
+    for (size_t i = 0; i < sizeof extensions / sizeof extensions[0] && is_added; i++) {
+        const char *value = extensions[i][is_authority ? 1 : 2];
+        if (value[0] == 0)
+            continue;
+        void *extension = crypto.X509V3_EXT_nconf(NULL, (void *)context, extensions[i][0], value);
+        is_added = extension != NULL && crypto.X509_add_ext(certificate, extension, -1) == 1;
+        crypto.X509_EXTENSION_free(extension);
+    }
+    return is_added;
+}
+
+/* `issuer` is `own` for an authority, whose name has its serial number so that no two are alike. */
+static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct key_pair *issuer)
+{
+    char name[COMMON_NAME_MAX + 1];
+    uint64_t serial = 0;
+    void *made = own->certificate = crypto.X509_new();
+    own->key = crypto.EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+    bool is_made = made != NULL && own->key != NULL && bruit_entropy_os(NULL, (uint8_t *)&serial, sizeof serial) == 0;
+    (void)snprintf(name, sizeof name, own == issuer ? "%s %016" PRIx64 : "%s", issue->subject, serial);
+    is_made = is_made && crypto.X509_set_version(made, VERSION_3) == 1 && crypto.X509_set_pubkey(made, own->key) == 1 &&
+              crypto.ASN1_INTEGER_set_uint64(crypto.X509_get_serialNumber(made), serial) == 1 &&
+              crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(made), "CN", TEXT_UTF8, name, -1, -1, 0) &&
+              crypto.X509_set_issuer_name(made, crypto.X509_get_subject_name(issuer->certificate)) == 1 &&
+              crypto.X509_time_adj_ex(crypto.X509_getm_notBefore(made), 0, -BACKDATED_SECONDS, NULL) != NULL &&
+              crypto.X509_time_adj_ex(crypto.X509_getm_notAfter(made), (int)issue->days, 0, NULL) != NULL &&
+              add_extensions(issue, made, issuer->certificate) && crypto.X509_sign(made, issuer->key, NULL) > 0;
+    return is_made || refuse(issue, "OpenSSL could not make or sign the certificate");
+}
+
+/* ---- the files ---- */
+
+static bool write_pem(struct br_issue *issue, const struct key_pair *pair, bool is_key)
+{
+    const char *path = is_key ? issue->key_file : issue->file;
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_key ? 0600 : 0644);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    bool is_written = file != NULL &&
+                      (is_key ? crypto.PEM_write_PrivateKey(file, pair->key, NULL, NULL, 0, NULL, NULL)
+                              : crypto.PEM_write_X509(file, pair->certificate)) == 1 &&
+                      fflush(file) == 0 && fsync(fd) == 0;
+    if (!is_written)
+        (void)refuse(issue, "write %s: %s", path, strerror(errno));
+    if (fd >= 0)
+        (void)(file != NULL ? fclose(file) : close(fd)); /* fsync() has told any error */
+    if (fd >= 0 && !is_written)
+        (void)unlink(path);
+    return is_written;
+}
+
+static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_pair *authority)
+{
+    bool is_authority = issue->authority_file == NULL;
+    if ((!is_authority && !read_authority(issue, authority)) ||
+        !make_pair(issue, own, is_authority ? own : authority) || !write_pem(issue, own, true))
+        return false;
+    if (write_pem(issue, own, false))
+        return true;
+    (void)unlink(issue->key_file);
+    return false;
+}
+
+bool br_issue_write(struct br_issue *issue)
+{
+    struct key_pair own = {NULL, NULL}, authority = {NULL, NULL};
+    bool is_written = false;
+    if (issue->days < 1 || issue->days > DAYS_MAX) {
+        (void)refuse(issue, "-days must be 1 to %d", DAYS_MAX);
+    } else if (load_libcrypto(issue)) {
+        is_written = write_pair(issue, &own, &authority);
+        crypto.X509_free(own.certificate);
+        crypto.X509_free(authority.certificate);
+        crypto.EVP_PKEY_free(own.key);
+        crypto.EVP_PKEY_free(authority.key);
+    }
+    br_blob_release(&issue->names);
+    return is_written;
+}
