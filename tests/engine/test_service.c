@@ -284,6 +284,24 @@ static void test_a_cut_changes_all_and_ends_some_seconds_after_the_healing(void 
     assert_string_equal(changes(), ": ");
 }
 
+static void test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing(void **state)
+{
+    (void)state;
+    put(3, "ended", PASSING);
+    put(3, "runs", PASSING);
+    world_run(w, S);
+    world_partition(w, 3, true);
+    assert_true(world_wait_state(w, 0, 3, BRUIT_DEAD, 60 * S));
+    put(3, "ended", CRITICAL);
+    world_run(w, 10 * S);
+    world_partition(w, 3, false);
+    assert_true(world_wait_state(w, 0, 3, BRUIT_ALIVE, 60 * S));
+    bruit_time back = w->now;
+    for (; find("n3", "runs")->health != PASSING; world_run(w, MS))
+        assert_true(w->now < back + 1500 * MS);
+    assert_int_equal(find("n3", "ended")->health, CRITICAL);
+}
+
 static uint64_t writes_of(uint32_t node)
 {
     struct bruit_kv_stat stat;
@@ -357,6 +375,7 @@ int main(void)
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
+        TEST(test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing),
         TEST(test_a_service_is_written_once_and_a_settled_module_has_no_timer),
         TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),
         TEST(test_a_record_that_others_remove_is_restored_at_once_and_then_once_a_second),

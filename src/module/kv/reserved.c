@@ -52,6 +52,11 @@ uint64_t br_kv_reserved_stamp(const struct br_kv *kv, struct bruit_bytes key)
     return br_kv_store_sibling(&kv->store, br_kv_store_first(&kv->store, slot))->hlc;
 }
 
+bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv)
+{
+    return kv->sync.fresh_since;
+}
+
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size)
 {
     const struct br_kv_store *s = &kv->store;

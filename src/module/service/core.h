@@ -64,6 +64,7 @@ enum br_absence_phase {
     BR_ABSENCE_GRACE,
     BR_ABSENCE_RETURNED,
     BR_ABSENCE_RENEWING,
+    BR_ABSENCE_STALE,
     BR_ABSENCE_DOWN,
     BR_ABSENCE_UNKNOWN
 };
@@ -91,6 +92,7 @@ struct br_services {
     bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
+    bruit_time stale_since; /* no STALE absence began earlier; BRUIT_NEVER: there is none */
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
     bool is_leaving;
@@ -146,6 +148,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
 void br_service_follow_process(struct br_services *services, bruit_node node);
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name);
 void br_service_review_presence(struct br_services *services);
+bruit_time br_service_review_deadline(const struct br_services *services);
 
 /* The member has not left. */
 enum bruit_presence br_service_presence(const struct br_services *services,

@@ -119,7 +119,8 @@ static void on_serviceless(void *self, bruit_node node)
 static bruit_time service_deadline(const void *self)
 {
     const struct br_services *services = self;
-    bruit_time next = br_time_min(services->review_at, br_time_min(services->repair_at, services->sweep_at));
+    bruit_time next =
+        br_time_min(br_service_review_deadline(services), br_time_min(services->repair_at, services->sweep_at));
     if (services->hold_until != 0)
         next = br_time_min(next, services->hold_until);
     return next <= bruit_host_now(services->host) ? 0 : next;
@@ -134,7 +135,7 @@ static void on_service_time(void *self)
         br_service_repair(services);
     if (services->sweep_at <= bruit_host_now(services->host))
         sweep_service_records(services);
-    if (services->review_at <= bruit_host_now(services->host))
+    if (br_service_review_deadline(services) <= bruit_host_now(services->host))
         br_service_review_presence(services);
 }
 
@@ -167,6 +168,7 @@ static int init_services(void *self, struct bruit_host *host)
     if (services->kv == NULL || bruit_engine_module(bruit_host_engine(host), &bruit_status_module) == NULL)
         return BRUIT_ENOENT;
     services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
+    services->stale_since = BRUIT_NEVER;
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),

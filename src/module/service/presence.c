@@ -10,7 +10,10 @@
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
- *     RENEWING    (none)      all its records name its life, or that proves to be no new one
+ *     RENEWING    (none)      all its records name its life
+ *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
+ *     RENEWING    STALE       its life proves to be no new one
+ *     STALE       (none)      a comparison of stores has brought its records, or STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
@@ -21,6 +24,9 @@
  * count after this time in any case.
  */
 #define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
+
+/* A comparison begins within a second of a member's return. This bounds the wait if it fails, or if there are none. */
+#define STALE_MAX (3 * BRUIT_SECOND)
 
 /* Members return one by one. So a cut still counts for this time after half of them are back. */
 #define HEALING_TIME (5 * BRUIT_SECOND)
@@ -177,6 +183,17 @@ static bool is_life_unknown(const struct br_services *services, const struct br_
     return bruit_member_succession(bruit_host_engine(services->host), node, absence->life) == BRUIT_PROCESS_UNKNOWN;
 }
 
+/* While we were cut off ourselves, the services have not turned critical, so nothing old would come back to life. */
+static void await_fresh_records(struct br_services *services, struct br_absence *absence)
+{
+    if (absence->is_back_from_cut) {
+        remove_absence(services, absence);
+        return;
+    }
+    enter_phase(services, absence, BR_ABSENCE_STALE, STALE_MAX);
+    services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
+}
+
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
     struct br_absence *absence = find_absence(services, member->name, NULL);
@@ -189,6 +206,8 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
+    else if (absence->phase == BR_ABSENCE_DOWN && !may_be_new_life(services, absence, member))
+        await_fresh_records(services, absence);
     else
         remove_absence(services, absence);
 }
@@ -208,7 +227,9 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
-    if (!may_be_new_life(services, absence, &member) || !has_old_records(services, absence))
+    if (!may_be_new_life(services, absence, &member))
+        await_fresh_records(services, absence);
+    else if (!has_old_records(services, absence))
         remove_absence(services, absence);
 }
 
@@ -248,6 +269,20 @@ void br_service_follow_record(struct br_services *services, struct bruit_bytes n
         services->review_at = 0; /* one review for all records of a message */
 }
 
+bruit_time br_service_review_deadline(const struct br_services *services)
+{
+    return br_kv_reserved_fresh_since(services->kv) >= services->stale_since ? 0 : services->review_at;
+}
+
+/* Whether the records of a member that is back can be trusted. */
+static bool are_records_current(const struct br_services *services, const struct br_absence *absence)
+{
+    if (absence->phase != BR_ABSENCE_STALE)
+        return absence->phase == BR_ABSENCE_RENEWING && !has_old_records(services, absence);
+    return absence->until <= bruit_host_now(services->host) ||
+           absence->until - STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
+}
+
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
@@ -256,6 +291,7 @@ void br_service_review_presence(struct br_services *services)
         br_service_note_all_changed(services);
     }
     services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
+    services->stale_since = BRUIT_NEVER;
     for (uint32_t i = services->absence_count; i-- > 0;) {
         struct br_absence *absence = &services->absences[i];
         struct bruit_bytes name = br_buf_bytes(absence->name);
@@ -267,11 +303,13 @@ void br_service_review_presence(struct br_services *services)
         if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
             enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
-        } else if (absence->phase == BR_ABSENCE_RENEWING && !has_old_records(services, absence)) {
+        } else if (are_records_current(services, absence)) {
             br_service_note_change(services, name);
             remove_absence(services, absence);
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
             services->review_at = br_time_min(services->review_at, absence->until);
+            if (absence->phase == BR_ABSENCE_STALE)
+                services->stale_since = br_time_min(services->stale_since, absence->until - STALE_MAX);
         }
     }
 }

@@ -130,6 +130,7 @@ static void start_sync(struct br_kv *kv)
     sync->pushed = 0;
     sync->refused = 0;
     sync->salt = bruit_host_random(kv->host);
+    sync->began_at = br_kv_now(kv);
     sync->end_at = br_time_add(br_kv_now(kv), LONGEST);
     sync->ours = br_kv_own_digest(kv, sync->salt);
     kv->handover.asked_counter = kv->store.counter;
@@ -534,6 +535,7 @@ static void note_complete(struct br_kv *kv)
         br_kv_health_synced(kv, sync->node, !(sync->peer_flags & BR_KV_UNSYNCED));
     br_kv_upgrade_on_compared(kv, sync->peer_flags);
     br_kv_context_compared(&kv->store.context);
+    sync->fresh_since = sync->began_at;
     sync->equal_at = br_kv_now(kv);
     if (sync->lacks_archive)
         br_kv_sync_soon(kv, sync->node, ARCHIVE_PAUSE);
