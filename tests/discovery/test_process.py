@@ -240,7 +240,8 @@ def test_run_refuses_mistakes_before_the_command_starts(lab: Any) -> None:
     refused([*command(node, "run"), "-name=api", "--", "/no/such/program"], "Cannot start", 127)
     same(run(*command(node, "run"), "-name=api", "-port=1", "--", "sh", "-c", "exit 3", "-h", "-v")[0], 3)
     same(os.path.exists(web.path("started")), False)
-    becomes(lambda: list(node.read("agent/services")), ["web"])
+    same(node.read("agent/checks")["service:api:process"]["Output"], "The command has exited with code 3")
+    same(node.instances("api"), [])
 
     run(*command(node, "register"), "-name=web")    # the stop of the old wrapper must not remove its replacement
     web.await_log("deregistered or replaced")

@@ -1,5 +1,6 @@
 """Who owns the service of `bruit service run`, and what holds while the wrapper or its agent is away."""
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -9,10 +10,10 @@ from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
 from processes import (PORT, Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states,
-                       tie)
+                       tie, write)
 from programs import start
 from rig.rpc import Rpc
-from support import Skip
+from support import Failure, Skip
 
 
 def ports(node: Node) -> list[int]:
@@ -307,3 +308,15 @@ def test_a_frozen_agent_does_not_delay_the_signal_beyond_the_limit(lab: Any) -> 
     lab.cleanup.callback(node.resume)
     web.wrapper.send_signal(signal.SIGTERM)
     same(web.wrapper.wait(5.9), 7)
+
+
+@discovery()
+def test_a_service_that_has_never_passed_keeps_its_maintenance(lab: Any) -> None:
+    node = Node(lab)
+    first = Wrapped(lab, node, listens=False)
+    node.put("agent/service/maintenance/web?enable=true")
+    os.kill(first.pid, signal.SIGKILL)
+    first.wrapper.wait(SECONDS)
+    Wrapped(lab, node)
+    becomes(lambda: sorted(states(node).values()), ["critical", "passing"])
+    same(node.instances("web?passing"), [])

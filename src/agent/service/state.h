@@ -249,7 +249,7 @@ void br_local_release_wrapper(struct br_local_check *check);
 /* The error for a request that would remove or replace only the check of a wrapper. */
 int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_MAX]);
 
-/* The connection of the check's wrapper has ended. This may remove the service. */
+/* The connection of the check's wrapper has ended. The service stays, and is critical. */
 void br_local_lose_wrapper(struct br_local_check *check);
 
 /* Before a publication: whether it must wait, which ends for good when the service is healthy. And after it. */

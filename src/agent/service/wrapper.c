@@ -245,9 +245,7 @@ void br_local_lose_wrapper(struct br_local_check *check)
     if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
         return;
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
-    if (check->service->is_starting)
-        br_local_drop_service(local, check->service);
-    else if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
+    if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
                             br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
     br_local_publish(local);
