@@ -320,3 +320,29 @@ def test_a_service_that_has_never_passed_keeps_its_maintenance(lab: Any) -> None
     Wrapped(lab, node)
     becomes(lambda: sorted(states(node).values()), ["critical", "passing"])
     same(node.instances("web?passing"), [])
+
+
+@discovery({"stopped": {"number": signal.SIGTERM}, "killed": {"number": signal.SIGKILL}})
+def test_a_restarted_agent_does_not_wait_for_other_checks_if_a_wrapper_is(lab: Any, number: signal.Signals) -> None:
+    """After the restart the slow check has no result, and the other wrapper does not return."""
+    data = folder(lab)
+    peer = Node(lab, "peer")
+    node = Node(lab, flags=["-data-dir=" + data], join=peer)
+    slow = lab.cleanup.enter_context(socket.create_server((lab.block.address(9), PORT + 1)))
+    web = Wrapped(lab, node, "-drain=1h")
+    web.await_log("is registered")
+    node.put("agent/check/register", {"Name": "slow", "ServiceID": "web", "Status": "passing", "Interval": "1h",
+                                      "HTTP": "http://{}:{}/".format(*slow.getsockname()), "Timeout": "1h"})
+    other = start(lab, *command(node, "run"), "-name=other", "--", "sleep", "1000")
+    becomes(lambda: peer.instances("other?passing"), ["other"])
+    becomes(lambda: len(peer.read("health/checks/web")), 2)
+    node.agent.stop(signal.SIGTERM)
+    other.kill()
+    os.remove(data + "/checks.state")
+    node.start()
+    becomes(lambda: node.read("agent/checks")["service:web:process"]["Status"], "passing")
+    web.wrapper.send_signal(number)
+    becomes(lambda: node.read("agent/checks").get("service:web:process", {}).get("Status") == "passing", False)
+    node.register("barrier")
+    becomes(lambda: peer.instances("barrier"), ["barrier"])
+    same(peer.instances("web?passing"), [])

@@ -19,6 +19,7 @@
 #include "agent/service/state.h"
 
 #include "agent/disk/file.h"
+#include "codec/service.h"
 #include "text/json.h"
 
 #include <stdlib.h>
@@ -159,12 +160,25 @@ void br_local_save_last_states(struct br_local *local)
 
 /* ------------------------------------------------------------------ pending checks */
 
+static bool is_published_as_critical(const struct br_local *local, const struct br_local_service *service)
+{
+    const struct br_agent *agent = local->agent;
+    const struct bruit_instance *old =
+        bruit_service_find(agent->engine, br_bytes_string(agent->options.name), service->view.id);
+    return old != NULL && br_checks_health(old->service->checks, old->service->check_count,
+                                           BRUIT_HEALTH_PASSING) == BRUIT_HEALTH_CRITICAL;
+}
+
+/* No pending result could save a service that has failed another check, so that news does not wait. */
 bool br_local_is_held(const struct br_local *local, const struct br_local_service *service)
 {
-    for (size_t i = 0; local->hold_until != BRUIT_NEVER && i < service->view.check_count; i++)
-        if (br_local_check(local, service->checks[i].id)->is_pending)
-            return true;
-    return false;
+    bool has_pending = false, has_failed = false;
+    for (size_t i = 0; local->hold_until != BRUIT_NEVER && i < service->view.check_count; i++) {
+        bool is_pending = br_local_check(local, service->checks[i].id)->is_pending;
+        has_pending |= is_pending;
+        has_failed |= !is_pending && service->checks[i].health == BRUIT_HEALTH_CRITICAL;
+    }
+    return has_pending && (!has_failed || is_published_as_critical(local, service));
 }
 
 void br_local_review_hold(struct br_local *local)

@@ -230,6 +230,8 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
         return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
     if (service != NULL)
         br_local_drop_service(local, service);
+    else /* a sync may have brought a record of our earlier life since the last request */
+        (void)bruit_service_remove(local->agent->engine, id, br_agent_now(local->agent));
     br_local_publish(local);
     if (!bruit_kv_is_synced(local->agent->engine)) /* the others may still name it from our earlier life */
         return br_why(why, BRUIT_EBUSY, "This agent has not reached its cluster yet");

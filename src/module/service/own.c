@@ -236,10 +236,17 @@ int bruit_service_remove(struct bruit_engine *engine, const char *id, bruit_time
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
     bruit_host_input(services->host, now);
-    if (!find_own_service(services, br_bytes_string(id == NULL ? "" : id), &index))
-        return BRUIT_ENOENT;
-    remove_own_service(services, index);
-    return 0;
+    id = id == NULL ? "" : id;
+    if (find_own_service(services, br_bytes_string(id), &index)) {
+        remove_own_service(services, index);
+        return 0;
+    }
+    if (services->hold_until != 0 && strlen(id) <= BRUIT_SERVICE_ID_MAX) {
+        struct br_service_key key;
+        br_service_key_make(&key, br_service_own_name(services), id);
+        (void)br_service_delete(services, br_service_key_bytes(&key)); /* else the end of the hold does it */
+    }
+    return BRUIT_ENOENT;
 }
 
 void br_service_end_own_process(struct br_services *services)
