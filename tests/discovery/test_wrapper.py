@@ -346,3 +346,20 @@ def test_a_restarted_agent_does_not_wait_for_other_checks_if_a_wrapper_is(lab: A
     node.register("barrier")
     becomes(lambda: peer.instances("barrier"), ["barrier"])
     same(peer.instances("web?passing"), [])
+
+
+@discovery()
+def test_a_wrapper_ties_its_service_again_after_a_rollback(lab: Any) -> None:
+    """Release 0.3 saves the file without the keys that it does not know."""
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    web = Wrapped(lab, node, "-drain=50ms")
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    with open(data + "/services.state", encoding="utf-8") as file:
+        saved = json.load(file)
+    write(data + "/services.state", json.dumps({key: saved[key] for key in saved if key != "processes"}))
+    node.start()
+    becomes(lambda: tie(node), ("passing", "The command runs"))
+    web.wrapper.send_signal(signal.SIGTERM)
+    same((web.wrapper.wait(SECONDS), ports(node)), (7, []))

@@ -234,8 +234,12 @@ static bool restore_entries(struct br_local *local, json_t *set, json_t *mainten
     bool is_complete = true;
     json_object_foreach(json_object_get(set, "services"), id, value)
     {
-        if (br_local_service(local, id) == NULL)
-            is_complete &= br_local_put_service(local, value, BR_FROM_CLIENT);
+        if (br_local_service(local, id) != NULL)
+            continue;
+        if (br_local_put_service(local, value, BR_FROM_CLIENT))
+            br_local_service(local, id)->is_restored = true;
+        else
+            is_complete = false;
     }
     json_object_foreach(json_object_get(set, "checks"), id, value)
     {

@@ -49,6 +49,7 @@ struct br_local_service {
     struct bruit_check *checks; /* owned; of `view`, sorted by ID */
     bruit_time publish_at;      /* BRUIT_NEVER: the cluster has all of it */
     uint8_t miss_count;         /* attempts in a row after which the store lacked it; see entry.c */
+    bool is_restored;           /* it comes from -data-dir, and nobody has registered it since */
     bool is_starting;           /* a wrapper's new service is published only once it is healthy */
 };
 

@@ -112,14 +112,18 @@ static int validate_wrapped_set(json_t *set, const char *token, char *why)
 }
 
 /* Whether a wrapper may take an ID that does not carry its token. */
-static int validate_claim(struct br_local *local, const char *id, const struct br_local_claim *claim,
-                          char *why)
+static int validate_claim(struct br_local *local, const json_t *set, const char *id,
+                          const struct br_local_claim *claim, char *why)
 {
     const struct br_local_service *old = br_local_service(local, id);
     const struct br_local_check *rival = find_wrapper_check(local, old);
     /* A successor on the disk would have come with our dismissal. This is a predecessor: a crash lost our save. */
     bool is_outdated = rival != NULL && !rival->has_met_wrapper;
-    if (br_schema_has(local->dismissed, claim->token) || (claim->returns && old != NULL && !is_outdated))
+    /* Release 0.3 has saved the wrapper's own service without its token. */
+    bool is_untied = rival == NULL && old != NULL && old->is_restored &&
+                     json_equal(old->definition, json_object_get(json_object_get(set, "services"), id));
+    if (br_schema_has(local->dismissed, claim->token) ||
+        (claim->returns && old != NULL && !is_outdated && !is_untied))
         return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
     if (rival != NULL && rival->wrapper != NULL)
         return br_why(
@@ -146,7 +150,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
         return BRUIT_EINVAL;
     if (claim->resumes)
         forget_first_states(set);
-    int error = validate_claim(local, service_id, claim, why);
+    int error = validate_claim(local, set, service_id, claim, why);
     if (error == 0)
         error = br_local_apply(local, set, true, why);
     if (error != 0)
