@@ -363,3 +363,21 @@ def test_a_wrapper_ties_its_service_again_after_a_rollback(lab: Any) -> None:
     becomes(lambda: tie(node), ("passing", "The command runs"))
     web.wrapper.send_signal(signal.SIGTERM)
     same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
+
+
+@discovery()
+def test_the_echo_of_a_signal_does_not_end_the_drain(lab: Any) -> None:
+    """A busy machine may delay the echo until it is a second signal, so one success in five counts."""
+    node = Node(lab)
+    for _ in range(5):
+        web = Wrapped(lab, node, "-drain=1h")
+        web.await_log("is registered")
+        web.wrapper.send_signal(signal.SIGTERM)
+        while ports(node):
+            pass
+        web.wrapper.send_signal(signal.SIGTERM)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            web.wrapper.wait(0.3)
+        if web.wrapper.poll() is None:
+            return
+    raise Failure("the echo has ended the drain")

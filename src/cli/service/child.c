@@ -28,6 +28,9 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 #define OWN_SIGNAL_COUNT 3
 #define CAUGHT_COUNT (sizeof caught_signals / sizeof caught_signals[0])
 
+/* `timeout` and others signal a process and then its group. The same stop within this time is no second one. */
+#define ECHO_TIME (100 * BRUIT_MILLISECOND)
+
 /* The handler writes the number of each signal into this pipe. */
 static int signal_pipe[2];
 static sigset_t caught_set, original_mask;
@@ -171,6 +174,15 @@ static void collect_children(struct br_child *child)
     }
 }
 
+static void count_stop(struct br_child *child, int number)
+{
+    if (number == child->stop_signal && br_clock_now() < child->stopped_at + ECHO_TIME)
+        return;
+    child->stop_count++;
+    child->stop_signal = number;
+    child->stopped_at = br_clock_now();
+}
+
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
     struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
@@ -182,8 +194,7 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
         if (number == SIGCHLD) {
             collect_children(child);
         } else if (number == SIGTERM || number == SIGINT) {
-            child->stop_count++;
-            child->stop_signal = number;
+            count_stop(child, number);
         } else {
             (void)kill(child->pid, number);
         }

@@ -17,6 +17,7 @@ struct br_child {
     int status;      /* of waitpid(), once it has ended */
     int stop_count;  /* how often SIGTERM or SIGINT came. Other signals are passed on at once */
     int stop_signal; /* the latest of them */
+    bruit_time stopped_at; /* when it came */
 };
 
 /* Call it before anything that may take long: the kernel drops each signal for PID 1 that has no handler. */
