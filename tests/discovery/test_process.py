@@ -352,7 +352,7 @@ def test_a_successor_does_not_pass_on_the_results_of_its_predecessor_by(lab: Any
     becomes(lambda: states(node), unready)
     serve_briefly()     # as the first would
     end(first)
-    becomes(lambda: states(node), {**unready, "ttl": "passing"})
+    becomes(lambda: states(node), unready)
     serve_briefly()
     node.agent.stop(signal.SIGTERM)
     end(second)

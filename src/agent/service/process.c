@@ -112,7 +112,7 @@ static void on_predecessor_result(void *context, int number, const char *identit
         return;
     for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
         if (br_local_is_process(check_at(old->local, service, i)))
-            void_other_results(check_at(old->local, service, i), 0);
+            void_other_results(check_at(old->local, service, i), BRUIT_NEVER); /* it may have reported too */
 }
 
 /* Keeps the newest `count` of those that still run. */
