@@ -438,6 +438,43 @@ def test_a_process_needs_no_file_after_a_change_of_its_check_by(lab: Any, is_rel
     same(define(pid_file=path + ".other"), "critical")
 
 
+# A file whose time lies ahead is what a clock that was set back leaves behind.
+CLOCK_BACK = """
+start() { "$bruit" agent -node=a -bind=$ip -rpc-addr=$ip:7373 -data-dir=data >>log & agent=$!
+          "$bruit" wait -members=1 >>log; }
+bruit=$1 ip=$2
+export BRUIT_RPC_ADDR=$ip:7373
+sleep 1000 & old=$!
+echo $old >web.pid; touch -d '1 hour' web.pid
+start
+"$bruit" service register -name=web -pid-file=$PWD/web.pid >>log
+"$bruit" check list -format=json >before
+kill -9 $old; wait $old
+until "$bruit" check list | grep -q critical; do sleep 0.02; done
+echo $((old - 1)) >/proc/sys/kernel/ns_last_pid
+sleep 1000 &
+[ $! = $old ] || exit 77
+echo 1000 >/proc/sys/kernel/ns_last_pid
+"$bruit" service register -name=web -pid-file=$PWD/web.pid -tag=changed >>log
+"$bruit" check list -format=json >changed
+kill $agent; wait $agent
+start
+"$bruit" check list -format=json >restarted
+"""
+
+
+@discovery()
+def test_a_clock_that_is_set_back_revives_no_pid_file(lab: Any) -> None:
+    prefix, place = need_pid_namespaces(), folder(lab)
+    done = subprocess.run([*prefix, "sh", "-c", CLOCK_BACK, "sh", os.path.abspath(Node(lab).program),
+                           lab.block.address(9)], cwd=place, capture_output=True, timeout=SECONDS, check=False)
+    if done.returncode == 77:
+        raise Skip("the next process number cannot be set")
+    for name, state in (("before", "passing"), ("changed", "critical"), ("restarted", "critical")):
+        with open(os.path.join(place, name), encoding="utf-8") as file:
+            same((name, [check["status"] for check in json.load(file)["checks"]]), (name, [state]))
+
+
 # In a PID namespace of its own, the script can choose the number of the next process.
 REUSE = """
 start() { "$bruit" agent -node=a -bind=$ip -rpc-addr=$ip:7373 -data-dir=data -config-file=a.json >>log & agent=$!

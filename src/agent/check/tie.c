@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -47,6 +48,7 @@ struct br_tie {
     int fd;                             /* its handle */
     uv_poll_t *poll;                    /* owned; watches `fd`; NULL if no process runs */
     char identity[BR_PID_IDENTITY_MAX]; /* of the last process that was believed, or "NUMBER/ended" */
+    char write[BR_TIE_WRITE_MAX];       /* the last write of the PID file whose process was looked for */
     struct entry_watch *watches;        /* owned */
     char path[];
 };
@@ -227,16 +229,20 @@ static int watch_path(struct br_tie *tie, char *why)
 
 static int follow_pid_file(struct br_tie *tie, char *why)
 {
-    char unused[BR_WHY_MAX];
+    char unused[BR_WHY_MAX], write[BR_TIE_WRITE_MAX];
     int number = 0;
     bruit_time written_at = 0;
     int watch_error = watch_path(tie, why);
     int error = read_pid_file(tie->path, &number, &written_at, watch_error == 0 ? why : unused);
-    if (error == 0 && number != tie->number) {
-        error = adopt_process(tie, number, written_at, why);
-        if (error == BRUIT_ENOENT) /* the successor has ended before we met it */
-            release_process(tie);
-    }
+    if (error != 0)
+        return watch_error != 0 ? watch_error : error;
+    (void)snprintf(write, sizeof write, "%d@%" PRIu64, number, written_at);
+    if (number != tie->number)
+        error = adopt_process(tie, number, strcmp(write, tie->write) == 0 ? 0 : written_at, why);
+    if (error == BRUIT_ENOENT) /* the successor has ended before we met it */
+        release_process(tie);
+    if (error == 0 || error == BRUIT_ENOENT)
+        memcpy(tie->write, write, sizeof write);
     return watch_error != 0 ? watch_error : error;
 }
 
@@ -280,14 +286,17 @@ struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config,
     tie->context = context;
     tie->fixed_number = config->number;
     memcpy(tie->path, config->path, size);
-    br_tie_recall(tie, config->identity);
+    br_tie_recall(tie, config->identity, config->write == NULL ? "" : config->write);
     return tie;
 }
 
-void br_tie_recall(struct br_tie *tie, const char *identity)
+void br_tie_recall(struct br_tie *tie, const char *identity, const char *write)
 {
     long number = strtol(identity, NULL, 10); /* an identity begins with the number */
-    bool is_about_ours = tie->fixed_number == 0 ? tie->poll == NULL : number == tie->fixed_number;
+    bool is_about_ours = tie->fixed_number == 0 ? tie->poll == NULL || strcmp(write, tie->write) == 0
+                                                : number == tie->fixed_number;
+    if (is_about_ours)
+        (void)snprintf(tie->write, sizeof tie->write, "%s", write);
     if (is_about_ours && strcmp(identity, tie->identity) != 0) {
         release_process(tie); /* only the time of a file spoke for it */
         (void)snprintf(tie->identity, sizeof tie->identity, "%s", identity);
@@ -297,6 +306,11 @@ void br_tie_recall(struct br_tie *tie, const char *identity)
         (void)adopt_process(tie, (int)number, 0,
                             (char[BR_WHY_MAX]){0}); /* if it has ended, the file decides */
     review_tie(tie);
+}
+
+const char *br_tie_last_write(const struct br_tie *tie)
+{
+    return tie->write;
 }
 
 const char *br_tie_fixed_identity(const struct br_tie *tie)

@@ -4,7 +4,8 @@
  *
  * A number is believed in two cases only: the process has the identity that is known already, or it is older than the
  * file that names it. A process that merely reuses the number is neither. A fixed number means one process for
- * good: once that is known, or known to have ended, the time of the file no longer counts.
+ * good, and so does each write of a PID file: once that process is known, or known to have ended, the time of the file
+ * no longer counts. So a clock that is set back later does no harm.
  */
 #ifndef BR_AGENT_CHECK_TIE_H
 #define BR_AGENT_CHECK_TIE_H
@@ -13,11 +14,15 @@
 
 #include <uv.h>
 
-/* The texts are copied, and none is NULL. */
+/* Room for the text that tells one write of a PID file from another: its number and its time. */
+#define BR_TIE_WRITE_MAX 36
+
+/* The texts are copied. */
 struct br_tie_config {
     int number;           /* 0: `path` is a PID file */
     const char *path;     /* a PID file, which is absolute; or the file that gave `number`; or "" */
     const char *identity; /* of the process (pid.h), or "" */
+    const char *write;    /* br_tie_last_write() of the tie that this one replaces, or NULL */
 };
 
 struct br_tie;
@@ -34,10 +39,13 @@ struct br_tie *br_tie_start(uv_loop_t *loop, const struct br_tie_config *config,
                             void *context);
 
 /*
- * Takes an identity from before the agent's restart, and looks again. It counts even if the wall clock has jumped. A
- * tie with another fixed number ignores it.
+ * Takes an identity and the last write from before the agent's restart, and looks again. They count even if the wall
+ * clock has jumped. A tie with another fixed number ignores them. Both may be "".
  */
-void br_tie_recall(struct br_tie *tie, const char *identity);
+void br_tie_recall(struct br_tie *tie, const char *identity, const char *write);
+
+/* The last write of the PID file whose process the tie has looked for, or "". */
+const char *br_tie_last_write(const struct br_tie *tie);
 
 /* What the next tie of this fixed number must recall, also after the end of the process. "" for a PID file. */
 const char *br_tie_fixed_identity(const struct br_tie *tie);

@@ -209,6 +209,7 @@ void br_local_start_process(struct br_local_check *check)
         config.path = br_schema_text(check->local->sources, check->id);
     if (config.identity[0] == 0)
         config.identity = check->last_process;
+    config.write = check->last_write;
     check->tie = br_tie_start(&check->local->agent->loop, &config, on_tie_result, check);
     if (check->tie == NULL)
         br_local_report_process(check, false, "The agent has no memory to watch the process");
@@ -219,6 +220,8 @@ void br_local_end_process(struct br_local_check *check)
     const char *pid_file = br_schema_text(check->definition, "pid_file"); /* the new one, if it is redefined */
     (void)snprintf(check->last_process, sizeof check->last_process, "%s",
                    check->tie == NULL ? "" : br_tie_identity_for(check->tie, pid_file));
+    (void)snprintf(check->last_write, sizeof check->last_write, "%s",
+                   check->last_process[0] == 0 ? "" : br_tie_last_write(check->tie));
     br_tie_stop(check->tie);
     check->tie = NULL;
     br_local_release_wrapper(check);

@@ -6,6 +6,7 @@
  *      "processes": {ID of a check: the identity of its process, or "" if none runs},
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
+ *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
  *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet}}
  *
  * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
@@ -115,6 +116,11 @@ static void save_states(struct br_local_states *states)
         if (local->checks[i]->tie != NULL)
             br_json_string(&json, local->checks[i]->id,
                            br_schema_text(local->checks[i]->definition, "pid_file"));
+    br_json_close(&json);
+    br_json_object(&json, "writes");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->tie != NULL && br_tie_last_write(local->checks[i]->tie)[0] != 0)
+            br_json_string(&json, local->checks[i]->id, br_tie_last_write(local->checks[i]->tie));
     br_json_close(&json);
     br_json_object(&json, "ended");
     for (size_t i = 0; i < local->check_count; i++) {
@@ -261,6 +267,17 @@ static bool has_new_pid_file(const struct br_local_check *check, const json_t *r
     return path[0] != 0 && saved != NULL && strcmp(path, saved) != 0;
 }
 
+static void recall_process(struct br_local_check *check, const json_t *root)
+{
+    const char *identity = br_schema_text(json_object_get(root, "processes"), check->id);
+    const char *write = br_schema_text(json_object_get(root, "writes"), check->id);
+    if (identity[0] == 0)
+        identity = br_schema_text(json_object_get(root, "ended"), check->id);
+    if (check->tie != NULL && (identity[0] != 0 || write[0] != 0) && !has_new_pid_file(check, root) &&
+        !br_schema_has(check->definition, "pid_identity"))
+        br_tie_recall(check->tie, identity, write);
+}
+
 /* Returns the identities of the processes that the states are about, or NULL. The caller frees them. */
 static json_t *restore_saved_states(struct br_local *local, const char *path)
 {
@@ -274,14 +291,8 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     bruit_time age = time_since_save(file.root);
     json_t *processes = error == 0 ? json_incref(json_object_get(file.root, "processes")) : NULL;
-    for (size_t i = 0; i < local->check_count; i++) {
-        const char *identity = br_schema_text(processes, local->checks[i]->id);
-        if (error == 0 && identity[0] == 0)
-            identity = br_schema_text(json_object_get(file.root, "ended"), local->checks[i]->id);
-        if (local->checks[i]->tie != NULL && identity[0] != 0 && !has_new_pid_file(local->checks[i], file.root) &&
-            !br_schema_has(local->checks[i]->definition, "pid_identity"))
-            br_tie_recall(local->checks[i]->tie, identity);
-    }
+    for (size_t i = 0; error == 0 && i < local->check_count; i++)
+        recall_process(local->checks[i], file.root);
     for (size_t i = 0; error == 0 && i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
         restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age);

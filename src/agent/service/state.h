@@ -78,6 +78,7 @@ struct br_local_check {
     int process_number;        /* of the last process that the agent could see, or 0 */
     char process_identity[BR_PID_IDENTITY_MAX]; /* likewise */
     char last_process[BR_PID_IDENTITY_MAX]; /* what its last tie has left for the next one to recall */
+    char last_write[BR_TIE_WRITE_MAX];      /* likewise */
 };
 
 struct br_local_store {
