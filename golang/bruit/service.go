@@ -36,7 +36,7 @@ type Service struct {
 	Tags    []string
 	Meta    map[string]string
 	Checks  []Check // the program runs them, and registers the service again with each new result
-	Tied    bool    // it runs in this process: a crash makes it critical without a grace, and any stop removes it
+	Tied    bool    // it runs in this process: a crash makes it critical without a grace; an orderly stop removes it
 }
 
 // Check is the result of a health check.

@@ -50,7 +50,8 @@ class LocalServices:
                  health: Health = "passing", tied: bool = False) -> None:
         """Offers a service until we stop, or replaces ours with this `id`, which is by default the name.
 
-        A `tied` service runs in this process. So a crash makes it critical without a grace, and any stop removes it.
+        A `tied` service runs in this process. So a crash makes it critical without a grace, and so does `close()`.
+        A leave or an announced restart removes it.
         """
         id = name if id is None else id
         if not name or not id:

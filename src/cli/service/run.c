@@ -178,8 +178,7 @@ static void lose_agent(struct wrapper *w)
 {
     struct br_session *session = &w->cli->session;
     if (!w->is_removed && w->phase < DRAINING && strcmp(session->why, w->last_trouble) != 0)
-        br_note("the agent at %s does not have %s (%s); trying again until it does",
-                w->cli->rpc_addr, w->id, session->why);
+        br_note("cannot tell the agent at %s of %s (%s); trying again", w->cli->rpc_addr, w->id, session->why);
     memcpy(w->last_trouble, session->why, sizeof w->last_trouble);
     br_session_close(session);
     w->may_be_listed |= w->was_known;
