@@ -4,6 +4,8 @@
  */
 #include "codec/lzw.h"
 #include "engine/engine.h"
+#include "module/kv/core.h"
+#include "module/kv/reserved.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
 
@@ -13,13 +15,26 @@
 
 /*
  * Tables, queues and scratch of an engine alone, and what each member costs: a view's row, a rumour, a status row, a
- * share of a sync's document. Over 1,500 seeds no engine ever held more than 106 KiB alone, 151 KiB among 8, and
- * 248 KiB among 40 members; with 4,000 the two numbers are far above what is needed.
+ * share of a sync's document. An engine with the agent's modules holds about 96 KiB at rest. Its store keeps a scratch
+ * of BR_KV_CHUNK, 48 KiB, from a comparison until its next timer, and each open stream has some buffers of 4 KiB.
  */
 #define BYTES_ALONE (UINT64_C(192) * 1024)
 #define BYTES_A_MEMBER UINT64_C(4096)
 /* What the event module remembers of events by default, and what a query module may (module/serf/recent.h). */
 #define BYTES_OF_EVENTS (UINT64_C(2) << 20)
+
+/*
+ * A store runs one comparison at a time. That holds a message with the keys that the peer lacks, a list of those that
+ * it wants, and two lists of paths. With lost packets it lasts for seconds, but it must return all of this at its end.
+ */
+static uint64_t bytes_of_comparison(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL || kv->sync.state == BR_KV_SYNC_IDLE)
+        return 0;
+    return BR_KV_CHUNK + BR_KV_WANTS_MAX * sizeof(struct br_kv_wanted) +
+           2 * (BR_KV_PATHS_MAX * sizeof(struct br_kv_path));
+}
 
 static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine *engine, bool is_quiet)
 {
@@ -30,7 +45,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
         limit += BYTES_OF_EVENTS;
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
-    limit += br_run_topic_memory_max(run, node);
+    limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,
                     "n%u holds %" PRIu64 " bytes for %" PRIu64 " members: more than %" PRIu64, (unsigned)node,
