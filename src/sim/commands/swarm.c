@@ -7,9 +7,15 @@
 
 #define COMMAND "bruit-sim swarm"
 
-/* A check has fallen idle if it applies in fewer than one of so many runs, or of so many simulated seconds. */
+/*
+ * A check has fallen idle if it applies in fewer than one of so many runs, or of so many simulated seconds. Fewer runs
+ * cannot show that: the rarest check applies in one of 18, so chance leaves it idle in a third of all swarms of 20
+ * seeds, and in 0.3 % of those of 100.
+ */
 #define IDLE_RUNS    100
 #define IDLE_SECONDS 200
+/* The share of the time of a rare fault rests on a few long runs, and says little in a smaller swarm. */
+#define RUNS_FOR_RARE_FAULTS 2000
 
 struct options {
     uint64_t seeds;
@@ -116,34 +122,54 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
 static bool judges_instants(size_t check)
 {
     return check == br_check_id_departure || check == br_check_id_crashes || check == br_check_id_restarts ||
-           check == br_check_id_handover || check == br_check_id_synced;
+           check == br_check_id_handover || check == br_check_id_synced || check == br_check_id_evidence ||
+           check == br_check_id_resurrection;
+}
+
+/* Fewer than one seed in six draws what these need. */
+static bool judges_rare_faults(size_t check)
+{
+    return check == br_check_id_completeness || check == br_check_id_isolation || check == br_check_id_minority ||
+           check == br_check_id_separation || check == br_check_id_complete;
 }
 
 static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
 {
-    return coverage->checks[check].runs * IDLE_RUNS < coverage->runs ||
-           (!judges_instants(check) && coverage->checks[check].seconds * IDLE_SECONDS < coverage->seconds);
+    uint64_t runs_min = judges_rare_faults(check) ? RUNS_FOR_RARE_FAULTS : IDLE_RUNS;
+    bool does_time_count = !judges_instants(check) && coverage->runs >= runs_min;
+    return coverage->checks[check].runs == 0 || coverage->checks[check].runs < coverage->runs / IDLE_RUNS ||
+           (does_time_count && coverage->checks[check].seconds * IDLE_SECONDS < coverage->seconds);
 }
 
-/* The seeds about topics draw no services and no values, and few faults of members. */
+/*
+ * The seeds about topics draw no services and no values, and few faults of members. Those that all run like agents
+ * draw no second cluster.
+ */
 static bool is_aimed_at(const struct br_swarm_options *wanted, size_t check)
 {
-    bool is_about_topics = wanted->first >= BR_SWARM_TOPIC_SEEDS && wanted->first < BR_SWARM_AGENT_SEEDS;
-    return !(wanted->without >> check & 1u) && (!is_about_topics || check == br_check_id_topics);
+    if (wanted->without >> check & 1u)
+        return false;
+    if (wanted->first >= BR_SWARM_AGENT_SEEDS)
+        return check != br_check_id_separation;
+    return wanted->first < BR_SWARM_TOPIC_SEEDS || check == br_check_id_topics;
 }
 
-/* Names each check that had almost nothing to judge, and returns whether there is one. */
+/* Names each check that had almost nothing to judge, and returns whether there is one that chance does not explain. */
 static bool report_idle_checks(struct br_report *report, const struct br_swarm_options *wanted,
                                const struct br_coverage *coverage)
 {
-    bool is_idle = false;
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (is_aimed_at(wanted, i) && has_fallen_idle(coverage, i)) {
+    bool is_idle = false, is_sample = coverage->runs < IDLE_RUNS;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
+        if (!is_aimed_at(wanted, i) || !has_fallen_idle(coverage, i))
+            continue;
+        is_idle = true;
+        if (!is_sample)
             br_report_note(report, "The check \"%s\" has fallen idle: run more seeds, or name it in --without.",
                            br_checks[i]->name);
-            is_idle = true;
-        }
-    return is_idle;
+    }
+    if (is_idle && is_sample)
+        br_report_note(report, "Some checks had nothing to judge. That is usual with fewer than %d seeds.", IDLE_RUNS);
+    return is_idle && !is_sample;
 }
 
 static int run_swarm(const struct options *options, uint64_t without)

@@ -228,17 +228,19 @@ def a_swarm_counts_seeds_and_events(lab):
     assert done.stdout.splitlines()[-1] == again.stdout.splitlines()[-1], (done.stdout, again.stdout)
 
 
-def a_swarm_fails_if_a_check_had_too_little_to_judge(lab):
-    instants = {"departure", "crashes", "restarts", "handover", "synced"}
-    for first in "1", "2000M":
-        done = lab.run("swarm", "--seeds", "3", "--from", first)
-        idle = set(re.findall(r'"(\w+)" has fallen idle', done.stdout))
-        assert done.returncode == STUCK and idle, done.stdout
-        for check, runs, share in re.findall(r"^  (\w+) +([\d.]+) +([\d.]+) +0$", done.stdout, re.MULTILINE):
-            is_idle = float(runs) < 1 or (float(share) < 0.5 and check not in instants)
-            assert share == "0.5" or is_idle == (check in idle), (check, done.stdout)
-        assert lab.run("swarm", "--seeds", "3", "--from", first, "--without", ",".join(idle)).returncode == GOOD
-    assert lab.run("swarm", "--seeds", "3", "--from", "1000M").returncode == GOOD
+def a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge(lab):
+    for first, count in ("1", "1"), ("1", "3"), ("2000M", "3"):
+        done = lab.run("swarm", "--seeds", count, "--from", first)
+        assert done.returncode == GOOD and "idle" not in done.stdout, done.stdout
+        assert "That is usual with fewer than 100 seeds" in done.stdout, done.stdout
+
+
+def a_swarm_of_100_seeds_fails_if_a_check_had_nothing_to_judge(lab):
+    # All checks are expected of a swarm that begins below 1000M, but only its first seed is not about topics.
+    done = lab.run("swarm", "--seeds", "100", "--from", "999999999")
+    idle = set(re.findall(r'"(\w+)" has fallen idle', done.stdout))
+    assert done.returncode == STUCK and "keys" in idle and "topics" not in idle, done.stdout
+    assert set(re.findall(r"^  (\w+) +0\.0 +0\.0 +0$", done.stdout, re.MULTILINE)) <= idle, done.stdout
 
 
 def a_failing_scenario_is_shrunk_to_what_matters(lab):
@@ -291,7 +293,8 @@ def main():
                a_crash_has_a_code_of_its_own,
                the_trace_is_lines_with_time_and_node, a_recording_is_replayed_with_the_same_hash,
                stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
-               a_swarm_fails_if_a_check_had_too_little_to_judge, a_failing_scenario_is_shrunk_to_what_matters,
+               a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge,
+               a_swarm_of_100_seeds_fails_if_a_check_had_nothing_to_judge, a_failing_scenario_is_shrunk_to_what_matters,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
