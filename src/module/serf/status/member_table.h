@@ -43,7 +43,8 @@ struct br_roll_entry {
     bool is_unsaved : 1;       /* these two are for stored.c */
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
-    bool used;
+    uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
+    bool used : 1;
 };
 
 struct br_roll {

@@ -39,6 +39,10 @@ static int queue_event(struct br_status *s, uint32_t entry, uint32_t change)
 {
     uint8_t data[EVENT_SIZE_MAX];
     struct bruit_status_member member = describe_status(s, entry);
+    if (change == BRUIT_MEMBER_FAILED && member.status != BRUIT_STATUS_FAILED) {
+        member.status = BRUIT_STATUS_FAILED;
+        member.cause = (enum bruit_cause)s->roll.entries[entry].last_cause;
+    }
     if (member.meta.size > BRUIT_META_MAX)
         member.meta.size = BRUIT_META_MAX;
     struct br_writer w;
@@ -120,6 +124,7 @@ static void report_failed(struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member = describe_status(s, entry);
     BR_TRACE(s->tracer, member_failed, .name = member.name, .ip = member.addr);
+    s->roll.entries[entry].last_cause = member.cause & 7;
     emit_status(s, entry, BRUIT_MEMBER_FAILED);
 }
 
