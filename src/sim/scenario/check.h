@@ -80,7 +80,6 @@ struct br_check {
     const char *name;
     const char *sentence; /* what must hold */
     bool is_liveness;
-    bool always_applies; /* it has no condition, and need not call br_run_applies() */
     /* Makes `*state`; 0 or BRUIT_ENOMEM. NULL: nothing is needed. It is freed with free(), after `end`. */
     int (*begin)(struct br_run *run, void **state);
     void (*end)(void *state);

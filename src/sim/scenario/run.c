@@ -422,7 +422,7 @@ static void count_coverage(struct br_run *run)
     run->coverage.runs = 1;
     run->coverage.seconds++;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (br_run_is_checking(run, i) && (br_checks[i]->always_applies || (run->checks_applying >> i & 1u))) {
+        if (br_run_is_checking(run, i) && (run->checks_applying >> i & 1u)) {
             run->coverage.checks[i].runs = 1;
             run->coverage.checks[i].seconds++;
         }

@@ -23,6 +23,11 @@
 enum bug {
     NO_BUG,
     CRASHES_LEAVE,       /* a member that fails is shown as left */
+    SILENCE_IS_CRASH,    /* an examination that finds only silence gives the cause "crashed" */
+    SILENCE_IS_STALL,    /* or "stalled" */
+    SILENCE_IS_RESTART,  /* or "restarted" */
+    FORGETS_THE_STALL,   /* a suspicion drops the finding that connections open */
+    STALL_IS_SILENCE,    /* programs read "unreachable" for "stalled" */
     BELIEVES_HEARSAY,    /* a stale view brings back a member that has failed long ago */
     COUNTS_THE_STOPPED,  /* members that left or announced a restart count as out of reach */
     ALWAYS_IN_MAJORITY,  /* every member believes that it has a majority */
@@ -61,6 +66,32 @@ PLANT(int, br_native_host_emit, struct bruit_host *host, const struct bruit_even
     if (planted_bug == HIDES_JOINS && has_had_failure && is_status && event->changes == BRUIT_MEMBER_JOIN)
         return 0;
     return __real_br_native_host_emit(host, event);
+}
+
+PLANT(bool, br_watch_act, struct br_watch *w, struct br_watch_act act)
+{
+    static const uint8_t causes[] = {[SILENCE_IS_CRASH] = BRUIT_CAUSE_CRASHED,
+                                     [SILENCE_IS_STALL] = BRUIT_CAUSE_STALLED,
+                                     [SILENCE_IS_RESTART] = BRUIT_CAUSE_RESTARTED};
+    if (act.kind == BR_WATCH_DECLARE && planted_bug >= SILENCE_IS_CRASH && planted_bug <= SILENCE_IS_RESTART)
+        act.cause = causes[planted_bug];
+    return __real_br_watch_act(w, act);
+}
+
+PLANT(int, br_claim_suspect, struct bruit_engine *engine, const struct br_suspect *suspect)
+{
+    struct br_suspect told = *suspect;
+    if (planted_bug == FORGETS_THE_STALL)
+        told.cause = BRUIT_CAUSE_NONE;
+    return __real_br_claim_suspect(engine, &told);
+}
+
+PLANT(int, br_native_status_event, const struct bruit_event *event, struct bruit_status_member *out)
+{
+    int status = __real_br_native_status_event(event, out);
+    if (planted_bug == STALL_IS_SILENCE && status == 0 && out->cause == BRUIT_CAUSE_STALLED)
+        out->cause = BRUIT_CAUSE_UNREACHABLE;
+    return status;
 }
 
 PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive)
@@ -172,6 +203,11 @@ struct proof {
 
 static const struct proof proofs[] = {
     {CRASHES_LEAVE, "causes", "at 12s kill n0"},
+    {SILENCE_IS_CRASH, "causes", "at 12s partition n0 for 30s"},
+    {SILENCE_IS_STALL, "causes", "at 12s partition n0 for 30s"},
+    {SILENCE_IS_RESTART, "causes", "at 12s partition n0 for 30s"},
+    {FORGETS_THE_STALL, "causes", "at 12s pause n0 for 30s"},
+    {STALL_IS_SILENCE, "causes", "at 12s pause n0 for 30s"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},

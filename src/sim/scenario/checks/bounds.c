@@ -46,6 +46,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
     limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine);
+    br_run_applies(run, &br_check_bounds);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,
                     "n%u holds %" PRIu64 " bytes for %" PRIu64 " members: more than %" PRIu64, (unsigned)node,
@@ -81,6 +82,5 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_bounds = {
     .name = "bounds",
     .sentence = "memory and queues are bounded by the number of members",
-    .always_applies = true,
     .look = look,
 };

@@ -70,6 +70,8 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation};
     uint32_t times = is_dead ? ++told->dead : ++told->alive;
+    if (times > 1)
+        br_run_applies(run, &br_check_budget);
     if (times == budget->limit + 1)
         br_run_find(run, &br_check_budget,
                     "n%u has told %u times that n%u is %s (incarnation %u): the limit is %u",
@@ -125,7 +127,6 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
 const struct br_check br_check_budget = {
     .name = "budget",
     .sentence = "packets and rumours keep to their budgets",
-    .always_applies = true,
     .begin = begin,
     .end = end,
     .on_start = on_start,

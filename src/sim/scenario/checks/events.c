@@ -76,6 +76,8 @@ static void look(struct br_run *run, void *state)
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (engine == NULL || now < RETRY_MAX || run->nodes[node].well_since > now - RETRY_MAX)
         return;
+    if (bruit_member_alive_count(engine) > 1)
+        br_run_applies(run, &br_check_events);
     for (uint32_t about = 0; about < run->count; about++) {
         struct bruit_status_member member;
         if (lists_of(run, state, node)[about] == (MEMBER_LIST | STATUS_LIST) || run->nodes[about].is_odd)
@@ -92,7 +94,6 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_events = {
     .name = "events",
     .sentence = "events tell every join",
-    .always_applies = true,
     .begin = begin,
     .on_start = on_start,
     .on_told = on_told,

@@ -134,6 +134,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     const struct cell *cell = br_pairs_make(evidence->cells, node, told->about);
     if (cell == NULL)
         return;
+    br_run_applies(run, &br_check_evidence);
     bool needs_suspicion = cell->by_itself && !cell->is_examined;
     const char *missing = cell->declared != now + 1                ? "who declared it"
                           : needs_suspicion && !cell->is_expired   ? "that its suspicion ended"
@@ -148,7 +149,6 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 const struct br_check br_check_evidence = {
     .name = "evidence",
     .sentence = "every verdict has its evidence in the trace",
-    .always_applies = true,
     .begin = begin,
     .end = end,
     .on_start = on_start,

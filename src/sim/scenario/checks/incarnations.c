@@ -37,6 +37,8 @@ static void judge(struct br_run *run, struct seen *seen, uint32_t node, uint32_t
     uint32_t *last = &seen->numbers[(size_t)node * run->capacity + about];
     if (run->nodes[about].is_odd || run->nodes[about].has_moved)
         return;
+    if (*last > 1 && node != about) /* a first incarnation has no way back */
+        br_run_applies(run, &br_check_incarnations);
     if (incarnation < *last)
         br_run_find(run, &br_check_incarnations, "to n%u, the incarnation of n%u went back from %u to %u",
                     (unsigned)node, (unsigned)about, (unsigned)*last, (unsigned)incarnation);
@@ -85,7 +87,6 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_incarnations = {
     .name = "incarnations",
     .sentence = "incarnations never go back, and nobody invents one",
-    .always_applies = true,
     .begin = begin,
     .on_start = on_start,
     .on_told = on_told,

@@ -36,6 +36,8 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         is_gone ? br_pairs_make(state, node, told->about) : br_pairs_find(state, node, told->about);
     if (died == NULL)
         return;
+    if (told->changes & BRUIT_CHANGE_JOINED && *died > 0)
+        br_run_applies(run, &br_check_resurrection);
     /* Bits gather between two pulls, but the runner pulls after each input: one input, one change at most. */
     if (told->changes & BRUIT_CHANGE_JOINED && *died > 0 && told->member.incarnation < *died)
         br_run_find(run, &br_check_resurrection,
@@ -50,7 +52,6 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 const struct br_check br_check_resurrection = {
     .name = "resurrection",
     .sentence = "the dead come back only with a newer incarnation",
-    .always_applies = true,
     .begin = begin,
     .end = br_pairs_end,
     .on_start = on_start,

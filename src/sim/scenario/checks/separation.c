@@ -18,9 +18,26 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     br_run_note_contact(run, node, told->about); /* one finding for one merge */
 }
 
+/* There is something to judge while members of two clusters run. */
+static void look(struct br_run *run, void *state)
+{
+    uint32_t first = BRUIT_SIM_NOBODY;
+    (void)state;
+    for (uint32_t node = 0; node < run->count && !run->is_forgeable; node++) {
+        if (!br_run_is_member(run, node))
+            continue;
+        if (first == BRUIT_SIM_NOBODY)
+            first = br_run_cluster_of(run, node);
+        if (first != br_run_cluster_of(run, node)) {
+            br_run_applies(run, &br_check_separation);
+            return;
+        }
+    }
+}
+
 const struct br_check br_check_separation = {
     .name = "separation",
     .sentence = "clusters that nobody joined stay apart",
-    .always_applies = true,
     .on_told = on_told,
+    .look = look,
 };

@@ -1,103 +1,20 @@
 /*
  * What `bruit members` shows about a process that has ended, to the nodes that were in touch with it (truth.h).
  *
- * Causes: it is *left* after a leave and *failed* after anything else. A crash is known as such within seconds,
- * unless "the network loses packets, or the watchers of a member end together with it".
  * Revival: it is not shown as alive again while no process runs under its name. The manual's exception: "about
  * the members that it has lost in a cut, a member believes the others".
  * Restarts: a restart that was not announced is one failure and one join. "Without watching, a restart that is over
  * before a verdict goes unnoticed."
  */
 #include "base/time.h"
-#include "sim/scenario/truth.h"
+#include "sim/scenario/checks/ends.h"
 
 #include <bruit/status.h>
 
 #include <stdlib.h>
 
-/* Milliseconds are usual. This leaves time for gossip to nodes that do not watch the process themselves. */
-#define CRASH_KNOWN_WITHIN (3 * BRUIT_SECOND)
 /* A refutation of the last moment may still be on its way. */
 #define NEWS_IN_FLIGHT (5 * BRUIT_SECOND)
-
-static bool is_judged(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    return run->truth != NULL && observer != subject && !run->nodes[subject].is_odd &&
-           !run->nodes[observer].is_odd && !run->is_forgeable;
-}
-
-static bool is_witness_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    return is_judged(run, observer, subject) && !br_truth_runs(run, subject) &&
-           br_truth_pair(run, observer, subject)->is_witness;
-}
-
-/* ------------------------------------------------------------------ causes */
-
-static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
-{
-    (void)state;
-    if (!is_judged(run, node, about))
-        return;
-    bool may_have_left = run->truth->nodes[about].has_ever_left || run->nodes[about].forced_out != 0;
-    if (change == BRUIT_MEMBER_LEAVE && !may_have_left)
-        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
-                    (unsigned)about);
-    if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
-        br_truth_saw_end(run, node, about) && run->truth->is_lossless)
-        br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
-                    (unsigned)about);
-}
-
-/* Without rounds of gossip, news travels only with probes. */
-static bool does_gossip_reach_all(const struct br_run *run)
-{
-    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
-}
-
-/* NULL if the status is right, otherwise what really happened. */
-static const char *contradict(const struct br_run *run, uint32_t observer, uint32_t subject,
-                              const struct bruit_status_member *member)
-{
-    const struct br_run_node *process = &run->nodes[subject];
-    bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
-                   br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
-    if (process->has_left)
-        return is_seen && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
-    if (member->status == BRUIT_STATUS_LEFT)
-        return process->forced_out != 0 ? NULL : "ended without a leave";
-    if (process->has_announced || !is_seen)
-        return NULL;
-    return member->status != BRUIT_STATUS_FAILED || member->cause != BRUIT_CAUSE_CRASHED ? "crashed" : NULL;
-}
-
-static void look_at_causes(struct br_run *run, void *state)
-{
-    (void)state;
-    for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
-        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
-            struct bruit_status_member member;
-            if (!is_witness_of_end(run, observer, subject) ||
-                bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
-                                  &member) != 0)
-                continue;
-            br_run_applies(run, &br_check_causes);
-            br_run_applies(run, &br_check_revival);
-            const char *truth = contradict(run, observer, subject, &member);
-            if (truth != NULL)
-                br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",
-                            (unsigned)observer, (unsigned)subject, bruit_status_text(member.status),
-                            member.cause == BRUIT_CAUSE_NONE ? "" : ", ", bruit_cause_text(member.cause), truth,
-                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
-        }
-}
-
-const struct br_check br_check_causes = {
-    .name = "causes",
-    .sentence = "who saw a process end shows how it ended: left, failed, or crashed",
-    .on_status = judge_change,
-    .look = look_at_causes,
-};
 
 /* ------------------------------------------------------------------ revival */
 

@@ -1,0 +1,215 @@
+/*
+ * Causes: the status and the cause that `bruit members` and `bruit why` show are true.
+ *
+ * To a node that was in touch with it (truth.h), a process is *left* after a leave and *failed* after anything else. A
+ * crash is known as such within seconds, unless "the network loses packets, or the watchers of a member end together
+ * with it".
+ *
+ * Each failure has a cause from the table in docs/concepts/membership.md. What that row says must have happened to the
+ * member since the observer last knew it to be well.
+ */
+#include "sim/scenario/checks/ends.h"
+
+#include <bruit/status.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Milliseconds are usual. This leaves time for gossip to nodes that do not watch the process themselves. */
+#define CRASH_KNOWN_WITHIN (3 * BRUIT_SECOND)
+
+/* What may have happened to a member. */
+enum fact {
+    ENDED = 1,        /* no process ran */
+    STARTED = 2,      /* a new one began */
+    HUNG = 4,         /* its process was paused, while its host ran */
+    CUT_OFF = 8,      /* some node had no way to its host */
+    PROXY_DEAD = 16,  /* which "looks like a crash and is none" */
+    HALF_HEARD = 32,  /* a slow node, a proxy or a bad path may have let a part of the evidence through */
+    UNWATCHED = 64,   /* probes alone may have found it */
+    ANYTHING = 255,   /* the observer has not known it to be well */
+};
+
+/* ------------------------------------------------------------------ what has happened */
+
+/* By observer and subject: bits of enum fact. */
+static int begin(struct br_run *run, void **state)
+{
+    if (run->truth == NULL)
+        return 0;
+    *state = malloc((size_t)run->capacity * run->capacity);
+    if (*state == NULL)
+        return BRUIT_ENOMEM;
+    memset(*state, ANYTHING, (size_t)run->capacity * run->capacity);
+    return 0;
+}
+
+static uint8_t *facts_of(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
+{
+    return (uint8_t *)state + (size_t)observer * run->capacity + subject;
+}
+
+/* Any node may be the one that gives the verdict, so the paths and faults of all count. */
+static uint8_t present_facts(const struct br_run *run, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    unsigned facts = br_truth_runs(run, subject) ? 0 : ENDED;
+    facts |= run->nodes[subject].proxy_dead_until >= br_run_now(run) ? PROXY_DEAD : 0;
+    facts |= nodes[subject].has_proxy || !run->truth->is_lossless ? HALF_HEARD : 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        enum bruit_sim_path path = i == subject ? BRUIT_SIM_PATH_CLEAR : br_truth_pair(run, i, subject)->path;
+        bool is_paused = nodes[i].paused_since != BRUIT_NEVER;
+        if (!br_truth_runs(run, i))
+            continue;
+        facts |= i == subject && is_paused ? HUNG : 0;
+        facts |= path == BRUIT_SIM_PATH_BLOCKED ? CUT_OFF : 0;
+        facts |= path == BRUIT_SIM_PATH_IMPAIRED || (!nodes[i].is_sound && !is_paused) ? HALF_HEARD : 0;
+        facts |= nodes[i].watches ? 0 : UNWATCHED;
+    }
+    return (uint8_t)facts;
+}
+
+static void follow_facts(struct br_run *run, void *state)
+{
+    for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
+        uint8_t present = present_facts(run, subject);
+        for (uint32_t observer = 0; observer < run->count; observer++) {
+            uint8_t *facts = facts_of(run, state, observer, subject);
+            bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness;
+            *facts = (uint8_t)((is_well ? 0 : *facts) | present);
+        }
+    }
+}
+
+static void on_stop(struct br_run *run, void *state, uint32_t node)
+{
+    for (uint32_t i = 0; state != NULL && i < run->count; i++)
+        *facts_of(run, state, i, node) |= ENDED;
+}
+
+static void on_start(struct br_run *run, void *state, uint32_t node)
+{
+    for (uint32_t i = 0; state != NULL && i < run->count; i++) {
+        *facts_of(run, state, i, node) |= STARTED;
+        *facts_of(run, state, node, i) = ANYTHING;
+    }
+}
+
+/* ------------------------------------------------------------------ the cause of a failure */
+
+/* NULL if these facts can give that cause, otherwise why not. */
+static const char *refute(const struct br_run *run, enum bruit_cause cause, uint8_t facts)
+{
+    if (cause != BRUIT_CAUSE_SILENT && run->limits.watch == BRUIT_WATCH_OFF)
+        return "nobody watches";
+    switch (cause) {
+    case BRUIT_CAUSE_CRASHED: return facts & (ENDED | PROXY_DEAD) ? NULL : "its process has not ended";
+    case BRUIT_CAUSE_RESTARTED: return facts & STARTED ? NULL : "no other process has its name";
+    case BRUIT_CAUSE_STALLED: return facts & (HUNG | HALF_HEARD) ? NULL : "its process has not hung";
+    case BRUIT_CAUSE_UNREACHABLE:
+        return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
+    case BRUIT_CAUSE_SILENT: return facts == HUNG ? "it hangs, and all watch" : NULL;
+    case BRUIT_CAUSE_NONE: break;
+    }
+    return "each failure has a cause";
+}
+
+static void judge_cause(struct br_run *run, void *state, uint32_t observer, uint32_t subject,
+                        enum bruit_cause cause)
+{
+    if (subject == BRUIT_SIM_NOBODY || !is_judged(run, observer, subject) ||
+        *facts_of(run, state, observer, subject) == ANYTHING)
+        return;
+    br_run_applies(run, &br_check_causes);
+    const char *objection = refute(run, cause, *facts_of(run, state, observer, subject));
+    if (objection != NULL)
+        br_run_find(run, &br_check_causes, "n%u reports that n%u failed with the cause \"%s\", but %s",
+                    (unsigned)observer, (unsigned)subject, bruit_cause_text(cause), objection);
+}
+
+static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
+{
+    if (told->changes & BRUIT_CHANGE_FAILED && told->member.state == BRUIT_DEAD)
+        judge_cause(run, state, node, told->about, told->member.cause);
+}
+
+/* Only the event shows the cause `restarted`, because the member has joined again by now. */
+static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    if (bruit_status_event(event, &member) == 0 && event->changes == BRUIT_MEMBER_FAILED)
+        judge_cause(run, state, node, bruit_sim_named(run->sim, member.name), member.cause);
+}
+
+/* ------------------------------------------------------------------ how a process has ended */
+
+static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
+{
+    (void)state;
+    if (!is_judged(run, node, about))
+        return;
+    bool may_have_left = run->truth->nodes[about].has_ever_left || run->nodes[about].forced_out != 0;
+    if (change == BRUIT_MEMBER_LEAVE && !may_have_left)
+        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
+                    (unsigned)about);
+    if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
+        br_truth_saw_end(run, node, about) && run->truth->is_lossless)
+        br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
+                    (unsigned)about);
+}
+
+/* Without rounds of gossip, news travels only with probes. */
+static bool does_gossip_reach_all(const struct br_run *run)
+{
+    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
+}
+
+/* NULL if the status is right, otherwise what really happened. */
+static const char *contradict(const struct br_run *run, uint32_t observer, uint32_t subject,
+                              const struct bruit_status_member *member)
+{
+    const struct br_run_node *process = &run->nodes[subject];
+    bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
+                   br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
+    if (process->has_left)
+        return is_seen && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
+    if (member->status == BRUIT_STATUS_LEFT)
+        return process->forced_out != 0 ? NULL : "ended without a leave";
+    if (process->has_announced || !is_seen)
+        return NULL;
+    return member->status != BRUIT_STATUS_FAILED || member->cause != BRUIT_CAUSE_CRASHED ? "crashed" : NULL;
+}
+
+static void look_at_causes(struct br_run *run, void *state)
+{
+    follow_facts(run, state);
+    for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
+            struct bruit_status_member member;
+            if (!is_witness_of_end(run, observer, subject) ||
+                bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
+                                  &member) != 0)
+                continue;
+            br_run_applies(run, &br_check_causes);
+            br_run_applies(run, &br_check_revival);
+            const char *truth = contradict(run, observer, subject, &member);
+            if (truth != NULL)
+                br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",
+                            (unsigned)observer, (unsigned)subject, bruit_status_text(member.status),
+                            member.cause == BRUIT_CAUSE_NONE ? "" : ", ", bruit_cause_text(member.cause), truth,
+                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
+        }
+}
+
+const struct br_check br_check_causes = {
+    .name = "causes",
+    .sentence = "a member is shown as left or failed as it really ended, and with a cause that is true",
+    .begin = begin,
+    .on_start = on_start,
+    .on_stop = on_stop,
+    .on_act = follow_facts,
+    .on_told = on_told,
+    .on_event = on_event,
+    .on_status = judge_change,
+    .look = look_at_causes,
+};

@@ -1,0 +1,19 @@
+/* Whose word about the end of a process the checks in status.c and causes.c judge. */
+#ifndef BR_SIM_SCENARIO_CHECKS_ENDS_H
+#define BR_SIM_SCENARIO_CHECKS_ENDS_H
+
+#include "sim/scenario/truth.h"
+
+static inline bool is_judged(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return run->truth != NULL && observer != subject && !run->nodes[subject].is_odd &&
+           !run->nodes[observer].is_odd && !run->is_forgeable;
+}
+
+static inline bool is_witness_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return is_judged(run, observer, subject) && !br_truth_runs(run, subject) &&
+           br_truth_pair(run, observer, subject)->is_witness;
+}
+
+#endif
