@@ -61,7 +61,7 @@ func (m *Member) explain(state string) string {
 // refuses it: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
 //
 // If the state does not fit into Config.KVMemory, the error is ErrFull. So is that of each read that might be wrong for
-// this reason: a key that is missing here, a listing, or a service without instances.
+// this reason: a key that is missing here, a listing, or the instances of a service.
 func (m *Member) WaitSynced(ctx context.Context) error {
 	return inOp("wait", m.until(ctx, unsynced, func(C.bruit_time) (bool, error) { return m.hasState() }))
 }
@@ -73,6 +73,16 @@ func (m *Member) hasState() (bool, error) {
 		return false, fail(ErrFull, "%s", why)
 	}
 	return code == 0, nil
+}
+
+// noteFull reports whether the state does not fit. It returns the error only if that is new to a watcher.
+func (m *Member) noteFull(wasFull *bool) (isFull bool, news error) {
+	_, err := m.hasState()
+	if !*wasFull {
+		news = err
+	}
+	*wasFull = err != nil
+	return *wasFull, news
 }
 
 // Synced reports whether WaitSynced would succeed at once.

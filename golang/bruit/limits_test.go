@@ -37,3 +37,21 @@ func TestAMemberThatCannotHoldTheStoreSaysSo(t *testing.T) {
 	}
 	expect(t, small.Synced(), false)
 }
+
+func TestAMemberThatHoldsOnlySomeInstancesSaysSo(t *testing.T) {
+	ctx := begin(t)
+	seed := start(t, bruit.Config{Name: "seed"})
+	small := start(t, bruit.Config{Name: "small", KVMemory: 64 << 10, Seeds: []string{seed.Addr().String()}})
+	expect(t, small.Register(ctx, bruit.Service{Name: "web"}), nil)
+	services, keys := small.WatchService("web"), small.Watch("")
+	expect(t, len(must(services.Next(ctx))), 1)
+	expect(t, must(keys.Next(ctx)).All, true)
+	expect(t, seed.Put(ctx, "large", make([]byte, 100_000), nil), nil)
+	for _, err := range []error{errorOf(services.Next(ctx)), errorOf(keys.Next(ctx)),
+		errorOf(small.Lookup(ctx, "web")), errorOf(small.Instances(ctx, "web"))} {
+		expectError(t, err, bruit.ErrFull, "raise Config.KVMemory")
+	}
+	expect(t, seed.Delete(ctx, "large", nil), nil)
+	expect(t, len(must(services.Next(ctx))), 1)
+	expect(t, must(keys.Next(ctx)).All, true)
+}

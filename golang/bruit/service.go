@@ -143,8 +143,8 @@ func (m *Member) Deregister(ctx context.Context, id string) error {
 // It waits for the first sync.
 func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
 	err = m.whenSynced(ctx, func() error {
-		if instances = m.instancesOf(name); len(instances) == 0 {
-			_, err = m.hasState()
+		if _, err = m.hasState(); err == nil {
+			instances = m.instancesOf(name)
 		}
 		return err
 	})
@@ -155,16 +155,16 @@ func (m *Member) Instances(ctx context.Context, name string) (instances []Instan
 // that there is none. If this member is cut off from all that were healthy, the error is ErrUnreachable.
 func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, err error) {
 	err = m.whenSynced(ctx, func() error {
+		if _, err := m.hasState(); err != nil {
+			return err
+		}
 		instances := m.instancesOf(name)
 		isInDoubt := slices.ContainsFunc(instances, func(i Instance) bool { return i.OutOfReach })
 		healthy = slices.DeleteFunc(instances, func(i Instance) bool { return i.Health == Critical })
 		if len(healthy) == 0 && isInDoubt {
 			return fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
 		}
-		if len(healthy) == 0 {
-			_, err = m.hasState()
-		}
-		return err
+		return nil
 	})
 	return healthy, inOp("lookup", err)
 }
@@ -213,6 +213,7 @@ type ServiceWatcher struct {
 	member    *Member
 	name      string
 	hasResult bool
+	wasFull   bool
 	changes   uint64 // Member.serviceChanges at the last look
 	last      []Instance
 }
@@ -223,11 +224,16 @@ func (m *Member) WatchService(name string) *ServiceWatcher {
 }
 
 // Next returns the instances when they differ from its last result. The first call waits only for the first sync.
+// When the cluster's state stops fitting into Config.KVMemory, one call returns ErrFull; the next waits until it fits.
 func (w *ServiceWatcher) Next(ctx context.Context) (instances []Instance, err error) {
 	m := w.member
 	err = m.until(ctx, "no instance has changed", func(C.bruit_time) (bool, error) {
 		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
 			return false, err
+		}
+		if isFull, news := m.noteFull(&w.wasFull); isFull {
+			w.hasResult = false
+			return false, news
 		}
 		if w.hasResult && w.changes == m.serviceChanges {
 			return false, nil

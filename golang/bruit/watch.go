@@ -7,9 +7,10 @@ import "context"
 
 // Watcher follows the keys with a prefix. One goroutine at a time may use it. It needs no closing.
 type Watcher struct {
-	member *Member
-	prefix string
-	cursor C.uint64_t
+	member  *Member
+	prefix  string
+	cursor  C.uint64_t
+	wasFull bool
 }
 
 // Changes are the keys that have changed, each with its present value.
@@ -22,15 +23,17 @@ type Changes struct {
 // Watch returns a watcher for the keys that begin with prefix.
 func (m *Member) Watch(prefix string) *Watcher { return &Watcher{member: m, prefix: prefix} }
 
-// Next waits for changes. The first call returns all keys, after the first sync.
+// Next waits for changes. The first call returns all keys, after the first sync. When the cluster's state stops
+// fitting into Config.KVMemory, one call returns ErrFull; the next waits until it fits, and returns all keys again.
 func (w *Watcher) Next(ctx context.Context) (changes Changes, err error) {
 	m := w.member
 	err = m.until(ctx, "no key has changed", func(C.bruit_time) (bool, error) {
 		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
 			return false, err
 		}
-		if _, err := m.hasState(); err != nil && w.cursor == 0 { // the first result claims to have all keys
-			return false, err
+		if isFull, news := m.noteFull(&w.wasFull); isFull {
+			w.cursor = 0
+			return false, news
 		}
 		changes = w.collect()
 		return changes.All || len(changes.Entries)+len(changes.Deleted) > 0, nil

@@ -75,3 +75,18 @@ async def test_a_member_that_cannot_hold_the_store_says_so(caplog):
             for work in small.kv.wait_synced, lambda: small.kv.put("d", "", version=0), lambda: small.kv.delete("d"):
                 with pytest.raises(bruit.Incomplete):
                     await work()
+
+
+async def test_a_member_that_holds_only_some_instances_says_so():
+    async with member("seed") as seed, member("small", join=seed.addr, config={"kv_memory": 64 * KIB}) as small:
+        small.services.register("web", 80)
+        watch = small.services.watch("web")
+        assert len(await anext(watch)) == 1
+        waiting = asyncio.ensure_future(anext(watch))
+        await seed.kv.put("large", bytes(100 * KIB))
+        with pytest.raises(bruit.Incomplete, match="raise kv_memory"):
+            await waiting
+        with pytest.raises(bruit.Incomplete):
+            small.services.find("web")
+        await seed.kv.delete("large")
+        assert await anext(watch) == small.services.find("web") != []

@@ -1,6 +1,7 @@
 /* A member that cannot know an answer says so. */
 #include "support/world.h"
 
+#include <bruit/kv.h>
 #include <bruit/service.h>
 
 #include <setjmp.h>
@@ -67,11 +68,43 @@ static void test_a_member_that_restarts_on_an_island_is_cut_off(void **state)
     world_free(w);
 }
 
+static void test_a_store_that_is_too_small_counts_no_instances(void **state)
+{
+    (void)state;
+    static const uint8_t zeros[8192];
+    const struct bruit_bytes large = {zeros, sizeof zeros};
+    struct bruit_kv_options options;
+    struct bruit_bytes changed;
+    struct world *w = lone_member();
+    struct bruit_engine *small = w->nodes[0].engine;
+    bruit_kv_options_default(&options);
+    options.bytes_max = large.size / 2;
+    assert_int_equal(bruit_kv_configure(small, &options), 0);
+    put(w, (struct bruit_service){.id = "web", .name = "web"});
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    world_join(w, 1, 0);
+    world_run(w, 5 * S);
+    for (int turn = 0; turn < 2; turn++) {
+        struct bruit_engine *other = w->nodes[1].engine;
+        while (bruit_service_next_change(small, &changed))
+            continue;
+        assert_int_equal(turn == 0 ? bruit_kv_put(other, bruit_text("k"), large, NULL, NULL, w->now)
+                                   : bruit_kv_delete(other, bruit_text("k"), NULL, NULL, w->now),
+                         0);
+        world_settle(w, 1);
+        world_run(w, 120 * S);
+        assert_int_equal(bruit_service_count(small, "web", BRUIT_HEALTH_PASSING), turn == 0 ? BRUIT_EFULL : 1);
+        assert_true(bruit_service_next_change(small, &changed) && changed.size == 0);
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_record_without_memory_is_not_counted_as_absent),
         cmocka_unit_test(test_a_member_that_restarts_on_an_island_is_cut_off),
+        cmocka_unit_test(test_a_store_that_is_too_small_counts_no_instances),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

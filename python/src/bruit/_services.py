@@ -1,12 +1,11 @@
 """Registers and finds services; docs/concepts/services.md has the guarantees."""
-import contextlib
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._config import choose
 from ._convert import Arena, Engine, host_of, to_count, to_list
-from ._errors import Invalid, Unreachable, Unsynced
+from ._errors import Incomplete, Invalid, Unreachable, Unsynced
 from ._ffi import ffi, lib
 from ._inbox import Inbox
 from ._store import read_certainly
@@ -90,7 +89,8 @@ class LocalServices:
     def find(self, name: str, *, tag: str | None = None, health: Health = "passing") -> list[Instance]:
         """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
 
-        In doubt it raises: Unsynced before the first sync, Unreachable if we are cut off from all that were healthy.
+        In doubt it raises: Unsynced before the first sync, Incomplete while the cluster's state does not fit into
+        `kv_memory`, Unreachable if we are cut off from all that were healthy.
         """
         if not name:
             raise Invalid("the name of the service is empty: names() lists them")
@@ -99,20 +99,17 @@ class LocalServices:
         found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
         if not found and any(HEALTHS[last] <= worst for _, last in tagged):
             raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last list")
-        if not found:
-            read_certainly(self._engine, f"{name!r} may well have instances", "require state")
         return sorted(found, key=lambda instance: (instance.member, instance.id))
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
-        read_certainly(self._engine, "any service may be missing", "require state")
         return sorted({instance.name for instance, _ in self._list("")})
 
     def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
         """Each instance with the health that it had while we reached it."""
         is_synced, *rows = self._engine.call("instances", wanted)
+        read_certainly(self._engine, "services may be missing", "require state")
         if not is_synced:
-            read_certainly(self._engine, "services may be missing", "require state")  # it may know the reason
             raise Unsynced("this member has not got the cluster's services yet: try again, or use watch()")
         return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)
                 for name, member, id, member_addr, address, port, tags, meta, health, last in rows]
@@ -135,7 +132,7 @@ class Services(LocalServices):
     def watch(self, name: str, *, tag: str | None = None, health: Health = "passing") -> AsyncIterator[list[Instance]]:
         """Yields the result of find() now and after each change. In doubt it yields nothing, so the last list stands.
 
-        The iteration ends when the member stops.
+        It raises Incomplete once when the state stops fitting, and can then go on. It ends when the member stops.
         """
         return ServiceWatch(self, name, tag, health)
 
@@ -146,14 +143,26 @@ class ServiceWatch(AsyncIterator[list[Instance]]):
     def __init__(self, services: Services, name: str, tag: str | None, health: Health) -> None:
         self._services, self._name, self._tag, self._health = services, name, tag, health
         self._last: list[Instance] | None = None
+        self._was_incomplete = False
 
     async def __anext__(self) -> list[Instance]:
         inbox = self._services._inbox
         with inbox.until_stopped():
             while True:
-                with contextlib.suppress(Unsynced, Unreachable):
-                    found = self._services.find(self._name, tag=self._tag, health=self._health)
-                    if found != self._last:
-                        self._last = found
-                        return list(found)
+                found = self._look()
+                if found is not None and found != self._last:
+                    self._last = found
+                    return list(found)
                 await inbox.news("services")
+
+    def _look(self) -> list[Instance] | None:
+        was_incomplete, self._was_incomplete = self._was_incomplete, False
+        try:
+            return self._services.find(self._name, tag=self._tag, health=self._health)
+        except Incomplete:
+            self._was_incomplete, self._last = True, None  # the next list tells the program that it is over
+            if not was_incomplete:
+                raise
+        except (Unsynced, Unreachable):
+            pass
+        return None

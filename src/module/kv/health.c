@@ -91,6 +91,21 @@ static void note_refused_write(struct br_kv *kv, struct br_kv_dot dot)
         *place = dot;
 }
 
+/* A slow disk or a crowded key only delays a write of others. */
+bool br_kv_lacks_room(const struct br_kv *kv)
+{
+    enum bruit_kv_limit limit = kv->health.limit;
+    return limit == BRUIT_KV_LIMIT_MEMORY || limit == BRUIT_KV_LIMIT_KEYS || limit == BRUIT_KV_LIMIT_WRITERS;
+}
+
+static void set_reached_limit(struct br_kv *kv, enum bruit_kv_limit limit)
+{
+    bool lacked_room = br_kv_lacks_room(kv);
+    kv->health.limit = limit;
+    if (br_kv_lacks_room(kv) != lacked_room && kv->store.reserved.on_change != NULL)
+        kv->store.reserved.on_change(kv->store.reserved.context, br_bytes(NULL, 0));
+}
+
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
                           uint32_t count)
 {
@@ -100,7 +115,7 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const str
         note_refused_write(kv, writes[i].dot);
     if (kv->health.limit == BRUIT_KV_LIMIT_NONE)
         kv->health.refused_since = br_kv_now(kv);
-    kv->health.limit = limit;
+    set_reached_limit(kv, limit);
     kv->health.compared_up_to = 0;
     br_kv_disk_mark_incomplete(&kv->disk);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_FULL);
@@ -152,7 +167,7 @@ void br_kv_health_synced(struct br_kv *kv, bruit_node node, bool is_peer_complet
     bool is_proven = is_peer_complete && (!lacks_refused_write(kv) || was_peer_before_refusal(kv, node));
     if (!is_proven && (!count_compared_peer(kv, node) || br_kv_health_has_lost_keys(kv)))
         return;
-    health->limit = BRUIT_KV_LIMIT_NONE;
+    set_reached_limit(kv, BRUIT_KV_LIMIT_NONE);
     health->has_refused_more = false;
     memset(health->refused, 0, sizeof health->refused);
 }

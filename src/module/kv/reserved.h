@@ -14,11 +14,16 @@ struct br_kv;
 /* NULL if the engine has no kv module. */
 struct br_kv *br_kv_of(const struct bruit_engine *engine);
 
-/* A value comes or goes, also from the disk. The store is in mid-change, so the listener must not read or write. */
+/*
+ * A value comes or goes, also from the disk; with an empty `key`, br_kv_lacks_room() has changed. The store is in
+ * mid-change, so the listener must not read or write.
+ */
 typedef void (*br_kv_reserved_fn)(void *context, struct bruit_bytes key);
 /* Sets the one listener; NULL removes it. */
 void br_kv_reserved_listen(struct br_kv *kv, br_kv_reserved_fn on_change, void *context);
 
+/* Has the store refused keys of others that stay missing until a limit is raised, or keys are deleted? */
+bool br_kv_lacks_room(const struct br_kv *kv);
 /* Does any reserved key have a value? The listener may ask this. */
 bool br_kv_reserved_exists(const struct br_kv *kv);
 /* The first reserved key with a value that is greater than `after`, or equal with `or_equal`. Empty: there is none. */

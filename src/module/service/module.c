@@ -71,6 +71,10 @@ static void sweep_service_records(struct br_services *services)
 static void on_service_record(void *self, struct bruit_bytes key)
 {
     struct br_services *services = self;
+    if (key.size == 0) {
+        br_service_note_all_changed(services);
+        return;
+    }
     struct bruit_bytes id, name = br_service_key_split(key, &id);
     br_service_note_record(services, name, id);
     br_service_follow_record(services, name);

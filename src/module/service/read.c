@@ -162,6 +162,8 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     int count = 0;
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
+    if (br_kv_lacks_room(services->kv))
+        return BRUIT_EFULL;
     if (!bruit_service_is_synced(engine))
         return BRUIT_EBUSY;
     if (open_service_reader(services) == NULL)
