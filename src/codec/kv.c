@@ -88,6 +88,26 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
     return matches == 1 ? found : (struct br_kv_owner_life){0};
 }
 
+#define HIDDEN (UINT64_C(1) << 56) /* between the indexes and the lives */
+
+struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot)
+{
+    return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, HIDDEN | (uint32_t)(dot.actor + dot.counter)}};
+}
+
+bool br_kv_is_hidden_attribute(const struct br_kv_past *past)
+{
+    return br_kv_is_attribute(past) && past->dot.counter >> 32 == HIDDEN >> 32;
+}
+
+bool br_kv_is_hidden(const struct br_kv_write *write)
+{
+    for (uint32_t i = 0; write->life == BR_KV_OWNED && i < write->past_count; i++)
+        if (br_kv_dot_equal(write->past[i].dot, br_kv_hidden_attribute(write->dot).dot))
+            return true;
+    return false;
+}
+
 /* ---- paths --------------------------------------------------------------------------------------------- */
 
 #define PATH_DEPTH_MAX 16

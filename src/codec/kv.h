@@ -131,6 +131,11 @@ struct br_kv_past br_kv_owner_life_attribute(struct br_kv_owner_life named, stru
 struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uint32_t count,
                                               struct br_kv_dot dot);
 
+/* This copy of an owned value is hidden, because its holder takes the owner for gone. */
+struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot);
+bool br_kv_is_hidden_attribute(const struct br_kv_past *past);
+bool br_kv_is_hidden(const struct br_kv_write *write);
+
 /* ---- primitives ---------------------------------------------------------------------------------------- */
 
 uint64_t br_kv_read_number(struct br_reader *r, uint64_t max);

@@ -135,7 +135,6 @@ struct bruit_host {
     struct br_rng rng;
     size_t (*verify)(const void *self); /* or NULL */
     br_recall_fn recall;                /* or NULL */
-    br_refusal_fn on_refusal;           /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
 };

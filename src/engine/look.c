@@ -129,25 +129,6 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, br_bytes_string(ANOTHER_MEMBER));
 }
 
-void br_host_set_on_refusal(struct bruit_host *host, br_refusal_fn on_refusal)
-{
-    host->on_refusal = on_refusal;
-}
-
-bool br_host_is_identity(const struct br_identity *member, struct bruit_bytes name, const struct bruit_addr *addr)
-{
-    struct br_identity other = br_identity_of(name, addr);
-    return other.name == member->name && br_addr_equal(&other.addr, &member->addr);
-}
-
-static void tell_refusal(struct bruit_engine *engine, const struct br_identity *member)
-{
-    br_ended_note_refusal(engine, member);
-    for (uint32_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].on_refusal != NULL)
-            engine->hosts[i].on_refusal(engine->hosts[i].state, member);
-}
-
 void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, int error,
                    struct bruit_bytes text)
 {
@@ -155,7 +136,7 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
     switch ((enum br_look_reason)look->reason) {
     case BR_LOOK_RECONNECT:
         if (error == BRUIT_EREFUSED)
-            tell_refusal(engine, &look->expected);
+            br_ended_note_refusal(engine, &look->expected);
         if (error == 0)
             (void)br_stream_sync(engine, &stream->peer); /* without memory: there is a next time */
         else if (look->answerer.addr.size != 0)

@@ -72,11 +72,6 @@ struct br_former {
 /* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
-/* The address of a member has refused a br_host_reconnect(), or another member has answered there. */
-struct br_identity;
-typedef void (*br_refusal_fn)(void *self, const struct br_identity *member);
-void br_host_set_on_refusal(struct bruit_host *host, br_refusal_fn on_refusal);
-bool br_host_is_identity(const struct br_identity *member, struct bruit_bytes name, const struct bruit_addr *addr);
 /* Does the engine carry a module that other members must know of, such as replicated state? */
 bool br_host_has_capabilities(const struct bruit_host *host);
 

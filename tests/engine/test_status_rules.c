@@ -504,16 +504,6 @@ static void test_a_witnessed_failure_is_in_doubt_only_in_a_minority(void **state
     assert_true(is_in_doubt("a"));
 }
 
-static void test_members_that_refuse_us_are_in_doubt_unless_we_outnumber_them(void **state)
-{
-    (void)state;
-    begin("abc");
-    say_verdict("a", BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
-    assert_false(is_in_doubt("a"));
-    say_verdict("b", BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
-    assert_true(is_in_doubt("a") && !bruit_is_cut_off(engine));
-}
-
 static void test_a_remembered_failure_is_settled_by_answers_after_the_next_reap(void **state)
 {
     struct bruit_addr addr = world_addr(8, 1, 7946);
@@ -670,7 +660,6 @@ int main(void)
         TEST(test_above_256_left_members_a_sync_has_a_share_of_the_old_ones_and_a_join_all),
         TEST(test_a_cut_and_its_end_are_logged),
         TEST(test_a_witnessed_failure_is_in_doubt_only_in_a_minority),
-        TEST(test_members_that_refuse_us_are_in_doubt_unless_we_outnumber_them),
         TEST(test_a_remembered_failure_is_settled_by_answers_after_the_next_reap),
         TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),
         TEST(test_the_first_sync_lists_the_remembered_members_that_it_lacks),

@@ -31,7 +31,7 @@ struct options {
 #define OWNER_FLAG                                                                 \
     {                                                                              \
         "owner", BR_FLAG_TEXT, offsetof(struct options, owner), "member", NULL,    \
-            "Remove the value half a minute after this member has failed or left." \
+            "End the value half a minute after this member has failed or left."    \
     }
 #define TIMEOUT_FLAG                                                                                      \
     {                                                                                                     \

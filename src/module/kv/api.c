@@ -273,6 +273,15 @@ static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
 
 /* ------------------------------------------------------------------ writing */
 
+/* A value of an absent owner may show again, so a delete must reach it too. */
+static bool has_hidden_owned_value(const struct br_kv_store *s, uint32_t key)
+{
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
+    while (at != BR_KV_NONE && br_kv_store_sibling(s, at)->life != BR_KV_OWNED)
+        at = br_kv_store_next(s, at);
+    return at != BR_KV_NONE;
+}
+
 static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const struct bruit_kv_write *how,
                            bool is_delete)
 {
@@ -284,7 +293,7 @@ static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const
         return BRUIT_EBUSY;
     if (how->mode == BRUIT_KV_COMPARE && how->version != version)
         return BRUIT_ECHANGED;
-    if (is_delete && how->mode != BRUIT_KV_SEEN && count == 0)
+    if (is_delete && how->mode != BRUIT_KV_SEEN && count == 0 && !has_hidden_owned_value(&kv->store, slot))
         return BRUIT_ENOENT;
     return 0;
 }

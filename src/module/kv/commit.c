@@ -45,6 +45,15 @@ static int change_store(struct br_kv *kv, struct change *change, struct br_kv_me
     return status;
 }
 
+static void tell_owned_values(struct br_kv *kv, const struct change *change, uint32_t key)
+{
+    for (uint32_t i = 0; i < change->before.incoming_count; i++) {
+        uint32_t at = br_kv_store_find_dot(&kv->store, key, change->before.incoming[i]);
+        if (at != BR_KV_NONE && br_kv_store_sibling(&kv->store, at)->life == BR_KV_OWNED)
+            br_kv_owners_on_value(kv, at);
+    }
+}
+
 /* Returns 0, or an error, and nothing has changed. BRUIT_EFULL without a refusal means that the disk is behind. */
 static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
 {
@@ -60,8 +69,8 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
     br_kv_disk_after_change(&kv->disk, change->key, &change->before);
     if (br_kv_store_cover_attributes(&kv->store))
         br_kv_disk_save_context(&kv->disk);
-    if (merged->added > 0)
-        br_kv_expiry_on_key(kv, change->key);
+    if (merged->added > 0 && kv->store.owned_count > 0)
+        tell_owned_values(kv, change, merged->key);
     br_kv_handover_on_change(kv, change->key);
     br_kv_notify_watchers(kv);
     br_kv_sync_wake(kv);

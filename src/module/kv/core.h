@@ -12,7 +12,8 @@
  *     fork.c          actors that have given a dot twice
  *     load.c          reads the records after a restart
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
- *     expiry.c        expired values, values of members that are gone, tombstones
+ *     expiry.c        deletes expired values, values of owners that are given up, and tombstones
+ *     owners.c        hides the values of owners that are away
  *     lives.c         which of the values that we own belong to an earlier life
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
@@ -37,6 +38,7 @@
 #include "module/kv/fork.h"
 #include "module/kv/handover.h"
 #include "module/kv/lives.h"
+#include "module/kv/owners.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
@@ -57,7 +59,7 @@ struct br_kv {
     struct br_kv_waits waits;
     struct br_kv_actors actors;
     struct br_kv_upgrade upgrade;
-    struct br_kv_expiry expiry;
+    struct br_kv_owners owners;
     struct br_kv_lives lives;
     struct br_kv_requests requests;
     struct br_kv_disks disks;

@@ -3,7 +3,7 @@
  * name was never gone, and only the owner knows whether it has found its disk. No clock takes part.
  *
  *     a value that we own and that                  has ended
- *     is on our disk                                unless the record "r" is there too
+ *     is on our disk                                if it is hidden there, or the record "r" is missing
  *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
  *     arrives, and names a life                     unless that life is ours
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
@@ -11,14 +11,10 @@
  * bruit_announce_restart() writes the record "r", and the next start deletes it. A write names no life if its writer is
  * of an older release or knew none, or if it has come through the store of an older member.
  *
- * A process may stop while its disk still has ended values that it has only hidden. Its record is then *narrow*: it
- * keeps the values that name its life, and counts as no record for all others.
+ * A process may stop while it has ended values that it has only hidden. It then stores them as hidden, before "r".
  */
 #include "base/check.h"
 #include "module/kv/core.h"
-
-/* In the number of the record "r", above the life. */
-#define RECORD_IS_NARROW (UINT64_C(1) << 32)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -38,41 +34,28 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
         return BRUIT_EFORMAT;
     uint64_t number = br_load_u64(value.data + 1);
-    kv->lives.has_record = true;
-    kv->lives.predecessor = number < 2 * RECORD_IS_NARROW ? (uint32_t)number : 0;
-    kv->lives.is_continued = number >> 32 != 1;
+    kv->lives.predecessor = number <= UINT32_MAX ? (uint32_t)number : 0;
+    kv->lives.is_continued = true;
     return 0;
 }
 
 void br_kv_lives_save(struct br_kv *kv)
 {
     uint8_t bytes[9] = {BR_KV_VERSION};
-    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)) | (kv->lives.is_narrow ? RECORD_IS_NARROW : 0));
+    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)));
     br_kv_disk_save_note(&kv->disk, 'r',
                          kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
-static bool names_life(const struct br_kv_store *s, uint32_t sibling, uint32_t life)
-{
-    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(s, sibling));
-    return life != 0 && pending != NULL &&
-           br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(s, sibling)).number == life;
-}
-
-/* If a narrow record would end a value that we show, the hidden ones show again instead. That is the lesser harm. */
 void br_kv_lives_on_restart(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    uint32_t cursor = 0, life = br_host_life(kv->host, own_node(kv));
-    bool has_hidden = false, has_shown_of_other_life = false;
+    uint32_t cursor = 0;
     for (uint32_t at;
-         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;) {
-        bool is_hidden = br_kv_store_sibling(s, at)->is_expired;
-        has_hidden |= is_hidden;
-        has_shown_of_other_life |= !is_hidden && !names_life(s, at, life);
-    }
+         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
+        if (br_kv_store_sibling(s, at)->is_expired)
+            (void)br_kv_set_hidden(kv, at, true); /* without room it shows again, which is the lesser harm */
     kv->lives.is_restarting = true;
-    kv->lives.is_narrow = has_hidden && !has_shown_of_other_life;
     br_kv_lives_save(kv);
 }
 
@@ -80,19 +63,25 @@ void br_kv_lives_on_restart(struct br_kv *kv)
 void br_kv_lives_start(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    if (kv->lives.has_record)
+    if (kv->lives.is_continued) /* so far only by the record */
         br_kv_lives_save(kv);
     kv->lives.is_continued |= kv->upgrade.old_record != NULL;
-    if (kv->lives.is_continued)
-        return;
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
-        if (!names_life(s, at, kv->lives.predecessor))
+        if (!kv->lives.is_continued || br_kv_store_sibling(s, at)->is_expired)
             br_kv_expiry_end_own(kv, at);
 }
 
 /* ------------------------------------------------------------------ writes */
+
+uint32_t br_kv_named_life(const struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, sibling));
+    if (pending == NULL)
+        return 0;
+    return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling)).number;
+}
 
 /* A write for a member that has failed is meant for whichever process comes back, so it names no life. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)
@@ -132,7 +121,10 @@ void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
     const struct br_kv_store *s = &kv->store;
     uint32_t key = br_kv_store_find(s, write->key);
     uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
-    if (at != BR_KV_NONE && br_bytes_equal(br_kv_store_owner(s, at), br_kv_own_name(kv)) &&
-        is_of_earlier_life(kv, write, is_fresh))
+    if (at == BR_KV_NONE || !br_bytes_equal(br_kv_store_owner(s, at), br_kv_own_name(kv)))
+        return;
+    if (is_of_earlier_life(kv, write, is_fresh))
         br_kv_expiry_end_own(kv, at);
+    else if (br_kv_store_sibling(s, at)->is_expired && !br_kv_set_hidden(kv, at, false))
+        (void)br_kv_store_reveal(&kv->store, at); /* the peer took us for failed; the disk may stay behind */
 }

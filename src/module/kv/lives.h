@@ -9,10 +9,8 @@ struct br_kv;
 struct br_kv_lives {
     uint32_t first;       /* the life with which this process has started; 0: it does not watch */
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
-    bool has_record;      /* the disk had the record "r" */
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
-    bool is_restarting;   /* the next one is to keep ours, */
-    bool is_narrow;       /* but only those that name our life */
+    bool is_restarting;   /* the next one is to keep ours */
 };
 
 void br_kv_lives_init(struct br_kv *kv);
@@ -25,6 +23,8 @@ void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
 void br_kv_lives_save(struct br_kv *kv);
 
+/* The life that a value names, or 0. */
+uint32_t br_kv_named_life(const struct br_kv *kv, uint32_t sibling);
 /* The life that our write for the member `owner` names. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
 /* A peer's write has been merged. `is_fresh`: it came as a new write, and not by a comparison. */

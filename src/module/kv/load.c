@@ -69,7 +69,6 @@ static int load_siblings(struct br_kv *kv, struct bruit_bytes key, struct br_rea
         (void)br_kv_clock_see(&kv->clock, writes[i].hlc, br_kv_now(kv));
         defer_removal(kv, key, &writes[i], ttls[i]);
     }
-    br_kv_expiry_on_key(kv, key);
     return mark_unloaded_dirty(kv, key, writes, record->sibling_count);
 }
 

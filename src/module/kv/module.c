@@ -7,7 +7,8 @@
  *   repeat       a question of a comparison without an answer
  *   serve        questions that wait for the budget
  *   requests     missing acknowledgements, and the timeout of a request
- *   alarms       values that expire or whose owner is gone; tombstones to remove
+ *   alarms       values that expire or whose owner is given up; tombstones to remove
+ *   owners       the phases of owners that are away
  *   bursts       pulls, offers, and the expiry of the log
  *   backlog      ends old broadcasts
  *   full         repeats the notice that we refuse writes
@@ -24,6 +25,9 @@
 #define SCRATCH_KEPT 16384
 /* The index of dots stays so long after stores last differed. */
 #define INDEX_KEPT (20 * BRUIT_SECOND)
+
+/* Gossip repeats the return of a member for about this long, so a shorter stall does not hide it. */
+#define STALL_MIN BRUIT_SECOND
 
 /* A wall clock that jumps by more may belong to a machine that was suspended, and copied meanwhile. */
 #define WALL_JUMP (2 * BRUIT_SECOND)
@@ -60,6 +64,7 @@ void br_kv_start(struct br_kv *kv)
         return;
     kv->is_started = true;
     br_kv_lives_start(kv);
+    br_kv_owners_start(kv);
     br_kv_upgrade_start(kv);
     br_kv_actors_archive(kv);
 }
@@ -69,15 +74,12 @@ void br_kv_start(struct br_kv *kv)
 static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
-    if (node == bruit_member_self(bruit_host_engine(kv->host))) {
-        if (changes & BRUIT_CHANGE_EVIDENCE)
-            br_kv_expiry_on_reach(kv);
+    br_kv_owners_on_member(kv, node, changes);
+    if (node == bruit_member_self(bruit_host_engine(kv->host)))
         return;
-    }
     br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
-    br_kv_expiry_on_member(kv, node, changes);
     br_kv_disks_on_member(kv, node, changes);
     br_kv_handover_on_member(kv, changes);
 }
@@ -91,7 +93,8 @@ static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
 static void kv_on_stall(void *self, bruit_time gap)
 {
     br_kv_catchup_on_stall(self, gap);
-    br_kv_expiry_on_stall(self, gap);
+    if (gap >= STALL_MIN)
+        br_kv_owners_on_stall(self);
 }
 
 static void kv_on_restart(void *self)
@@ -133,6 +136,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
+    next = br_time_min(next, br_kv_owners_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -164,6 +168,7 @@ static void kv_on_time(void *self)
         br_kv_actors_archive(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);
+    br_kv_owners_tick(kv);
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
@@ -304,6 +309,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
     br_kv_lives_init(kv);
+    br_kv_owners_init(kv);
     br_kv_sync_init(kv);
     br_kv_catchup_init(kv);
     br_kv_log_init(kv);
@@ -311,6 +317,7 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks,
                                 .on_restart = kv_on_restart,
+                                .on_process = br_kv_owners_on_process,
                                 .on_stall = kv_on_stall,
                                 .on_stop = br_kv_on_stop,
                                 .hand_over = br_kv_hand_over};
@@ -332,7 +339,7 @@ static void kv_fini(void *self)
     br_kv_catchup_fini(kv);
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
-    br_kv_expiry_fini(kv);
+    br_kv_owners_fini(kv);
     br_kv_waits_fini(kv);
     br_kv_disk_fini(&kv->disk);
     br_kv_upgrade_fini(kv);

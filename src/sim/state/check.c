@@ -76,6 +76,18 @@ static bool is_among(const uint32_t *writes, uint32_t count, uint32_t number)
     return false;
 }
 
+/* A node hides an owned value while it takes the owner for gone, and may show it again. */
+static bool may_be_hidden(const struct br_state *state, uint32_t node, uint32_t number)
+{
+    const struct br_write *write = &state->history.writes[number];
+    const struct bruit_engine *engine = bruit_sim_engine(state->sim, node);
+    struct bruit_member owner;
+    if (!write->is_owned)
+        return false;
+    bruit_node found = bruit_member_find(engine, bruit_sim_name(state->sim, write->node));
+    return bruit_member_get(engine, found, &owner) != 0 || owner.state > BRUIT_SUSPECT;
+}
+
 /* Something that was gone is back. */
 static void check_return_of(struct br_state *state, uint32_t node, uint32_t number)
 {
@@ -118,7 +130,7 @@ void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key)
         uint32_t number = writes->writes[i];
         uint64_t bit = UINT64_C(1) << number % 64;
         if (has_bit(of->shown, number) && !is_among(shown, count, number)) {
-            of->gone[number / 64] |= bit;
+            of->gone[number / 64] |= may_be_hidden(state, node, number) ? 0 : bit;
             of->shown[number / 64] &= ~bit;
             has_changed = true;
             br_state_check_guarded(state, node, number);

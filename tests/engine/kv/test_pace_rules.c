@@ -275,7 +275,7 @@ static void test_each_owner_has_its_own_grace_period(void **state)
         world_run(w, 1200 * MS);
         assert_null(kv_get(w, 0, key_name(node)));
     }
-    assert_int_equal(stat_now().keys, 1);
+    assert_non_null(kv_get(w, 0, key_name(1)));
 }
 
 static void test_an_unknown_owner_keeps_its_values_until_we_have_known_a_peer_for_the_grace(void **state)
@@ -291,12 +291,12 @@ static void test_an_unknown_owner_keeps_its_values_until_we_have_known_a_peer_fo
     engine = w->nodes[0].engine;
     world_settle(w, 0);
     world_run(w, 250 * S);
-    assert_int_equal(stat_now().keys, 1);
+    assert_non_null(kv_get(w, 0, key_name(1)));
     assert_true(world_start(w, 1) == 0 && world_join(w, 1, 0) == 0);
-    world_run(w, 99 * S);
-    assert_int_equal(stat_now().keys, 1);
-    world_run(w, 110 * S);
-    assert_int_equal(stat_now().keys, 0);
+    world_run(w, 98 * S);
+    assert_non_null(kv_get(w, 0, key_name(1)));
+    world_run(w, 40 * S);
+    assert_null(kv_get(w, 0, key_name(1)));
 }
 
 int main(void)

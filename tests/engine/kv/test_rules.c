@@ -1040,7 +1040,7 @@ static void test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anyb
     assert_int_equal(removed_by(expiry + 30 * S + 5 * MS), MORTALS);
 }
 
-static void test_the_values_of_an_owner_that_is_gone_are_removed_in_short_turns(void **state)
+static void test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed_in_turns(void **state)
 {
     (void)state;
     options.owner_grace = 10 * S;
@@ -1050,14 +1050,13 @@ static void test_the_values_of_an_owner_that_is_gone_are_removed_in_short_turns(
     world_leave(w, 4, S);
     assert_true(world_wait_state(w, 0, 4, BRUIT_LEFT, 5 * S));
     bruit_time due = w->now + 10 * S;
-    uint64_t before = removed_by(due - 20 * MS);
-    assert_int_equal(before, 0);
-    for (unsigned turn = 0; turn < 3; turn++, due += 500 * MS) {
-        assert_int_equal(removed_by(due - 20 * MS), before);
-        assert_true(removed_by(due + 20 * MS) > before);
-        before = removed_by(w->now);
-    }
-    assert_int_equal(before, MORTALS);
+    world_run_until(w, due - 20 * MS);
+    assert_non_null(kv_get(w, 0, key_name(1)));
+    assert_int_equal(removed_by(due + 20 * MS), 0);
+    assert_null(kv_get(w, 0, key_name(1)));
+    assert_int_equal(removed_by(due + 10 * S - 20 * MS), 0);
+    assert_in_range(removed_by(due + 10 * S + 20 * MS), 1, MORTALS / 2);
+    assert_int_equal(removed_by(due + 30 * S + 20 * MS), MORTALS);
 }
 
 static void test_an_unknown_owner_counts_as_gone_after_the_grace(void **state)
@@ -1066,8 +1065,11 @@ static void test_an_unknown_owner_counts_as_gone_after_the_grace(void **state)
     options.owner_grace = 10 * S;
     begin(1);
     push_mortals("nobody");
-    assert_int_equal(removed_by(w->now + 9900 * MS), 0);
-    assert_int_equal(removed_by(w->now + 700 * MS), MORTALS);
+    world_run(w, 9900 * MS);
+    assert_non_null(kv_get(w, 0, key_name(1)));
+    world_run(w, 200 * MS);
+    assert_null(kv_get(w, 0, key_name(1)));
+    assert_int_equal(removed_by(w->now + 100 * S), 0);
 }
 
 /* ---- health ---- */
@@ -1219,7 +1221,7 @@ int main(void)
         TEST(test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an_event),
         TEST(test_a_stale_store_stays_so_until_it_meets_a_current_one),
         TEST(test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anybody),
-        TEST(test_the_values_of_an_owner_that_is_gone_are_removed_in_short_turns),
+        TEST(test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed_in_turns),
         TEST(test_an_unknown_owner_counts_as_gone_after_the_grace),
         TEST(test_the_notice_of_a_full_member_is_passed_on_and_expires),
         TEST(test_a_full_member_says_so_every_ten_seconds_until_a_comparison_is_complete),

@@ -36,7 +36,8 @@ enum bug {
     TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
     SERVES_THE_DEAD,     /* the services of a failed member go on passing */
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
-    NEVER_EXPIRES,       /* no value ends by itself */
+    NEVER_EXPIRES,       /* no owned value ends by itself */
+    NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
     STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
     FORGETS_ITS_DUTY,    /* a stop reports only the member's own writes */
@@ -130,15 +131,20 @@ PLANT(enum bruit_presence, br_service_presence, const struct br_services *servic
     return planted_bug == SERVES_THE_DEAD ? BRUIT_PRESENT : __real_br_service_presence(services, member);
 }
 
-PLANT(bruit_time, br_kv_expiry_deadline, const struct br_kv *kv)
+PLANT(bruit_time, br_kv_owners_deadline, const struct br_kv *kv)
 {
-    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_expiry_deadline(kv);
+    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_owners_deadline(kv);
 }
 
-PLANT(void, br_kv_expiry_tick, struct br_kv *kv)
+PLANT(void, br_kv_owners_tick, struct br_kv *kv)
 {
     if (planted_bug != NEVER_EXPIRES)
-        __real_br_kv_expiry_tick(kv);
+        __real_br_kv_owners_tick(kv);
+}
+
+PLANT(int, br_kv_store_reveal, struct br_kv_store *s, uint32_t sibling)
+{
+    return planted_bug == NEVER_REVEALS ? 0 : __real_br_kv_store_reveal(s, sibling);
 }
 
 PLANT(bool, bruit_status_is_in_doubt, const struct bruit_engine *engine, struct bruit_bytes name)
@@ -219,6 +225,7 @@ static const struct proof proofs[] = {
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
+    {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},

@@ -170,6 +170,8 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     sibling->owner_size = (uint32_t)write->owner.size & 0xff;
     sibling->is_delete = write->is_delete;
     sibling->life = (uint32_t)write->life & 3;
+    sibling->is_expired = br_kv_is_hidden(write);
+    s->has_new_attributes |= sibling->is_expired;
     sibling->counter = write->dot.counter;
     sibling->hlc = write->hlc;
     set_block(sibling, data, pending);

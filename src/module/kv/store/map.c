@@ -233,6 +233,8 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
         if (!br_kv_past_is_settled(s, &one) || !is_shared || br_kv_is_attribute(&one))
             past[write->past_count++] = one;
     }
+    if (at->life == BR_KV_OWNED && at->is_expired && write->past_count < BR_KV_PAST_MAX)
+        past[write->past_count++] = br_kv_hidden_attribute(write->dot);
 }
 
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key)
@@ -415,6 +417,11 @@ int br_kv_store_set_alarm(struct br_kv_store *s, uint32_t sibling, bruit_time ti
     return 0;
 }
 
+bool br_kv_store_has_alarm(const struct br_kv_store *s, uint32_t sibling)
+{
+    return br_heap_has(&s->alarms, sibling);
+}
+
 uint32_t br_kv_store_pop_alarm(struct br_kv_store *s, bruit_time now)
 {
     uint32_t sibling;
@@ -435,7 +442,19 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
     at->is_expired = true;
+    s->has_new_attributes |= at->life == BR_KV_OWNED;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_REMOVE, (struct br_kv_dot){0});
+    return 0;
+}
+
+int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
+{
+    struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
+    BR_ASSERT(at->life == BR_KV_OWNED && at->is_expired);
+    if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
+        return BRUIT_ENOMEM;
+    at->is_expired = false;
+    br_kv_change_record(s, at->key, BR_KV_CHANGE_WRITE, br_kv_store_dot(s, sibling));
     return 0;
 }
 

@@ -325,15 +325,18 @@ int br_kv_store_load(struct br_kv_store *s, struct bruit_bytes key, const struct
  * They go with the sibling. BRUIT_NEVER takes one away. 0, BRUIT_ENOMEM.
  */
 int br_kv_store_set_alarm(struct br_kv_store *s, uint32_t sibling, bruit_time time);
+bool br_kv_store_has_alarm(const struct br_kv_store *s, uint32_t sibling);
 /* The sibling whose alarm is due, which has none afterwards; or BR_KV_NONE. */
 uint32_t br_kv_store_pop_alarm(struct br_kv_store *s, bruit_time now);
 bruit_time br_kv_store_next_alarm(const struct br_kv_store *s);
 
 /*
  * A lifetime is over. Records that as a change, once; its later removal is then no change, because readers
- * have lost the value already. 0, BRUIT_ENOMEM.
+ * have lost the value already. An owned value is then exported with the attribute "hidden". 0, BRUIT_ENOMEM.
  */
 int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling);
+/* Shows an owned value again after br_kv_store_expire(), and records that as a change. 0, BRUIT_ENOMEM. */
+int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
 /* Sets br_kv_sibling_removable(), which begins as the time of expiry. */
 void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_time time);
 

@@ -70,6 +70,16 @@ int br_kv_merge_apply(struct br_kv_store *s, enum br_kv_origin origin, uint32_t 
 
 /* ---- the memory ---------------------------------------------------------------------------------------- */
 
+/* A sibling has a bit for that, which may change. Returns how many entries stay. */
+static uint32_t drop_hidden_attributes(struct br_kv_past *list, uint32_t count)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (!br_kv_is_hidden_attribute(&list[i]))
+            list[kept++] = list[i];
+    return kept;
+}
+
 /* What an heir has pending: what it replaces, and what it inherits. */
 static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv_past *past, uint32_t count,
                                        uint32_t heir, struct br_kv_pending **pending)
@@ -88,6 +98,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
     }
     if (!m->is_tight)
         br_kv_plan_settled(list, &listed, past, count);
+    listed = drop_hidden_attributes(list, listed);
     if (listed == 0)
         return BR_KV_ACCEPTED;
     *pending = br_alloc_resize(m->s->alloc, NULL, 0, br_kv_pending_size(listed));
@@ -271,11 +282,14 @@ static void count_fates(struct br_kv_merge *m)
 static void note_change(struct br_kv_merge *m, const struct br_kv_merged *merged)
 {
     struct br_kv_dot dot = {0};
-    for (uint32_t i = m->count; i-- > 0;)
+    uint32_t shown = merged->added;
+    for (uint32_t i = m->count; i-- > 0;) {
         if (m->fates[i] != BR_KV_SKIP)
             dot = m->writes[i].dot;
-    if (m->origin != BR_KV_FROM_DISK && (merged->added > 0 || m->removed > m->expired))
-        br_kv_change_record(m->s, m->key, merged->added > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);
+        shown -= m->fates[i] == BR_KV_ADD && br_kv_is_hidden(&m->writes[i]);
+    }
+    if (m->origin != BR_KV_FROM_DISK && (shown > 0 || m->removed > m->expired))
+        br_kv_change_record(m->s, m->key, shown > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);
 }
 
 /* Pins the key meanwhile: recording a change drops the oldest one, which might release the key. */

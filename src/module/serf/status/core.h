@@ -38,8 +38,6 @@ struct br_status_removal {
 
 struct br_reach {
     bruit_time review_at;
-    bruit_time dial_at;   /* when to dial members whose restart is overdue */
-    uint32_t dial_cursor; /* the entry at which that begins */
     bruit_time since; /* when we became a minority */
     bruit_time tally_since; /* when the present tally began */
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
@@ -116,10 +114,6 @@ void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
 void br_reach_member_answered(struct br_status *s, uint32_t entry);
-/* Dials members that have announced a restart and are not back, if only a refusal can end the doubt about them. */
-void br_reach_dial_overdue(struct br_status *s);
-/* For br_host_set_on_refusal(). */
-void br_reach_on_refusal(void *self, const struct br_identity *refuser);
 /* Does this member stay on the roll beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* For br_host_set_recall(). */

@@ -38,7 +38,6 @@ struct br_roll_entry {
     bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
     bool is_settled : 1;       /* its failure no longer counts towards a cut (reach.c) */
     bool has_announced : 1;    /* a restart, from which it is not back */
-    bool has_refused : 1;      /* a connection, when that restart was overdue (reach.c) */
     bool has_answered : 1;     /* it has acked a probe in the present tally (reach.c) */
     bool is_unsaved : 1;       /* these two are for stored.c */
     bool is_saved_discounted : 1;

@@ -477,7 +477,7 @@ static bruit_time status_deadline(const void *self)
 {
     const struct br_status *s = self;
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
-    next = br_time_min(next, br_time_min(s->reach.review_at, s->reach.dial_at));
+    next = br_time_min(next, s->reach.review_at);
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
@@ -581,8 +581,6 @@ static void status_on_time(void *self)
         reap(s);
     if (is_due(&s->reconnect_at, now))
         reconnect(s);
-    if (is_due(&s->reach.dial_at, now))
-        br_reach_dial_overdue(s);
     br_rejoin_tick(s);
     if (s->reach.review_at <= now) {
         br_reach_review(s);
@@ -622,13 +620,12 @@ static int status_init(void *self, struct bruit_host *host)
     bruit_status_options_default(&s->options);
     br_host_set_verify(host, br_status_verify);
     br_host_set_recall(host, br_reach_recall);
-    br_host_set_on_refusal(host, br_reach_on_refusal);
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
-    s->stored.save_at = s->reach.company_since = s->reach.dial_at = BRUIT_NEVER;
+    s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),

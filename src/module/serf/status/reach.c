@@ -4,11 +4,7 @@
  * A failure counts until a majority has answered us after it, which proves that we did not lose the majority with it.
  * A *tally* collects these answers. When it is complete, it settles the failures from before its start.
  *
- * A member that has announced a restart does not count, but may be back behind a cut. Where that would cost us the
- * majority, its failure is in doubt until its address refuses a connection.
- *
- * Timers: the next review, and the next dials for such a refusal. A change of members asks for a review at once, so a
- * list of verdicts costs one pass over the roll.
+ * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
  */
 #include "member/reach.h"
 
@@ -19,22 +15,6 @@
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
 #define STRAGGLER_CALLS 8
 #define STRAGGLER_TIME (2 * BRUIT_SECOND)
-/*
- * Failures this close together may be one cut that has moved. It covers the 30 s in which a lost member keeps its
- * owned keys, and the time to notice a loss. A longer time would keep the keys of hosts that really die one by one.
- */
-#define LOST_TOGETHER (45 * BRUIT_SECOND)
-/* Every restart refuses for a while, so an earlier refusal proves nothing. It is the default of owner_grace. */
-#define RESTART_OVERDUE (30 * BRUIT_SECOND)
-/* The last members of a large cluster must not run out of descriptors, so they dial in rounds. */
-#define DIALS_PER_ROUND 8
-#define DIAL_PAUSE_MIN BRUIT_SECOND
-#define DIAL_PAUSE_MAX (30 * BRUIT_SECOND)
-
-struct losses {
-    uint32_t silent;
-    uint32_t announced;
-};
 
 static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
@@ -96,9 +76,6 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
     struct br_roll_entry *e = &s->roll.entries[entry];
     BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
     e->is_settled = e->has_announced = br_host_is_restarting(s->host, e->node);
-    e->has_refused = false;
-    if (e->has_announced)
-        s->reach.dial_at = br_time_min(s->reach.dial_at, br_time_add(bruit_host_now(s->host), RESTART_OVERDUE));
     if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
         begin_tally(s);
 }
@@ -135,85 +112,6 @@ void br_reach_settle(struct br_status *s)
         s->reach.answers_owed = 1; /* Members may have left, so that fewer answers are enough. */
     else if (!has_acks(s) && !s->reach.is_minority)
         (void)settle_failures(s, br_time_since(s->options.reap_interval, bruit_host_now(s->host)));
-}
-
-/* ---- restarts that may have ended behind a cut ---- */
-
-/* The members that we lost at about `time`, and that may run: they have restarted, or the cut has moved. */
-static struct losses count_losses(const struct br_status *s, bruit_time time)
-{
-    struct bruit_status_member member;
-    struct losses lost = {0};
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        const struct br_roll_entry *e = &s->roll.entries[entry];
-        if (!e->used || e->status != BRUIT_STATUS_FAILED || br_time_since(e->leave_time, time) > LOST_TOGETHER ||
-            br_time_since(time, e->leave_time) > LOST_TOGETHER)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        if (e->has_announced)
-            lost.announced++;
-        else
-            lost.silent +=
-                br_standing_of(BRUIT_DEAD, br_cause_make(member.cause, member.evidence), false) == BR_OUT_OF_REACH;
-    }
-    return lost;
-}
-
-static bool may_have_restarted(const struct br_roll_entry *e)
-{
-    return e->used && e->status == BRUIT_STATUS_FAILED && e->has_announced && !e->has_refused;
-}
-
-/* May this member be back, and would we be no majority if it counted, with those that we lost together with it? */
-static bool awaits_refusal(const struct br_status *s, uint32_t entry)
-{
-    const struct br_roll_entry *e = &s->roll.entries[entry];
-    uint32_t alive = s->roll.count[BRUIT_STATUS_ALIVE];
-    if (!may_have_restarted(e) || s->roll.count[BRUIT_STATUS_FAILED] < alive)
-        return false;
-    struct losses lost = count_losses(s, e->leave_time);
-    return !br_is_majority(alive, alive + lost.silent + lost.announced);
-}
-
-static void dial_by(struct br_status *s, bruit_time time)
-{
-    bruit_time earliest = br_time_add(bruit_host_now(s->host), DIAL_PAUSE_MIN);
-    s->reach.dial_at = br_time_min(s->reach.dial_at, br_time_max(time, earliest));
-}
-
-void br_reach_dial_overdue(struct br_status *s)
-{
-    bruit_time now = bruit_host_now(s->host);
-    uint32_t first = s->reach.dial_cursor, dials = 0;
-    for (uint32_t i = 0; i < s->roll.used && !s->leaving; i++) {
-        uint32_t entry = (first + i) % s->roll.used;
-        if (!may_have_restarted(&s->roll.entries[entry]))
-            continue;
-        bruit_time overdue_at = br_time_add(s->roll.entries[entry].leave_time, RESTART_OVERDUE);
-        dial_by(s, now < overdue_at ? overdue_at : br_time_add(now, DIAL_PAUSE_MAX));
-        if (now < overdue_at || dials == DIALS_PER_ROUND || !awaits_refusal(s, entry))
-            continue;
-        br_status_reconnect(s, entry);
-        s->reach.dial_cursor = entry + 1;
-        dials++;
-    }
-}
-
-void br_reach_on_refusal(void *self, const struct br_identity *refuser)
-{
-    struct br_status *s = self;
-    struct bruit_status_member member;
-    bruit_time now = bruit_host_now(s->host);
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        struct br_roll_entry *e = &s->roll.entries[entry];
-        if (!may_have_restarted(e) || br_time_since(e->leave_time, now) < RESTART_OVERDUE)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        if (!br_host_is_identity(refuser, member.name, &member.addr))
-            continue;
-        e->has_refused = true;
-        dial_by(s, now); /* the last round may have been full */
-    }
 }
 
 /* ---- the cut ---- */
@@ -306,8 +204,7 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
  */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
 {
-    return br_host_has_capabilities(s->host) &&
-           ((s->reach.is_minority && standing_of(s, entry) == BR_OUT_OF_REACH) || awaits_refusal(s, entry));
+    return br_host_has_capabilities(s->host) && s->reach.is_minority && standing_of(s, entry) == BR_OUT_OF_REACH;
 }
 
 /* Of those that we have lost together with the majority, the others know more than we do. */
@@ -322,34 +219,6 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     return true;
 }
 
-/* A sole survivor infers the crash of members that refuse it, but has not seen it. */
-static bool is_crash_inferred(const struct bruit_status_member *member)
-{
-    return member->status == BRUIT_STATUS_FAILED && member->cause != BRUIT_CAUSE_CRASHED &&
-           (member->evidence & (BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_WITNESSED)) == BRUIT_EVIDENCE_REFUSED;
-}
-
-/* Are we a majority even if all of those run behind a firewall? */
-static bool outnumber_the_refusing(const struct br_status *s)
-{
-    struct bruit_status_member member;
-    struct bruit_reach count;
-    (void)count_reach(s, &count);
-    for (size_t position = 0; bruit_status_next(s->roll.engine, &position, &member);)
-        count.total += is_crash_inferred(&member);
-    return br_is_majority(count.reached, count.total);
-}
-
-/* Members that no longer count may run all the same. Announced restarts alone are no sign of a cut. */
-static bool may_be_outnumbered(const struct br_status *s, bruit_time time)
-{
-    uint32_t alive = s->roll.count[BRUIT_STATUS_ALIVE];
-    if (s->roll.count[BRUIT_STATUS_FAILED] <= alive)
-        return false;
-    struct losses lost = count_losses(s, time);
-    return lost.silent > 0 && lost.silent + lost.announced > alive;
-}
-
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
@@ -361,10 +230,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return s->reach.is_minority || (name.size > 0 && bruit_host_now(s->host) < s->reach.strangers_until);
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    if (may_be_outnumbered(s, member.leave_time) || awaits_refusal(s, br_roll_find(&s->roll, name)))
-        return true;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
         return s->reach.is_minority;
-    return bruit_status_is_out_of_reach(engine, name) ||
-           (is_crash_inferred(&member) && !outnumber_the_refusing(s));
+    return bruit_status_is_out_of_reach(engine, name);
 }

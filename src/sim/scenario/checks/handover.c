@@ -83,7 +83,7 @@ void br_judge_handover(struct br_run *run, struct value *value)
     value->writer_ended = BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++)
         taker = was_ready_for(run, value, i) ? i : taker;
-    if (taker == BRUIT_SIM_NOBODY || value->may_end || !run->truth->is_lossless)
+    if (taker == BRUIT_SIM_NOBODY || value->may_end || value->was_hidden || !run->truth->is_lossless)
         return;
     br_run_applies(run, &br_check_handover);
     for (uint32_t i = 0; i < run->count; i++)
@@ -131,7 +131,7 @@ static void judge_last_holder(struct br_run *run, const struct ledger *ledger, s
     if (!value->copies[node].was_held_at_stop)
         return;
     value->is_reported |= bruit_stop_remains(bruit_sim_engine(run->sim, node), NULL, 0) > 0;
-    if (value->may_end || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
+    if (value->may_end || value->was_hidden || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
         ledger->has_wrong_clock || br_run_now(run) > value->written + RECENT ||
         ledger->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
         return;

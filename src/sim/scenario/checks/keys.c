@@ -79,6 +79,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
+    ledger->was_stopping[node] = run->nodes[node].has_announced;
     ledger->keeps_its_values[node] = run->nodes[node].has_announced && run->nodes[node].has_ended_in_order;
     for (uint32_t i = 0; i < ledger->count; i++)
         for (uint32_t other = 0; other < run->count; other++)
@@ -126,7 +127,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node ||
             (has_disk && ledger->keeps_its_values[node] && run->nodes[node].well_since <= value->written))
             continue;
-        if (!value->may_end && !(has_disk && ledger->keeps_its_values[node]))
+        if (!value->may_end && !(has_disk && ledger->was_stopping[node]))
             value->owner_replaced = br_run_now(run);
         value->may_end = true;
     }
@@ -152,7 +153,7 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
     struct copy *copy = &value->copies[node];
     bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
     copy->shown_since = BRUIT_NEVER;
-    if (value->may_end)
+    if (value->may_end || copy->may_hide)
         return;
     if (copy->is_owed)
         find(run, &br_check_keys, value, node, "has lost a value");
@@ -169,7 +170,7 @@ static void judge_shown(struct br_run *run, struct value *value, uint32_t node, 
 {
     struct copy *copy = &value->copies[node];
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
-    copy->is_owed = true;
+    copy->is_owed = copy->has_shown = true;
     copy->is_durable = is_durable && run->truth->nodes[node].is_sound;
     if (!value->may_end) {
         br_run_applies(run, &br_check_keys);
@@ -208,6 +209,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
         br_judge_stop(run, ledger, node, event->error);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
         ledger->values[i]->may_end |= br_may_have_ended(run, ledger, ledger->values[i]);
+        br_follow_hiding(run, ledger, ledger->values[i]);
         judge_copy(run, ledger->values[i], node);
     }
 }
@@ -224,6 +226,7 @@ static void look(struct br_run *run, void *state)
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         value->may_end |= br_may_have_ended(run, ledger, value);
+        br_follow_hiding(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, value, node);
         if (value->is_overwritten)
@@ -235,7 +238,7 @@ static void look(struct br_run *run, void *state)
 
 const struct br_check br_check_keys = {
     .name = "keys",
-    .sentence = "a value stays until it expires, or until its owner has failed, left or started again",
+    .sentence = "a value stays until it expires, or until its owner has left or started again; a verdict only hides it",
     .begin = begin,
     .end = end,
     .on_start = on_start,

@@ -17,6 +17,8 @@ struct copy {
     bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
     bool is_owed;           /* it must show the value from now on */
     bool is_durable;
+    bool has_shown; /* in this process */
+    bool may_hide;  /* because it takes the owner for gone, or has lately */
     bool is_owed_when_synced;
     bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
     bool is_refused;    /* likewise, but it was at a limit */
@@ -29,7 +31,8 @@ struct value {
     uint32_t writer, writer_starts, owner;
     bruit_time written;
     bool is_overwritten;
-    bool may_end;
+    bool may_end;    /* for good */
+    bool was_hidden; /* perhaps, by some node */
     bool is_reported; /* by the stop of a node that held it */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
     bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
@@ -40,6 +43,7 @@ struct ledger {
     uint32_t count;
     bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
+    bool was_stopping[BR_TRUTH_NODES_MAX];     /* it ended in or after a SIGTERM, so it may have announced that */
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
@@ -49,8 +53,9 @@ struct ledger {
     struct value *values[VALUES_MAX];
 };
 
-/* lifetimes.c. Follow the verdicts at each look, before asking the other two. */
+/* lifetimes.c. Follow the verdicts and the hiding at each look, before asking the other two. */
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
+void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
 const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node);
 

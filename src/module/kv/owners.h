@@ -1,0 +1,38 @@
+/* Hides the values of owners that are away, and shows them again when the owner is back. owners.c has the rule. */
+#ifndef BR_MODULE_KV_OWNERS_H
+#define BR_MODULE_KV_OWNERS_H
+
+#include "base/buf.h"
+
+struct br_kv;
+
+struct br_kv_owners {
+    struct br_kv_absent_owner *absent; /* owned; sorted by name */
+    uint32_t count;
+    uint32_t capacity;
+    bruit_time review_at; /* of the absent owners */
+    bruit_time walk_at;   /* the next walk over all owned values, which applies the phases of their owners */
+    uint32_t cursor;      /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
+};
+
+void br_kv_owners_init(struct br_kv *kv);
+void br_kv_owners_fini(struct br_kv *kv);
+
+/* Hides an owned value, or shows it again, also on the disk. False: the disk or the memory has no room for that now. */
+bool br_kv_set_hidden(struct br_kv *kv, uint32_t sibling, bool is_hidden);
+/* Since when the values of this owner may be deleted for all members, or BRUIT_NEVER. */
+bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name);
+
+void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+/* A hook of the module. */
+void br_kv_owners_on_process(void *self, bruit_node node);
+void br_kv_owners_on_stall(struct br_kv *kv);
+/* The store has got this value of another owner, by a write of ours or of a peer. */
+void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling);
+/* All records are loaded. */
+void br_kv_owners_start(struct br_kv *kv);
+
+bruit_time br_kv_owners_deadline(const struct br_kv *kv);
+void br_kv_owners_tick(struct br_kv *kv);
+
+#endif

@@ -1,0 +1,174 @@
+/* A verdict only hides the values of an owner. A write ends them for good, or its leave, or its being forgotten. */
+#include "support/kv.h"
+
+#include <bruit/status.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+#define OWNER 2
+
+static struct world *start_with_value(bool watches)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_world(1);
+    w->config.watch = watches ? BRUIT_WATCH_ON : BRUIT_WATCH_OFF;
+    for (uint32_t i = 0; i <= OWNER; i++)
+        kv_start(w, world_add(w));
+    assert_true(world_wait_all_alive(w, 5 * S));
+    world_run(w, 5 * S);
+    assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
+    world_run(w, S);
+    return w;
+}
+
+static void isolate_owner(struct world *w, bool is_cut)
+{
+    world_cut(w, OWNER, 0, is_cut);
+    world_cut(w, OWNER, 1, is_cut);
+}
+
+static struct world *start_with_hidden_value(bool watches)
+{
+    struct world *w = start_with_value(watches);
+    isolate_owner(w, true);
+    world_run(w, 50 * S);
+    assert_true(kv_get(w, 0, "job") == NULL && kv_get(w, 1, "job") == NULL && kv_has(w, OWNER, "job", "x"));
+    return w;
+}
+
+static void heal(struct world *w)
+{
+    isolate_owner(w, false);
+    assert_true(world_wait_all_alive(w, 120 * S));
+}
+
+static uint32_t count_changes(struct world *w, uint32_t node, uint64_t cursor)
+{
+    struct bruit_kv_change change;
+    uint32_t count = 0;
+    for (; bruit_kv_next_change(w->nodes[node].engine, cursor, bruit_text(""), &change); cursor = change.cursor)
+        count++;
+    return count;
+}
+
+static void test_a_watch_hears_once_that_a_value_hides_and_once_that_it_is_back(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    uint64_t cursor = kv_stat(w, 0).change, cursor_of_owner = kv_stat(w, OWNER).change;
+    isolate_owner(w, true);
+    world_run(w, 200 * S);
+    assert_int_equal(count_changes(w, 0, cursor), 1);
+    heal(w);
+    world_run(w, 2 * S);
+    assert_true(kv_has(w, 0, "job", "x"));
+    world_run(w, 200 * S);
+    assert_int_equal(count_changes(w, 0, cursor), 2);
+    assert_int_equal(count_changes(w, OWNER, cursor_of_owner), 0);
+    world_free(w);
+}
+
+static void test_without_lives_a_value_is_back_after_another_grace(void **state)
+{
+    (void)state;
+    struct world *w = start_with_hidden_value(false);
+    heal(w);
+    assert_null(kv_get(w, 0, "job"));
+    world_run(w, 31 * S);
+    assert_true(kv_has(w, 0, "job", "x"));
+    world_free(w);
+}
+
+static void test_a_delete_ends_a_hidden_value_for_good(void **state)
+{
+    (void)state;
+    struct world *w = start_with_hidden_value(true);
+    kv_delete(w, 0, "job");
+    world_run(w, 100 * S);
+    heal(w);
+    world_run(w, 60 * S);
+    for (uint32_t node = 0; node <= OWNER; node++)
+        assert_null(kv_get(w, node, "job"));
+    world_free(w);
+}
+
+static void test_a_new_life_brings_no_hidden_value_back(void **state)
+{
+    (void)state;
+    for (unsigned kind = 0; kind < 4; kind++) {
+        struct world *w = start_with_value(kind & 1);
+        if (kind & 2)
+            assert_int_equal(bruit_announce_restart(w->nodes[OWNER].engine, w->now), 0);
+        world_settle(w, OWNER);
+        world_run(w, BRUIT_RESTART_LEAD);
+        world_kill(w, OWNER);
+        for (unsigned i = 0; i < 600 && kv_get(w, 0, "job") != NULL; i++)
+            world_run(w, 100 * MS);
+        uint64_t cursor = kv_stat(w, 0).change;
+        kv_restart(w, OWNER, 0);
+        world_run(w, 60 * S);
+        assert_int_equal(count_changes(w, 0, cursor), 0);
+        assert_int_equal(kv_stat(w, 0).keys, 0);
+        world_free(w);
+    }
+}
+
+static void test_a_force_leave_frees_the_room_of_hidden_values(void **state)
+{
+    (void)state;
+    for (int prunes = 0; prunes <= 1; prunes++) {
+        struct world *w = start_with_hidden_value(true);
+        uint32_t request;
+        world_run(w, 200 * S);
+        assert_int_equal(kv_stat(w, 0).keys, 1);
+        assert_int_equal(
+            bruit_force_leave(w->nodes[0].engine, bruit_text(w->nodes[OWNER].name), prunes, &request, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 125 * S);
+        assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 0);
+        world_free(w);
+    }
+}
+
+static void shorten_memory(struct world *w, uint32_t node)
+{
+    struct bruit_status_options options;
+    bruit_status_options_default(&options);
+    options.reconnect_timeout = 300 * S;
+    assert_int_equal(bruit_status_configure(w->nodes[node].engine, &options), 0);
+}
+
+/* n0 has known the owner. The newcomer n3 has not, and counts from when it got the value. */
+static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
+{
+    (void)state;
+    for (uint32_t node = 0; node <= 3; node += 3) {
+        struct world *w = start_with_hidden_value(true);
+        kv_start(w, world_add(w));
+        shorten_memory(w, node);
+        world_run(w, 250 * S);
+        assert_true(kv_stat(w, 3).keys == 1 && kv_get(w, 3, "job") == NULL);
+        world_run(w, 250 * S);
+        assert_int_equal(kv_stat(w, 1).keys, 0);
+        world_free(w);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_watch_hears_once_that_a_value_hides_and_once_that_it_is_back),
+        cmocka_unit_test(test_without_lives_a_value_is_back_after_another_grace),
+        cmocka_unit_test(test_a_delete_ends_a_hidden_value_for_good),
+        cmocka_unit_test(test_a_new_life_brings_no_hidden_value_back),
+        cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
+        cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
