@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import signal
 import time
 from typing import Any
 
@@ -224,3 +225,25 @@ def test_only_an_explicit_false_ends_automatic_reloads(lab: Any) -> None:
     write(place + "/a.json", '{"auto_reload_config": false, "service": {"name": "web"}}')
     becomes(lambda: node.instances("web"), ["web"])
     becomes(lambda: bool(node.log_since(0, "auto_reload_config is off now")), True)
+
+
+@discovery()
+def test_two_agents_with_the_same_wrong_key_stay_unready_and_take_the_right_one(lab: Any) -> None:
+    volume = Volume(lab, key_json=settings_of(OLD))
+    seeds = [f"-retry-join={lab.block.address(i)}" for i in range(5)]
+    nodes = [Node(lab, f"pod{i}", flags=["-data-dir=" + folder(lab), "-config-dir=" + volume.path, *seeds,
+                                         "-retry-interval=1s"]) for i in range(5)]
+    lab.agree()
+    nodes[0].put("kv/color", "red")
+    becomes(lambda: [node.get("kv/color").status for node in nodes], [200] * 5)
+    volume.update(key_json=settings_of(NEW))
+    for node in nodes[3:]:
+        node.agent.stop(signal.SIGTERM)
+    for node in nodes[3:]:
+        node.start()
+    becomes(lambda: [node.get("bruit/ready").json["Synced"] for node in nodes[3:]], [True] * 2)
+    same([node.get("bruit/ready").status for node in nodes], [200] * 3 + [503] * 2)
+    same("only after a restart" in warnings_of_reload(nodes[0]), True)
+    volume.update(key_json=settings_of(OLD))
+    same([warnings_of_reload(node) for node in nodes[3:]], [""] * 2)
+    becomes(lambda: [node.get("bruit/ready").status for node in nodes], [200] * 5)

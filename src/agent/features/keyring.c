@@ -259,15 +259,16 @@ static uint64_t digest_of_file(const struct br_keyring_file *file)
 }
 
 /* Returns why the ring cannot become that of the file now, or NULL. */
-static const char *refusal_of_keys(const struct bruit_engine *engine, const struct br_keyring_file *file)
+static const char *refusal_of_keys(struct br_agent *agent, const struct br_keyring_file *file)
 {
+    const struct bruit_engine *engine = agent->engine;
     if (file->count == 0 || bruit_key_get(engine, 0).size == 0)
         return "a reload does not switch encryption on or off";
     for (size_t i = 0; bruit_key_get(engine, i).size > 0; i++)
         if (find_in_file(file, bruit_key_get(engine, i)) < file->count)
             return NULL;
-    /* An agent that is alone has nothing to lose, and may have started with a wrong key or missed a change. */
-    if (bruit_member_alive_count(engine) <= 1)
+    /* An agent that is alone has nothing to lose. One that is refused has started with a wrong key, as its company. */
+    if (bruit_member_alive_count(engine) <= 1 || br_readiness_is_refused(agent))
         return NULL;
     return "the files have none of the present keys, so the other members would be lost. To change the key, "
            "first add the new one on all members, then encrypt with it, and then remove the old one";
@@ -311,7 +312,7 @@ int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file
     /* An unchanged file must not undo what `bruit keys` has done without saving it. */
     if (digest_of_file(file) == keyring->file_digest)
         return 0;
-    const char *refusal = refusal_of_keys(agent->engine, file);
+    const char *refusal = refusal_of_keys(agent, file);
     if (refusal != NULL)
         return br_why(why, BRUIT_EINVAL, "Warning: the new '%s' takes effect only after a restart: %s",
                       agent->options.keyring_file != NULL ? "keyring_file" : "encrypt_key", refusal);

@@ -13,6 +13,7 @@
 #include "module/search.h"
 
 #include <bruit/service.h>
+#include <bruit/status.h>
 
 /* Postponed requests are executed again this often, so that they can give up. */
 #define RETRY_INTERVAL (100 * BRUIT_MILLISECOND)
@@ -24,21 +25,37 @@ struct readiness {
     uv_timer_t retry_timer, discovery_timer;
     unsigned leads; /* enum br_lead: those that may still find a member */
     bool was_ready;
+    bool was_welcome; /* it has been synced while no seed refused it */
 };
 
+bool br_readiness_is_refused(struct br_agent *agent)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    bool has_obstacle = br_search_obstacle(agent->engine).is_certain;
+    readiness->was_welcome |= !has_obstacle && br_agent_is_synced(agent);
+    return has_obstacle && !readiness->was_welcome;
+}
+
+/* Any company is too little: two agents with the same wrong key find each other. */
+static bool is_in_majority(const struct br_agent *agent)
+{
+    struct bruit_reach reach;
+    bruit_reach_get(agent->engine, &reach);
+    return reach.reached > 1 && 2 * (uint64_t)reach.reached > reach.total;
+}
+
 /*
- * Whether a rolling update may go on. An agent with a disk is synced after 30 s even if it is shut out: alone, with
- * a seed that refuses it or cannot be looked up. The update would then shut out one agent after the other. That does
- * not count once the agent has been ready, or a newcomer with a wrong key would take the last right one out of service.
+ * Whether a rolling update may go on. An agent with a disk is synced after 30 s even if it is shut out: in a minority,
+ * with a seed that refuses it or cannot be looked up. The update would then shut out one agent after the other. That
+ * does not count once the agent has been ready, or a newcomer with a wrong key would take a right one out of service.
  */
 static bool is_ready(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
     if (!br_agent_is_synced(agent))
         return false;
-    readiness->was_ready = readiness->was_ready || agent->options.start_empty ||
-                           bruit_member_alive_count(agent->engine) > 1 ||
-                           !br_search_obstacle(agent->engine).is_certain;
+    readiness->was_ready = !br_readiness_is_refused(agent) || readiness->was_ready || agent->options.start_empty ||
+                           is_in_majority(agent);
     return readiness->was_ready;
 }
 
@@ -62,7 +79,7 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
         return;
     BR_LOG(agent, INFO, "Synced: reads are answered now");
     if (!is_ready(agent))
-        BR_LOG(agent, WARN, "Not ready, because this agent is alone and %.*s",
+        BR_LOG(agent, WARN, "Not ready, because this agent reaches no majority and %.*s",
                BR_PRINT_BYTES(br_search_obstacle(agent->engine).why));
     br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, 0);
 }
