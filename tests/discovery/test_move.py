@@ -6,7 +6,7 @@ import os
 import threading
 from typing import Any
 
-from harness import SECONDS, VECTORS, Node, discovery, same, write_file
+from harness import SECONDS, VECTORS, Node, discovery, folder, same, write_file
 from programs import missing, program
 from stories import Site, real_consul
 from support import until
@@ -144,20 +144,33 @@ overrides
 @discovery()
 def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> None:
     """A stand-in answers for Consul, so that no 13 MiB must go through Raft."""
-    answers = {"agent/self": {"Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True}},
-               "catalog/services": {}, "catalog/datacenters": ["dc1"],
-               "kv/": [{"Key": f"app/{i}", "Flags": 0, "Value": "eHh4" * 170000} for i in range(26)]}
+    answers: Any = {
+        "agent/self": {"Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True}},
+        "catalog/services": {}, "catalog/datacenters": ["dc1"],
+        "kv/": [{"Key": f"app/{i}", "Flags": 0, "Value": "eHh4" * 170000} for i in range(26)]}
 
     class Consul(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             body = json.dumps(answers.get(self.path[4:].split("?")[0], [])).encode()
             self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+    def preflight(path: str) -> Any:
+        return lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500", path)
+
     with http.server.HTTPServer((lab.block.address(1), 8500), Consul) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for limit, wanted in (("8MiB", 2), ("32MiB", 0)):
-            code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
-                                       write_file(lab, "limit.json", {"kv_memory": limit}))
+            code, out, _ = preflight(write_file(lab, "limit.json", {"kv_memory": limit}))
             same((code, "raise kv_memory" in out, "?recurse" in out), (wanted, wanted == 2, True))
+        answers["kv/"] = [{"Key": f"k{i}", "Flags": 42, "Value": ""} for i in range(10000)]
+        same(preflight(write_file(lab, "limit.json", {"kv_memory": "1MiB"}))[0], 2)
+
+        answers.update({"kv/": [], "catalog/services": {"db": []}, "health/service/db": [
+            {"Node": {"Node": "a"}, "Service": {"ID": "db", "Service": "db", "EnableTagOverride": True}}]})
+        answers["agent/self"]["DebugConfig"]["Services"] = [{"Name": "db"}]
+        code, out, _ = preflight(write_file(lab, "db.json", {"service": {"name": "db"}}))
+        same((code, "lets others set its tags" in out), (0, True))
+        same([preflight(path)[0] for path in (folder(lab), "/no/such/folder")], [1, 1])
         server.shutdown()
 
 

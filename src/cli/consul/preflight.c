@@ -141,9 +141,8 @@ static int print_verdict(const struct br_preflight *preflight)
         br_blob_printf(&out, "\nnot yet: %u check%s what bruit lacks. See " BR_CONSUL_PAGE "\n",
                        preflight->blocker_count, preflight->blocker_count == 1 ? " finds" : "s find");
     else if (preflight->unknown_count > 0)
-        br_blob_text(
-            &out,
-            "\nno verdict: the lines marked \"unknown\" say what is missing. Consul answers only with a leader.\n");
+        br_blob_text(&out, "\nno verdict: the lines marked \"unknown\" say what is missing. If Consul did not\n"
+                           "answer, it may have no leader.\n");
     else
         br_blob_text(
             &out,

@@ -6,6 +6,7 @@
 #include "cli/consul/preflight.h"
 
 #include "agent/config/definition.h"
+#include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
 
 #include <bruit/kv.h>
@@ -106,6 +107,14 @@ static void keep_start_warning(void *preflight, const char *sentence)
     keep_start_error(preflight, sentence);
 }
 
+static void count_definitions(void *preflight, const struct br_options *options)
+{
+    const json_t *set = options->files.definitions;
+    ((struct br_preflight *)preflight)->has_read_definitions =
+        json_object_size(json_object_get(set, "services")) + json_object_size(json_object_get(set, "checks")) +
+            json_array_size(br_setting(options->consul, "watches")) > 0;
+}
+
 /* Without paths, it judges all that the agent runs with. */
 static void try_start(struct br_preflight *preflight, const json_t *self, struct br_values paths)
 {
@@ -114,6 +123,7 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
                                    .note = paths.count > 0 ? keep_start_warning : keep_start_error,
+                                   .inspect = count_definitions,
                                    .context = preflight};
     bool is_valid = br_invocation_validate(preflight->call, start);
     for (char *rest = preflight->call->why; !is_valid && rest != NULL;) {
@@ -134,11 +144,20 @@ static bool has_file_definitions(const json_t *self)
 static void check_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
 {
     char content[400];
-    if (paths.count > 0) {
-        try_start(preflight, self, paths);
-    } else {
+    for (size_t i = 0; i < paths.count; i++) {
+        if (access(paths.items[i], R_OK) == 0)
+            continue;
+        br_preflight_note(preflight, "cannot read '%.300s': %s", paths.items[i], strerror(errno));
+        preflight->is_unknown = true;
+    }
+    if (paths.count == 0)
         br_preflight_note(preflight, "none were read: give the agent's files or folders as arguments");
-        preflight->is_unknown = has_file_definitions(self);
+    else if (!preflight->is_unknown)
+        try_start(preflight, self, paths);
+    if (!preflight->is_unknown && !preflight->is_blocked && !preflight->has_read_definitions &&
+        has_file_definitions(self)) {
+        br_preflight_note(preflight, "the agent has services, checks or watches from files that were not read");
+        preflight->is_unknown = true;
     }
     (void)snprintf(content, sizeof content, "bruit starts with %.300s%s",
                    paths.count > 0 ? paths.items[0] : "", paths.count > 1 ? " and the others" : "");
@@ -188,7 +207,7 @@ static bool is_folder_of_agent(const char *data_dir, const json_t *config, char 
     char path[PATH_MAX], id[40] = "";
     (void)snprintf(path, sizeof path, "%s/serf", data_dir); /* each agent has one */
     if (access(path, F_OK) != 0) {
-        (void)br_why(why, BRUIT_EIO, "%s", strerror(errno));
+        (void)br_why(why, BRUIT_EIO, "looking for serf/ in it: %s", strerror(errno));
         return false;
     }
     (void)snprintf(path, sizeof path, "%s/node-id", data_dir); /* it is absent if a setting gives the ID */
@@ -236,7 +255,8 @@ static void check_data_dir(struct br_preflight *preflight, const json_t *self, s
         preflight->is_unknown = true;
     }
     br_preflight_report(preflight, "data_dir", "bruit takes over all that clients have registered",
-                        "Let the clients register these in a form that bruit accepts, or deregister them.");
+                        "If a service or check is named, let its client register it in a form that bruit "
+                        "accepts, or deregister it.");
 }
 
 /* ------------------------------------------------------------------ all checks */

@@ -114,13 +114,14 @@ static void check_locks(struct br_preflight *preflight, const json_t *entries)
 static void check_sizes(struct br_preflight *preflight, const json_t *entries)
 {
     char number[24], content[80];
-    uint64_t total = 0, listed = 0;
+    uint64_t total = 0, listed = 0, count = 0;
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         const char *key = br_schema_text(entry, "Key");
         bool has_flags = strcmp(br_invocation_number(entry, "Flags", number), "0") != 0;
         size_t size = strcspn(br_schema_text(entry, "Value"), "=") * 3 / 4;
-        total += strlen(key) + size;
+        total += strlen(key) + size + (has_flags ? BR_KV_FLAGS_PREFIX_SIZE + strlen(key) + BR_KV_FLAGS_TEXT_MAX : 0);
+        count += has_flags ? 2 : 1; /* flags are a key of their own */
         listed += strlen(key) + strlen(br_schema_text(entry, "Value")) + LISTED_ENTRY_SIZE;
         if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
             br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
@@ -129,7 +130,7 @@ static void check_sizes(struct br_preflight *preflight, const json_t *entries)
     }
     (void)snprintf(content, sizeof content, "%zu, with %" PRIu64 " KiB", json_array_size(entries),
                    (total + 1023) / 1024);
-    uint64_t for_keys = (uint64_t)json_array_size(entries) * BYTES_PER_KEY;
+    uint64_t for_keys = count * BYTES_PER_KEY;
     uint64_t needed = total > for_keys ? total : for_keys;
     if (needed > preflight->kv_memory / 4 * 3) /* services and later writes need room too */
         (needed > preflight->kv_memory ? br_preflight_block : br_preflight_note)(
@@ -257,6 +258,11 @@ static void check_instances(struct br_preflight *preflight, const json_t *instan
         if (!is_of_mesh(service) && !br_takeover_accepts(service, why))
             br_preflight_block(preflight, "%.100s on the node %s: %s", br_schema_text(service, "ID"),
                                node_of_instance(instance), why);
+        else if (json_is_true(json_object_get(service, "EnableTagOverride")))
+            br_preflight_note(preflight,
+                              "%.100s on the node %s lets others set its tags. bruit cannot do that, and serves "
+                              "those that its agent has",
+                              br_schema_text(service, "ID"), node_of_instance(instance));
     }
     br_preflight_report(preflight, "services", "bruit accepts all instances",
                         "Change these services where they are defined or registered.");
