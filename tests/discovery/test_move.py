@@ -15,6 +15,8 @@ SERVER = "agent -server -bootstrap -data-dir=data -pid-file=pid -hcl='performanc
 API = "curl -s localhost:8500/v1"
 PUT = "curl -sf -o /dev/null -X PUT localhost:8500/v1"
 
+OLD_KEY, NEW_KEY = "c2l4dGVlbiBieXRlcyBvaw==", "AAAAAAAAAAAAAAAAAAAAAA=="
+
 # Names, contents, modes and times of all that is Consul's.
 FINGERPRINT = "find data -mindepth 1 -path data/bruit -prune -o -printf '%p %m %T@\\n' -type f -exec cksum {} + | sort"
 VERDICT = ("bruit consul preflight %s > report; echo $?; "
@@ -426,10 +428,27 @@ def test_a_registration_survives_a_first_start_that_is_killed_while_it_joins(lab
     recorded_site(lab).play(f"""
 box$ python3 -c '{silent}' > silent 2>&1 & until [ -s silent ]; do sleep 0.01; done
 box$ consul {SERVER} -join=127.0.0.1:9999 > first 2>&1 & until {API}/agent/self > /dev/null; do sleep 0.01; done
-box$ {API}/agent/service/register -X PUT -d '{{"Name":"early"}}'; wc -c < data/bruit/take-over
-0
+box$ {API}/agent/service/register -X PUT -d '{{"Name":"early"}}'
 box$ pid=$(cat pid); kill -9 $pid; while {API}/agent/self > /dev/null; do sleep 0.01; done
 box& consul {SERVER} > log
 box$ {API}/agent/services | grep -o '"ID":"early"'
 "ID":"early"
+""")
+
+
+@discovery()
+def test_a_start_that_meets_a_server_of_consul_does_not_count(lab: Any) -> None:
+    """An agent with the tags of a server stands in for one. Consul then runs on, and changes its key."""
+    recorded_site(lab).play(f"""
+box$ mkdir -p data/serf && echo '["{OLD_KEY}"]' > data/serf/local.keyring
+box& consul {SERVER} -encrypt={OLD_KEY} > first; true
+box$ {PUT}/agent/service/register -d '{{"Name":"early"}}'; test ! -e data/bruit/take-over
+box$ timeout 2 bruit agent -node=old -bind=0.0.0.0:9301 -rpc-addr=127.0.0.1:9373 -encrypt={OLD_KEY} \
+-join=127.0.0.1:8301 -tag role=consul -tag vsn_min=2 > old.log; test ! -e pid
+box$ rm data/services/* && find data/checks -type f -delete && echo '["{NEW_KEY}"]' > data/serf/local.keyring
+box$ echo '{{"Service":{{"ID":"new","Service":"new"}}}}' > data/services/$(printf new | md5sum | cut -c1-32)
+box& consul {SERVER} -encrypt={NEW_KEY} > log
+box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; cat data/bruit/local.keyring
+"ID":"new"
+["{NEW_KEY}"]
 """)

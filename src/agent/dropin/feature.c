@@ -189,6 +189,9 @@ static void meet_consul(struct br_agent *agent, const struct bruit_event *event)
             "Error: '%s' is a server of Consul. bruit does not read Consul's servers, so beside them it "
             "would serve an empty catalogue. Move the cluster as a whole, or side by side: see " BR_CONSUL_PAGE,
             BR_ESCAPED(member.name));
+        struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+        if (br_time_since(dropin->started_at, br_agent_now(agent)) <= SETTLED_AFTER) /* it is part of the start */
+            br_takeover_revoke(&dropin->takeover);
         br_agent_stop(agent, 1);
     } else if (kind == CONSUL_SERVER || kind == CONSUL_CLIENT) {
         BR_LOG(agent, WARN,

@@ -36,7 +36,7 @@ static int create_keyring(struct br_agent *agent)
     char path[PATH_MAX];
     struct br_json_file file = {.root = NULL};
     const char *ours = agent->options.keyring_file, *key = br_setting_text(agent->options.consul, "encrypt");
-    bool exists = access(ours, F_OK) == 0;
+    bool exists = access(ours, F_OK) == 0 && !br_takeover_is_first(agent); /* a failed start may have left it */
     const char *source = exists ? ours : br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path);
     int error = 0;
     if (access(source, F_OK) == 0)

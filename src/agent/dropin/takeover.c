@@ -8,6 +8,7 @@
 #include "agent/dropin/settings.h"
 #include "agent/service/feature.h"
 #include "agent/service/state.h"
+#include "base/time.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -26,21 +27,30 @@
 
 #define SHOWN(text) BR_ESCAPED(br_bytes_string(text))
 
+#ifdef __APPLE__
+#define st_mtim st_mtimespec
+#endif
+
 /* The time of the last change of a file or folder in data_dir, or 0 if there is none. */
-static time_t changed_at(const struct br_agent *agent, const char *name)
+static bruit_time changed_at(const struct br_agent *agent, const char *name)
 {
     char path[PATH_MAX];
     struct stat status;
-    return stat(br_dropin_path(agent, name, path), &status) != 0 ? 0
-           : status.st_mtime > 0                                 ? status.st_mtime
-                                                                 : 1;
+    if (stat(br_dropin_path(agent, name, path), &status) != 0)
+        return 0;
+    return status.st_mtime > 0 ? (bruit_time)status.st_mtime * BRUIT_SECOND + (bruit_time)status.st_mtim.tv_nsec : 1;
+}
+
+/* Consul replaces a file by renaming another, which changes the time of its folder. */
+static bruit_time consul_changed_at(const struct br_agent *agent)
+{
+    return br_time_max(changed_at(agent, "services"), changed_at(agent, "checks"));
 }
 
 int br_takeover_plan(struct br_agent *agent)
 {
     char path[PATH_MAX];
-    time_t services_at = changed_at(agent, "services"), checks_at = changed_at(agent, "checks");
-    time_t theirs_at = services_at > checks_at ? services_at : checks_at;
+    bruit_time theirs_at = consul_changed_at(agent);
     bool is_first_start = changed_at(agent, BR_DROPIN_FOLDER "/state.db") == 0;
     if (is_first_start && theirs_at == 0 && changed_at(agent, "node-id") == 0)
         return 0;
@@ -209,7 +219,7 @@ static void take_reports(const struct tally *tally, const struct br_registration
     }
 }
 
-static bool is_first_takeover(const struct br_agent *agent)
+bool br_takeover_is_first(const struct br_agent *agent)
 {
     char path[PATH_MAX];
     struct stat status;
@@ -240,7 +250,14 @@ static void leave_out_served(const struct tally *tally, struct br_registrations 
     }
 }
 
-/* While the first request stands, all that the registry has from clients came from a start that has failed. */
+/* A start has failed, and Consul has run on, so its files are newer than all that the registry has from clients. */
+static bool is_registry_outdated(const struct br_agent *agent)
+{
+    return br_takeover_is_first(agent) &&
+           consul_changed_at(agent) >= changed_at(agent, BR_DROPIN_FOLDER "/services.state");
+}
+
+/* The log names each service that goes; the take-over then brings back those that Consul has. */
 static void discard_failed_takeover(struct br_local *local)
 {
     for (size_t i = local->service_count; i-- > 1;) /* the first is the node */
@@ -251,19 +268,13 @@ static void discard_failed_takeover(struct br_local *local)
             br_local_drop_check(local->checks[i]);
 }
 
-static uint64_t registry_version(struct br_agent *agent)
-{
-    const struct br_local *local = br_agent_local(agent);
-    return local->store == NULL ? 0 : local->store->version;
-}
-
 /* Removes the request, or leaves one for a further take-over, which only adds. */
-static void end_first_request(struct br_agent *agent, bool is_done)
+static void end_request(const struct br_takeover *takeover)
 {
     char path[PATH_MAX];
-    (void)br_dropin_path(agent, REQUEST_FILE, path);
-    if ((is_done ? unlink(path) : truncate(path, 0)) != 0 && errno != ENOENT)
-        BR_LOG(agent, WARN, "Remove %s, or the next start takes over from Consul again: %s", path,
+    (void)br_dropin_path(takeover->agent, REQUEST_FILE, path);
+    if ((takeover->is_complete ? unlink(path) : truncate(path, 0)) != 0 && errno != ENOENT)
+        BR_LOG(takeover->agent, WARN, "Remove %s, or the next start takes over from Consul again: %s", path,
                strerror(errno));
 }
 
@@ -273,22 +284,24 @@ static void on_takeover_saved(struct br_local_waiter *waiter, const char *error)
     BR_ASSERT(error == NULL);
     takeover->is_saved = true;
     if (takeover->has_started)
-        end_first_request(takeover->agent, takeover->is_complete);
+        end_request(takeover);
 }
 
 void br_takeover_note_start(struct br_takeover *takeover)
 {
     takeover->has_started = true;
     if (takeover->is_saved)
-        end_first_request(takeover->agent, takeover->is_complete);
+        end_request(takeover);
 }
 
-/* This start may still fail or be killed, and the next one must not discard what a client has changed. */
-static void before_registry_save(void *context)
+void br_takeover_revoke(struct br_takeover *takeover)
 {
-    const struct br_takeover *takeover = context;
-    if (!takeover->has_started && registry_version(takeover->agent) != takeover->version)
-        end_first_request(takeover->agent, false);
+    char path[PATH_MAX];
+    if (!takeover->is_first)
+        return;
+    takeover->has_started = false;
+    if (!br_file_commit(br_dropin_path(takeover->agent, REQUEST_FILE, path), br_bytes_text(FIRST_REQUEST), 0600))
+        BR_LOG(takeover->agent, WARN, "Remove the folder of %s before the next move: %s", path, strerror(errno));
 }
 
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
@@ -303,7 +316,7 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
-    if (is_first_takeover(agent))
+    if (is_registry_outdated(agent))
         discard_failed_takeover(tally.local);
     else
         leave_out_served(&tally, &found);
@@ -320,12 +333,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         data_dir, tally.services, tally.checks, tally.maintenance);
     *takeover = (struct br_takeover){.agent = agent,
                                      .is_complete = is_complete,
-                                     .version = registry_version(agent),
+                                     .is_first = br_takeover_is_first(agent),
                                      .waiter = {.saved = on_takeover_saved, .is_patient = true}};
-    if (tally.local->store != NULL) {
-        tally.local->store->before_save = before_registry_save;
-        tally.local->store->context = takeover;
-    }
     if (!is_complete)
         br_log_note(
             &agent->log,

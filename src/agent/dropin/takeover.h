@@ -4,7 +4,8 @@
  * A later start must not do so, because it would bring back what clients have ended since. But the first start may
  * fail, as it does while Consul still holds the ports. So the first start creates the file `take-over` in our folder,
  * every start that finds this file takes over, and the file goes once the result is saved and the start has
- * succeeded. Consul may run on after a failed start, so the next one discards what that has taken.
+ * succeeded. Consul may run on after a failed start, so if its files are newer, the next one discards
+ * what that has saved.
  */
 #ifndef BR_AGENT_DROPIN_TAKEOVER_H
 #define BR_AGENT_DROPIN_TAKEOVER_H
@@ -18,7 +19,7 @@ struct br_takeover {
     struct br_agent *agent;
     bool is_complete; /* all of Consul's files could be read */
     bool is_saved, has_started;
-    uint64_t version; /* of the registry after the take-over */
+    bool is_first; /* no start had succeeded before this one */
     struct br_local_waiter waiter;
 };
 
@@ -27,6 +28,12 @@ int br_takeover_plan(struct br_agent *agent);
 
 /* Call it when the local registry is open, before the agent joins. What cannot be taken over gets a warning. */
 void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent);
+
+/* Whether no start has succeeded in this data_dir yet. */
+bool br_takeover_is_first(const struct br_agent *agent);
+
+/* The start has failed after all. If it was the first, the next one is that again. `takeover` may be all zero. */
+void br_takeover_revoke(struct br_takeover *takeover);
 
 /* Call it when the start has succeeded. `takeover` may be all zero. */
 void br_takeover_note_start(struct br_takeover *takeover);

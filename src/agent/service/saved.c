@@ -148,8 +148,6 @@ void br_local_save(struct br_local *local)
     struct br_local_store *store = local->store;
     if (store == NULL || store->saving_version == store->version || store->saver.job.state != BR_JOB_IDLE)
         return;
-    if (store->before_save != NULL)
-        store->before_save(store->context);
     store->saving_version = store->version;
     br_saver_save(&store->saver, (struct br_save){&local->agent->disk, store->path, print_saved_file(local),
                                                   write_saved_file, on_file_saved, local});

@@ -86,8 +86,6 @@ struct br_local_store {
     struct br_local_waiter *waiters;
     uint64_t version, saving_version, saved_version; /* these count the changes by clients */
     bruit_time due_at;                               /* the waiters give up, or a failed save is repeated */
-    void (*before_save)(void *context); /* may be NULL; for a file that must change before this one does */
-    void *context;
     char path[];
 };
 
