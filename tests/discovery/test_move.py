@@ -452,3 +452,16 @@ box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; cat data/bruit/local.ke
 "ID":"new"
 ["{NEW_KEY}"]
 """)
+
+
+@discovery()
+def test_a_reload_that_admits_every_host_is_logged(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -keyout key -out cert 2> made
+box$ echo 'cert_file = "cert" key_file = "key" ports {{ https = 8501 }} addresses {{ https = "0.0.0.0" }}' > a.hcl
+box$ echo 'verify_incoming_https = true ca_file = "cert"' > b.hcl
+box& consul {SERVER} -config-file=a.hcl -config-file=b.hcl > log
+box$ {API}/agent/self > /dev/null && ! grep 'Every host' log
+box$ : > b.hcl && consul reload > /dev/null 2>&1 && grep -o -m1 'Every host' log
+Every host
+""")

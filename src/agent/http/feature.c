@@ -131,6 +131,18 @@ bool br_agent_is_http_open(const struct br_agent *agent, char addr_text[BRUIT_AD
     return true;
 }
 
+bool br_agent_warn_of_open_http(struct br_agent *agent)
+{
+    char text[BRUIT_ADDR_TEXT_MAX];
+    if (!br_agent_is_http_open(agent, text))
+        return false;
+    BR_LOG(agent, WARN,
+           "Every host that reaches %s may read and change services and keys, without a token: "
+           "set http_token_file, or keep strangers out with a firewall",
+           text);
+    return true;
+}
+
 static void announce_http(struct br_agent *agent)
 {
     char text[BRUIT_ADDR_TEXT_MAX];
@@ -141,12 +153,8 @@ static void announce_http(struct br_agent *agent)
         br_addr_format(&addr, text);
         br_log_detail(&agent->log, "%22s addr: '%s'", is_tls ? "HTTPS" : "HTTP", text);
     }
-    if (br_agent_is_http_open(agent, text))
-        BR_LOG(agent, WARN,
-               "Every host that reaches %s may read and change services and keys, without a token: "
-               "set http_token_file, or keep strangers out with a firewall",
-               text);
-    else if (agent->options.http_token_file == NULL && find_exposed_addr(server, &addr))
+    if (!br_agent_warn_of_open_http(agent) && agent->options.http_token_file == NULL &&
+        find_exposed_addr(server, &addr))
         BR_LOG(agent, WARN, "HTTP serves only clients on loopback until you set -http-token-file");
 }
 

@@ -12,6 +12,8 @@ struct br_http *br_agent_http(const struct br_agent *agent);
 
 /* Whether other hosts may write without a token or a certificate. If so, it gives one address for that. */
 bool br_agent_is_http_open(const struct br_agent *agent, char addr_text[BRUIT_ADDR_TEXT_MAX]);
+/* Logs that, and returns the same. */
+bool br_agent_warn_of_open_http(struct br_agent *agent);
 
 /* core/gate.h for a request without a body. Returns false if the request is postponed or has failed. */
 bool br_gate_http(struct br_http_request *request);
