@@ -371,7 +371,7 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
         return false;
     struct bruit_bytes clause = obstacle_of(kv).why;
     br_text_init(&text, why, why_size);
-    br_text_string(&text, "the store of this member is empty, and ");
+    br_text_string(&text, "this member began with an empty store, and ");
     for (size_t i = 0; i < clause.size; i++)
         br_text_char(&text, (char)clause.data[i]);
     br_text_string(&text, ". A cluster may exist, so it waits for a seed that syncs it. For the first start of a "
