@@ -127,6 +127,18 @@ static void start(struct target *t)
     BR_ASSERT(bruit_topic_stats_get(t->engine, &stats) == 0 && stats.neighbours == 2);
 }
 
+/* Passes `frame` in a datagram with final counts. It is the only one unless `is_framed` is false. */
+static void receive_counts(struct target *t, unsigned peer, struct bruit_bytes frame, bool is_framed)
+{
+    uint8_t packet[300] = {BR_USER, BR_TOPIC_COUNTS, 1, (uint8_t)names[peer][0], 0, (uint8_t)frame.size};
+    struct bruit_addr from = addr_of(peer);
+    size_t head = is_framed ? 6 : 4;
+    BR_ASSERT(frame.size <= UINT8_MAX);
+    if (frame.size > 0)
+        memcpy(packet + head, frame.data, frame.size);
+    (void)bruit_recv_datagram(t->engine, &from, br_bytes(packet, head + frame.size), t->now);
+}
+
 /* Valid frames with small numbers, which random bytes would seldom make. */
 static void receive_likely(struct target *t, unsigned peer, enum step step, struct br_reader *r)
 {
@@ -158,7 +170,10 @@ static void receive_likely(struct target *t, unsigned peer, enum step step, stru
     }
     br_writer_init(&w, buffer, sizeof buffer);
     br_topic_frame_encode(&w, &frame);
-    receive(t, peer, BR_LINK_LAST, br_writer_bytes(&w));
+    if (step == HAVE && br_reader_left(r) > 0)
+        receive_counts(t, peer, br_writer_bytes(&w), true);
+    else
+        receive(t, peer, BR_LINK_LAST, br_writer_bytes(&w));
 }
 
 static void pass_time(struct target *t, uint8_t amount)
@@ -179,7 +194,10 @@ static void step(struct target *t, uint8_t what, struct bruit_bytes bytes)
     uint8_t first = bytes.size == 0 ? 0 : bytes.data[0];
     br_reader_init(&r, bytes);
     switch ((enum step)(what % STEPS)) {
-    case FRAME: receive(t, peer, BR_LINK_LAST, bytes); break;
+    case FRAME:
+        receive(t, peer, BR_LINK_LAST, bytes);
+        receive_counts(t, peer, bytes, false);
+        break;
     case HAVE: receive_likely(t, peer, HAVE, &r); break;
     case PIECE: receive_likely(t, peer, PIECE, &r); break;
     case PUBLISH:

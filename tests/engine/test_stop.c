@@ -416,6 +416,32 @@ static void test_subscribers_get_the_count_of_what_the_limit_has_cut_off(void **
     }
 }
 
+/* No link of n2 moves, and the first datagrams are lost. Readers do not even know most of the topics. */
+static void test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_link(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(publish(w, 2, 1), 0);
+    world_settle(w, 2);
+    world_run(w, S);
+    world_forget_lines(w, 2, false, true);
+    assert_int_equal(publish(w, 2, 1000), 0);
+    for (int i = 0; i < 2 * 99; i++)
+        assert_int_equal(bruit_topic_publish(ENGINE(2), (struct bruit_bytes){(uint8_t[]){(uint8_t)(i / 2)}, 1},
+                                             bruit_text("m"), w->now), 0);
+    w->loss = 1000;
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    w->loss = 0;
+    world_run(w, 100 * MS);
+    bruit_stop_hurry(ENGINE(2), w->now);
+    world_kill(w, 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
+    world_run(w, 3 * S);
+    for (uint32_t node = 0; node < 2; node++) {
+        assert_int_equal(topics_of(w, node).received, 1);
+        assert_int_equal(topics_of(w, node).lost, 1 + 2 * 99);
+    }
+}
+
 static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
 {
     struct world *w = *state;
@@ -570,6 +596,7 @@ int main(void)
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
+        TEST(test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_link),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
         TEST(test_stop_waits_for_no_neighbour_that_restarts),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),

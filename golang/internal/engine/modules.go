@@ -60,6 +60,7 @@ package engine
 // #include "module/service/read.c"
 // #include "module/service/tied.c"
 // #include "module/service/verify.c"
+// #include "module/topic/counts.c"
 // #include "module/topic/feed.c"
 // #include "module/topic/index.c"
 // #include "module/topic/log.c"

@@ -241,13 +241,18 @@ static void topic_fini(void *self)
     BR_ASSERT(t->alloc.in_use == 0);
 }
 
+static const uint8_t topic_message_types[] = {BR_TOPIC_COUNTS};
+
 const struct bruit_module bruit_topic_module = {
     .struct_size = sizeof bruit_topic_module,
     .name = "topic",
     .state_size = sizeof(struct br_topic),
+    .message_types = topic_message_types,
+    .message_type_count = sizeof topic_message_types,
     .init = topic_init,
     .fini = topic_fini,
     .on_member = topic_on_member,
+    .on_message = br_topic_take_counts,
     .deadline = topic_deadline,
     .on_time = topic_on_time,
     .on_leave = topic_on_leave,

@@ -44,7 +44,8 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
             br_topic_dismiss(t, feed, 0);
     }
     br_topic_note_held(t, feed, peer);
-    br_topic_note_last(t, feed, peer, have);
+    if (t->peers[peer].is_stopping) /* a have from before its stop must not take back a count that has overtaken it */
+        br_topic_note_last(t, feed, t->peers[peer].node, have);
     br_topic_join_round(t);
     br_topic_review(t, feed);
 }
@@ -142,16 +143,11 @@ static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uin
 
 /* ---- feeds that we do not know ---- */
 
-static struct br_topic_feed *meet_feed(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)
+static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic_frame *frame)
 {
+    BR_ASSERT(frame->has_names);
     struct br_topic_feed *feed = NULL;
     int64_t now = br_topic_now(t);
-    if (!frame->has_names) { /* we have forgotten it, or had no room */
-        struct br_topic_frame what = {.type = BR_TOPIC_WHAT, .feed = frame->feed};
-        if (br_topic_send(t, t->peers[peer].node, &what) != 0)
-            br_topic_raise_notice(t, now);
-        return NULL;
-    }
     bool is_have = frame->type == BR_TOPIC_HAVE;
     int64_t born = now - (is_have ? frame->have.age : frame->piece.age);
     if (br_topic_is_beyond_horizon(t, born)) {
@@ -165,12 +161,34 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, uint8_t peer, const s
     return feed;
 }
 
+/* We have forgotten the feed, or had no room. */
+static void ask_for_names(struct br_topic *t, uint8_t peer, uint64_t id)
+{
+    if (br_topic_send(t, t->peers[peer].node, &(struct br_topic_frame){.type = BR_TOPIC_WHAT, .feed = id}) != 0)
+        br_topic_raise_notice(t, br_topic_now(t));
+}
+
+void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct br_topic_frame *frame)
+{
+    BR_ASSERT(frame->type == BR_TOPIC_HAVE);
+    struct br_topic_feed *feed = br_topic_feed_find(t, frame->feed);
+    if (feed == NULL && frame->has_names)
+        feed = meet_feed(t, frame);
+    if (feed == NULL || feed->is_own)
+        return;
+    if (frame->have.offer > br_topic_got(feed))
+        br_topic_feed_touch(feed, br_topic_now(t) - frame->have.age);
+    br_topic_note_last(t, feed, sender, &frame->have);
+}
+
 void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)
 {
     BR_ASSERT(t->peers[peer].is_open);
     struct br_topic_feed *feed = br_topic_feed_find(t, frame->feed);
-    if (feed == NULL && frame->type != BR_TOPIC_WHAT)
-        feed = meet_feed(t, peer, frame);
+    if (feed == NULL && frame->has_names)
+        feed = meet_feed(t, frame);
+    else if (feed == NULL && frame->type != BR_TOPIC_WHAT)
+        ask_for_names(t, peer, frame->feed);
     if (feed == NULL)
         return;
     struct br_topic_edge *edge = &feed->edges[peer];

@@ -12,7 +12,8 @@
  *     receive.c  haves and pieces            verdict.c  messages that wait for the program
  *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
  *     module.c   hooks, timers, publishing   report.c   lists and counters
- *     stop.c     the orderly stop            verify.c   the whole-structure check
+ *     stop.c     the orderly stop            counts.c   its final counts, in datagrams
+ *     verify.c   the whole-structure check
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
  */
@@ -144,6 +145,7 @@ struct br_topic_feed {
     uint64_t skipped; /* the head behind our last gap */
     uint64_t held;    /* the messages that some neighbour is known to have had */
     uint64_t owed;    /* we stop, and no heir has the messages up to this one; or 0 */
+    uint32_t counted; /* by bit, the peers to which a datagram has said that it may end with us */
     struct br_topic_last last;
 
     bool is_own;
@@ -174,6 +176,15 @@ struct br_topic_peer {
     bool says_heir;
 };
 
+/* How far the datagrams with our final counts have come. */
+struct br_topic_counts {
+    int64_t due; /* of the next pass */
+    uint32_t passes;
+    uint32_t sent;
+    uint32_t feed; /* the place of the next feed in this pass, */
+    uint8_t peer;  /* and who hears of it */
+};
+
 struct br_topic_stop {
     bool is_on;
     bool had_heir;
@@ -183,6 +194,7 @@ struct br_topic_stop {
     uint32_t children_max; /* of each feed that we owe; 0: any number */
     uint32_t passed_over;  /* members that stop too */
     uint32_t refusals;     /* by members that stay, but have no room for us yet */
+    struct br_topic_counts counts;
 };
 
 struct br_topic_near {
@@ -427,6 +439,8 @@ bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born);
 /* ---- receive.c ---- */
 
 void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame);
+/* A have from a datagram. It only says how far the feed goes, because `sender` may have no session with us. */
+void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct br_topic_frame *frame);
 
 /* ---- tree.c ---- */
 
@@ -494,13 +508,23 @@ void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, ui
 /* While we stop: does the feed have all the children that it may? May it end with us? */
 bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed);
+/* Is the feed owed, and no neighbour that may stay known to have all of it? */
+bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed);
 /* These take what a hello or a have says about a stop. */
 void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
                               const struct br_topic_hello *hello);
-void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_node sender,
                         const struct br_topic_have *have);
 /* Reports the messages that have ended with their sender as gaps. */
 void br_topic_review_lasts(struct br_topic *t);
+
+/* ---- counts.c ---- */
+
+/* Sends the counts that are due, and takes back those of feeds that are handed over. For each look of a stop. */
+void br_topic_send_counts(struct br_topic *t);
+/* The hook on_message. */
+void br_topic_take_counts(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                          const struct bruit_addr *from);
 
 /* ---- report.c ---- */
 

@@ -80,6 +80,11 @@ bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_fee
     return feed->owed > 0 && (feed->is_own || br_topic_feed_is_ended(t, feed));
 }
 
+bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    return feed->owed > messages_at_heirs(t, feed, false);
+}
+
 static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
 {
     for (uint8_t i = 0; i < t->peer_end; i++) {
@@ -105,7 +110,7 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
             feed->kept.count > 0 && (!is_feed_settled(t, feed) || br_topic_now(t) < t->relied_until);
         if (is_recent || (feed->held < feed->head && (feed->is_own || feed->kept.count > 0)))
             feed->owed = feed->head;
-        if (feed->owed > messages_at_heirs(t, feed, false))
+        if (br_topic_may_lack_heir(t, feed))
             tell_neighbours(t, feed);
         if (feed->parent != BR_TOPIC_NO_PARENT)
             br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
@@ -256,6 +261,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
+    br_topic_send_counts(t);
     share_uplink(t, out->progress);
     out->progress += t->stop.passed_over + t->stop.refusals;
     br_topic_flush(t);
@@ -292,11 +298,10 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
 
 /* ---- its neighbours ---- */
 
-void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
+void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_node sender,
                         const struct br_topic_have *have)
 {
-    BR_ASSERT(peer < t->peer_end);
-    bruit_node sender = t->peers[peer].node;
+    BR_ASSERT(sender != 0);
     uint64_t number = br_topic_messages_at(have->offer);
     if (!have->is_last && feed->last.sender == sender)
         feed->last.number = 0;

@@ -8,6 +8,10 @@
  *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
  *     names    life:u64  size:u8  publisher  size:u8  topic        if the type has the bit 0x80
  *
+ * The final counts of a stop also travel in datagrams, whose frames are haves:
+ *
+ *     counts   0xb3  size:u8  sender  (size:u16  frame)...
+ *
  * A *position* in a feed is 1,024 times its whole messages, plus the pieces of the next one.
  */
 #ifndef BR_MODULE_TOPIC_WIRE_H
@@ -16,6 +20,8 @@
 #include "base/bytes.h"
 
 #include <bruit/topic.h>
+
+#define BR_TOPIC_COUNTS 0xb3
 
 /* With its head, a piece fits one frame of a link, and four fit one record. */
 #define BR_TOPIC_PIECE_SIZE 16320

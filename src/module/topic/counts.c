@@ -1,0 +1,127 @@
+/*
+ * The final counts of a member that stops, in datagrams (docs/internals/wire/topics.md, "Stopping").
+ *
+ * On a link they wait behind the data, and a second signal may end the process before that is through. So they also go
+ * ahead as datagrams, which hold the same haves. Nobody confirms these, so there are several *passes*. Each tells one
+ * neighbour after the other, because one that has all counts passes the gaps on to the rest.
+ */
+#include "base/check.h"
+#include "module/topic/state.h"
+
+/* So many datagrams go at once, and then one at each look of the hand-over. That is 1 Mbit/s for up to a second. */
+#define COUNTS_BURST 16
+#define COUNTS_DATAGRAMS_MAX 128
+/* The pause before the second pass. It doubles, so that one full queue does not drop all copies. */
+#define COUNTS_PAUSE (20 * BR_TOPIC_MS)
+#define COUNTS_PASSES 6
+#define COUNTS_SIZE_MAX 1400
+/* A have with both names, and its size. */
+#define COUNT_SIZE_MAX (BRUIT_NAME_MAX + BRUIT_TOPIC_NAME_MAX + 64)
+
+_Static_assert(BR_TOPIC_PEERS_MAX <= 32, "br_topic_feed.counted has one bit for each peer");
+
+static bool takes_counts(const struct br_topic_peer *peer)
+{
+    return peer->node != 0 && peer->hands_over && !peer->is_stopping;
+}
+
+/* Has the neighbour yet to hear that the feed may end with us, or that it no longer does? */
+static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer, bool is_last)
+{
+    if (!is_last)
+        return feed->owed == 0 && feed->counted >> peer & 1;
+    return br_topic_is_last_holder(t, feed) && br_topic_may_lack_heir(t, feed);
+}
+
+static void write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
+                        bool is_last)
+{
+    uint8_t buffer[COUNT_SIZE_MAX];
+    struct br_writer count;
+    br_writer_init(&count, buffer, sizeof buffer);
+    br_topic_frame_encode(&count, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
+                                                           .feed = feed->id,
+                                                           .has_names = is_last,
+                                                           .life = feed->life,
+                                                           .publisher = feed->publisher->item.key,
+                                                           .topic = feed->subject->item.key,
+                                                           .have = {.offer = br_topic_position(feed->head, 0),
+                                                                    .age = br_topic_now(t) - feed->born,
+                                                                    .is_last = is_last}});
+    br_write_u16(w, (uint16_t)br_writer_size(&count));
+    br_write_bytes(w, br_writer_bytes(&count));
+}
+
+/* Sends one datagram with the due counts from the feed *next on, and moves that on. Returns false if none is due. */
+static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool is_last)
+{
+    BR_ASSERT(peer < t->peer_end);
+    const struct bruit_engine *engine = bruit_host_engine(t->host);
+    struct bruit_bytes name = bruit_member_name(engine, bruit_member_self(engine));
+    uint8_t buffer[COUNTS_SIZE_MAX + COUNT_SIZE_MAX];
+    struct bruit_member member;
+    struct br_writer w;
+    if (!takes_counts(&t->peers[peer]) || bruit_member_get(engine, t->peers[peer].node, &member) != 0)
+        return false;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_write_u8(&w, BR_TOPIC_COUNTS);
+    br_write_u8(&w, (uint8_t)name.size);
+    br_write_bytes(&w, name);
+    size_t head = br_writer_size(&w), size = head, room = bruit_host_message_room(t->host);
+    for (; *next < t->feeds.count; ++*next) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, *next);
+        if (!is_count_due(t, feed, peer, is_last))
+            continue;
+        write_count(t, &w, feed, is_last);
+        if (size > head && (br_writer_size(&w) > room || br_writer_size(&w) > COUNTS_SIZE_MAX))
+            break;
+        size = br_writer_size(&w);
+        feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)is_last << peer;
+    }
+    BR_ASSERT(!w.failed);
+    if (size > head) /* if it fails, there are the other passes and the link */
+        (void)bruit_host_send(t->host, &member.addr, br_bytes(buffer, size));
+    return size > head;
+}
+
+void br_topic_send_counts(struct br_topic *t)
+{
+    BR_ASSERT(t->stop.is_on);
+    struct br_topic_counts *counts = &t->stop.counts;
+    for (uint8_t peer = 0; peer < t->peer_end; peer++)
+        for (uint32_t next = 0; send_counts(t, peer, &next, false);)
+            continue;
+    if (counts->passes == COUNTS_PASSES || counts->sent == COUNTS_DATAGRAMS_MAX || br_topic_now(t) < counts->due)
+        return;
+    while (counts->peer < t->peer_end) {
+        if (!send_counts(t, counts->peer, &counts->feed, true)) {
+            counts->peer++;
+            counts->feed = 0;
+        } else if (++counts->sent >= COUNTS_BURST) {
+            return;
+        }
+    }
+    counts->peer = 0;
+    counts->due = br_topic_now(t) + (COUNTS_PAUSE << counts->passes++);
+}
+
+void br_topic_take_counts(void *self, struct bruit_bytes message, struct bruit_bytes body,
+                          const struct bruit_addr *from)
+{
+    struct br_topic *t = self;
+    const struct bruit_engine *engine = bruit_host_engine(t->host);
+    struct br_topic_frame frame;
+    struct br_reader r;
+    (void)message, (void)from;
+    br_reader_init(&r, body);
+    bruit_node sender = bruit_member_find(engine, br_read_bytes(&r, br_read_u8(&r)));
+    while (!r.failed && br_reader_left(&r) > 0) {
+        if (!br_topic_frame_decode(&frame, br_read_bytes(&r, br_read_u16(&r))))
+            br_reader_fail(&r);
+        else if (frame.type == BR_TOPIC_HAVE && sender != 0 && sender != bruit_member_self(engine))
+            br_topic_receive_count(t, sender, &frame);
+    }
+    if (r.failed)
+        bruit_host_drop(t->host, BRUIT_DROP_MALFORMED);
+    br_topic_flush(t);
+}
