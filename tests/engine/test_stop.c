@@ -333,6 +333,28 @@ static void test_stop_after_a_long_burst_of_events_reports_nothing(void **state)
     assert_int_equal(leave(w, 2), 0);
 }
 
+/* The first 88 of 600 events are too old when the cut ends. It has lasted too long for their age to excuse them. */
+static void test_events_that_have_grown_old_in_a_cut_are_reported(void **state)
+{
+    struct world *w = *state;
+    char text[100];
+    world_partition(w, 2, true);
+    world_run(w, 40 * S);
+    for (unsigned i = 0; i < 600; i++)
+        assert_int_equal(bruit_user_event(ENGINE(2), bruit_text("e"), bruit_text(""), false, w->now), 0);
+    world_settle(w, 2);
+    world_run(w, 100 * S);
+    world_partition(w, 2, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 5 * S);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_USER, NULL, 0), 512);
+    assert_true(world_expect_trace(w, 2, "before another member confirmed them: 88"));
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, 2 * S), BRUIT_EUNSENT);
+    (void)bruit_stop_remains(ENGINE(2), text, sizeof text);
+    assert_string_equal(text, "user events: 88");
+}
+
 /* n2 is cut off, and its failure is settled. n1 restarts from its disk, and later is the last member of its side. */
 static void test_member_that_fell_silent_before_a_restart_may_stay(void **state)
 {
@@ -590,6 +612,7 @@ int main(void)
         TEST(test_event_reaches_a_member_that_stays_with_either_detector),
         TEST(test_event_that_every_heir_refuses_is_reported),
         TEST(test_stop_after_a_long_burst_of_events_reports_nothing),
+        TEST(test_events_that_have_grown_old_in_a_cut_are_reported),
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),

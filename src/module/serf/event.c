@@ -174,7 +174,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
 {
     bool is_replayed = message.size == 0;
     br_lamport_witness(&e->clock, event->ltime);
-    br_unseen_advance(&e->unseen, e->clock.time);
+    br_unseen_advance(&e->unseen, e->host, e->clock.time);
     if (event->ltime < e->min_time)
         return;
     if (br_recall_is_old(&e->recall, e->clock.time, event->ltime)) {
@@ -290,7 +290,7 @@ static int send_event(struct events *e, struct br_serf_event *event)
     if (status != 0)
         return status;
     br_lamport_increment(&e->clock);
-    br_unseen_add(&e->unseen, event->ltime, bruit_host_now(e->host));
+    br_unseen_add(&e->unseen, e->host, event->ltime);
     tell(e, event, false);
     e->newest_at = bruit_host_now(e->host);
     e->unheard++;
@@ -476,7 +476,8 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
     note_listed(e, times); /* before their clock and their events push ours out */
-    br_unseen_advance(&e->unseen, e->clock.time);
+    br_unseen_advance(&e->unseen, e->host, e->clock.time);
+    br_unseen_on_sync(&e->unseen, e->host);
     br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0);
     if (theirs >= e->clock.time || e->heir.is_found)
         e->unheard = 0;
@@ -586,5 +587,5 @@ void bruit_event_witness(struct bruit_engine *engine, uint64_t seen)
     if (e == NULL)
         return;
     br_lamport_witness(&e->clock, seen);
-    br_unseen_advance(&e->unseen, e->clock.time);
+    br_unseen_advance(&e->unseen, e->host, e->clock.time);
 }

@@ -7,7 +7,8 @@
  *
  * The clock alone proves too little: a member refuses events from before its restart, and those far behind its clock.
  * So each of our own events is *unseen* until another member shows that it holds it, by gossip or in a sync, and
- * nobody is an heir while one is unseen.
+ * nobody is an heir while one is unseen. One that leaves the window of remembered times unseen is *lost*, because
+ * nobody takes it any more. So that this needs a cut, a member syncs when one is halfway through the window.
  */
 #ifndef BR_MODULE_SERF_HEIR_H
 #define BR_MODULE_SERF_HEIR_H
@@ -36,9 +37,10 @@ struct br_unseen {
     bruit_time *sent_at;    /* by time modulo BR_RECALL_TIMES, 0: none. Owned; NULL before the first event */
     uint32_t count;         /* of those */
     uint64_t clock;         /* they are from the BR_RECALL_TIMES times before it */
-    uint64_t doubted_until; /* our clock before its last leap */
-    uint64_t lost;          /* doubted ones that have become too old for anybody to take */
-    bruit_time lost_at;     /* when the newest of these was sent */
+    uint64_t checked;       /* our clock when we last looked whether one needs a sync */
+    uint64_t lost;          /* those that have become too old for anybody to take */
+    uint64_t lost_unlogged; /* of these, since the last sync */
+    bruit_time lost_at;     /* the first sync after the last loss, before which we may have been cut off */
 };
 
 /* Makes room for br_unseen_add(). Returns 0 or BRUIT_ENOMEM. */
@@ -46,15 +48,18 @@ int br_unseen_reserve(struct br_unseen *unseen, struct br_alloc *alloc);
 void br_unseen_fini(struct br_unseen *unseen, struct br_alloc *alloc);
 
 /* We have sent an event, and our clock is now `ltime` + 1. */
-void br_unseen_add(struct br_unseen *unseen, uint64_t ltime, bruit_time now);
+void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime);
 
 /* Another member holds our event of this time, if we have one. */
 void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime);
 
 /* Follows our event clock. Call it whenever that may have moved. */
-void br_unseen_advance(struct br_unseen *unseen, uint64_t clock);
+void br_unseen_advance(struct br_unseen *unseen, struct bruit_host *host, uint64_t clock);
 
-/* Forgets the events that were sent until `spread_until`, and those with a time below `oldest`. */
+/* A sync has reached us. Logs the events that were lost since the last one. */
+void br_unseen_on_sync(struct br_unseen *unseen, struct bruit_host *host);
+
+/* Forgets the events that were sent or logged as lost until `spread_until`, and those with a time below `oldest`. */
 void br_unseen_excuse(struct br_unseen *unseen, bruit_time spread_until, uint64_t oldest);
 
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
