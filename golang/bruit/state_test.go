@@ -68,6 +68,14 @@ func TestStateOutlivesItsMemberOnTheDisk(t *testing.T) {
 	expectError(t, errorOf(bruit.Start(ctx, config)), bruit.ErrFormat, "state.db")
 }
 
+func TestAStopReportsARemovedDatabase(t *testing.T) {
+	ctx, folder := begin(t), t.TempDir()
+	a := start(t, bruit.Config{Name: "a", DataDir: folder})
+	expect(t, a.Put(ctx, "only", []byte("here"), nil), nil)
+	expect(t, os.Remove(filepath.Join(folder, "state.db")), nil)
+	expectError(t, a.CloseForRestart(ctx), bruit.ErrUnsent, "not on this member's disk")
+}
+
 func TestServicesFollowTheirChecksAndTheirMember(t *testing.T) {
 	ctx := begin(t)
 	a, b := pair(ctx, t)

@@ -17,6 +17,13 @@ async def test_an_acknowledged_write_is_on_the_other_member():
         assert not await a.kv.delete("color")
 
 
+async def test_a_stop_reports_a_removed_database(tmp_path):
+    with pytest.raises(bruit.Unsent, match="not on this member's disk"):
+        async with member("a", data_dir=tmp_path) as a:
+            await a.kv.put("only", "here", timeout=PATIENCE)
+            (tmp_path / "state.db").unlink()
+
+
 async def test_a_write_counts_after_its_timeout():
     async with member("a") as a:
         with pytest.raises(bruit.Timeout, match="only 1 of 2"):

@@ -137,6 +137,7 @@ struct bruit_host {
     br_recall_fn recall;                /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
+    bool has_failed_disk;               /* br_host_note_disk_failed() */
 };
 
 struct br_user_send {

@@ -104,6 +104,8 @@ void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const 
                         bruit_time since);
 /* For on_stop(): a member announced a restart at `since` or later, and is not back yet. */
 void br_host_note_away(struct bruit_host *host, bruit_time since);
+/* For hand_over(): our next start will lack what this module counts, so it is reported even if we are alone. */
+void br_host_note_disk_failed(struct bruit_host *host);
 /* Is bruit_host_is_staying() true for any member? */
 bool br_host_does_anybody_stay(const struct bruit_host *host);
 /* For hand_over(): begins a sync with a member that stays. Returns 0 or BRUIT_ENOMEM. */

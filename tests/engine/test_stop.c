@@ -570,6 +570,21 @@ static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
     }
 }
 
+/* The disk fails after the last write, as when its file is removed. That matters only if nobody else has the key. */
+static void test_member_that_is_alone_reports_what_its_disk_has_lost(void **state)
+{
+    for (unsigned round = 0; round < 4; round++) {
+        bool has_failed = round & 1, is_alone = round & 2;
+        struct world *w = watching_world(state, is_alone ? 1 : 2, true);
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        world_settle(w, 0);
+        world_run(w, 100 * S);
+        w->nodes[0].disk_error = has_failed ? BRUIT_EIO : 0;
+        assert_int_equal(restart(w, 0), has_failed && is_alone ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
 static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
 {
     struct world *w = *state;
@@ -616,6 +631,7 @@ int main(void)
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
+        TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),

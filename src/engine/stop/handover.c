@@ -49,6 +49,12 @@ void br_host_note_away(struct bruit_host *host, bruit_time since)
     host->engine->stop.away_since = br_time_min(host->engine->stop.away_since, since);
 }
 
+void br_host_note_disk_failed(struct bruit_host *host)
+{
+    BR_ASSERT(bruit_is_stopping(host->engine));
+    host->has_failed_disk = true;
+}
+
 bool br_host_does_anybody_stay(const struct bruit_host *host)
 {
     for (bruit_node node = 0; (node = bruit_member_next(host->engine, node)) != 0;)
@@ -226,8 +232,14 @@ static bool is_alone_at_stop(const struct bruit_engine *engine)
 void br_handover_end(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
-    if (stop->remains > 0 && is_alone_at_stop(engine))
-        stop->remains = 0;
+    bool is_alone = stop->remains > 0 && is_alone_at_stop(engine);
+    for (size_t i = 0; i < engine->host_count && is_alone; i++) {
+        struct bruit_host *host = &engine->hosts[i];
+        if (host->has_failed_disk)
+            continue;
+        stop->remains -= host->handover.count;
+        host->handover.count = 0;
+    }
     if (stop->remains > 0)
         BR_TRACE(&engine->core.tracer, stays_behind,
                  .what = remains_text(engine, (char[HANDOVER_TEXT_MAX]){0}),

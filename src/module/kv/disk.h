@@ -118,6 +118,9 @@ struct br_kv_disk_news {
     bool is_back; /* an outage ends. The store is written again, but not the notes */
 };
 
+/* Gives a working disk an operation without effect, and returns its token. A removed file shows only at a write. */
+uint64_t br_kv_disk_test(struct br_kv_disk *disk);
+
 /* The result of all operations up to `token`. */
 struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token, int status);
 bruit_time br_kv_disk_deadline(const struct br_kv_disk *disk);

@@ -362,6 +362,24 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     remove_disk(folder);
 }
 
+static void test_stop_reports_a_removed_database(void **state)
+{
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", path[100], why[300];
+    struct bruit_thread_options options = {.bind = ANY_PORT, .data_dir = mkdtemp(folder)};
+    struct bruit_thread *member;
+    (void)state;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_put(member, KEY, bruit_text("500"), 1, PATIENCE), 0);
+    (void)snprintf(path, sizeof path, "%s/state.db", folder);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(bruit_thread_stop(member, BRUIT_STOP_RESTART, PATIENCE, why, sizeof why), BRUIT_EUNSENT);
+    assert_non_null(strstr(why, "not on this member's disk"));
+    bruit_thread_free(member);
+    (void)snprintf(path, sizeof path, "%s/state.db-wal", folder);
+    (void)unlink(path);
+    assert_int_equal(rmdir(folder), 0);
+}
+
 static void test_large_values_on_a_disk_show_with_their_option(void **state)
 {
     static const uint8_t value[BRUIT_KV_LARGE_VALUE_MAX];
@@ -670,6 +688,7 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
+        cmocka_unit_test(test_stop_reports_a_removed_database),
         cmocka_unit_test(test_large_values_on_a_disk_show_with_their_option),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
         cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),

@@ -80,6 +80,12 @@ static struct br_kv_disk_news begin_outage(struct br_kv_disk *disk, int error)
     return (struct br_kv_disk_news){.error = error};
 }
 
+uint64_t br_kv_disk_test(struct br_kv_disk *disk)
+{
+    br_kv_disk_save_note(disk, NO_RECORD[0], br_bytes(NULL, 0));
+    return disk->token;
+}
+
 /* ------------------------------------------------------------------ recovery */
 
 /* Deletes a record that does not exist. */

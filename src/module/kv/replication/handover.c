@@ -102,6 +102,8 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     h->is_restart = kind == BRUIT_STOP_RESTART;
     if (has_unspread_disk && has_keys_of_programs(kv))
         unsettle_store(kv);
+    if (has_keys_of_programs(kv)) /* the report may rely on the disk */
+        h->disk_test = br_kv_disk_test(&kv->disk);
     h->is_done = context->actor_count == 0;
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
@@ -262,6 +264,17 @@ static uint64_t count_without_heirs(const struct br_kv_handover *h, bool has_dis
     return missing > 0 ? missing : h->unsettled_at > away_since;
 }
 
+/* We cannot tell which keys a failed disk still has. Unless a peer has them all, they count as one write. */
+static void count_failed_disk(struct br_kv *kv, struct bruit_handover *out)
+{
+    const struct br_kv_handover *h = &kv->handover;
+    BR_ASSERT(br_kv_disk_is_failed(&kv->disk));
+    out->what = "writes, which are not on this member's disk either, because that has failed or was removed";
+    br_host_note_disk_failed(kv->host);
+    if (out->count == 0 && h->missing_anywhere != 0)
+        out->count = has_keys_of_programs(kv);
+}
+
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
@@ -277,13 +290,15 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         continue;
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
-    out->is_waiting |= peer != 0;
+    out->is_waiting |= peer != 0 || (has_disk && kv->disk.stored < h->disk_test);
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
         out->count = count_unconfirmed(h, out->spread_until);
     else if (br_kv_next_peer(kv, 0) == 0 && br_host_does_anybody_stay(kv->host)) /* and has no store */
         out->count = h->unconfirmed;
     else
         out->count = count_without_heirs(h, has_disk, out->away_since);
+    if (br_kv_disk_is_failed(&kv->disk))
+        count_failed_disk(kv, out);
 }
 
 /* ---- answers ---- */
