@@ -172,7 +172,8 @@ func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
 
 // Put writes a key of 1 to 512 bytes with a value of up to 512 KiB, or 64 KiB beside members of older releases.
 // No member is asked first, so it works while this member is cut off.
-// With Config.DataDir it returns when the write is on the disk.
+// With Config.DataDir it returns when the write is on the disk. A value with a TTL or an owner first waits up to
+// 3 seconds for the first sync, so that it replaces the cluster's value.
 func (m *Member) Put(ctx context.Context, key string, value []byte, options *WriteOptions) error {
 	return inOp("put", m.write(ctx, key, value, false, options))
 }
@@ -185,6 +186,14 @@ func (m *Member) Delete(ctx context.Context, key string, options *WriteOptions) 
 		err = m.write(ctx, key, nil, true, options)
 	}
 	return inOp("delete", err)
+}
+
+// awaitFirstSync gives up in silence, because a member that stays cut off still writes.
+func (m *Member) awaitFirstSync(ctx context.Context) {
+	const patience = 3 * time.Second
+	brief, cancel := context.WithTimeout(ctx, min(patience, time.Duration(timeLeft(ctx, 2*patience))/2))
+	defer cancel()
+	_ = m.whenSynced(brief, func() error { return nil }) // the write meets any other error too
 }
 
 func (m *Member) write(ctx context.Context, key string, value []byte, isDelete bool, options *WriteOptions) error {
@@ -205,6 +214,8 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 		if err != nil {
 			return err
 		}
+	} else if how.lifetime != C.BRUIT_KV_PERMANENT && how.mode == C.BRUIT_KV_REPLACE {
+		m.awaitFirstSync(ctx) // a value that this one has not replaced would show again at its end
 	}
 	return m.await(ctx, &request{
 		kind:  C.BRUIT_EVENT_KV_DONE,

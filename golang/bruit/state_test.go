@@ -76,6 +76,17 @@ func TestAStopReportsARemovedDatabase(t *testing.T) {
 	expectError(t, a.CloseForRestart(ctx), bruit.ErrUnsent, "not on this member's disk")
 }
 
+func TestAValueWithALifetimeWaitsForTheValueThatItReplaces(t *testing.T) {
+	ctx, list := begin(t), filepath.Join(t.TempDir(), "seeds")
+	seed := start(t, bruit.Config{Name: "seed"})
+	expect(t, seed.Put(ctx, "k", []byte("old"), nil), nil)
+	a := start(t, bruit.Config{Name: "a", Seeds: []string{"file://" + list}, TrustSeeds: true})
+	expect(t, os.WriteFile(list, []byte(seed.Addr().String()), 0o600), nil)
+	expect(t, a.Put(ctx, "k", []byte("brief"), &bruit.WriteOptions{TTL: time.Hour}), nil)
+	entry := must(a.Get(ctx, "k"))
+	expect(t, []any{string(entry.Value), len(entry.Siblings)}, []any{"brief", 0})
+}
+
 func TestServicesFollowTheirChecksAndTheirMember(t *testing.T) {
 	ctx := begin(t)
 	a, b := pair(ctx, t)

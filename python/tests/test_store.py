@@ -17,6 +17,15 @@ async def test_an_acknowledged_write_is_on_the_other_member():
         assert not await a.kv.delete("color")
 
 
+async def test_a_value_with_a_lifetime_waits_for_the_value_that_it_replaces():
+    async with member("seed") as seed:
+        await seed.kv.put("k", "old")
+        async with member("a", join=seed.addr, join_in_background=True) as a:
+            await a.kv.put("k", "brief", ttl=3600)
+            await a.kv.wait_synced(PATIENCE)
+            assert [entry.value for entry in a.kv.entries("k")] == [b"brief"]
+
+
 async def test_a_stop_reports_a_removed_database(tmp_path):
     with pytest.raises(bruit.Unsent, match="not on this member's disk"):
         async with member("a", data_dir=tmp_path) as a:

@@ -70,6 +70,18 @@ def test_requests_wait_for_the_first_sync(lab: Any) -> None:
     same((run(node, "wait", "-synced")[0], node.read("bruit/ready")), (0, {"CutOff": False, "Synced": True}))
 
 
+@discovery()
+def test_a_value_with_a_lifetime_waits_for_the_value_that_it_replaces(lab: Any) -> None:
+    seed, node = newcomer_of_a_frozen_seed(lab)
+    same(run(node, "kv put", "-ttl=1h", "cut-off", "written all the same")[0], 0)
+    rpc = Rpc(node.rpc_address)
+    rpc.send("kv-put", {"Key": "limit", "Value": "brief", "Lifetime": "owned"})
+    node.read("status/leader")      # the agent has taken the write when it answers a later request
+    seed.resume()
+    same((rpc.read()["Error"], rpc.read()["Error"], run(node, "wait", "-synced")[0]), ("", "", 0))
+    same([entry["Value"] for entry in node.read("bruit/key/limit")["Entries"]], ["brief"])
+
+
 @discovery({flag: {"flag": flag} for flag in ("join", "retry-join")})
 def test_an_agent_is_synced_at_once_if_it_is_its_own(lab: Any, flag: str) -> None:
     node = Node(lab, flags=[f"-{flag}={lab.block.address(0)}"])

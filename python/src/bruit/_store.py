@@ -1,5 +1,6 @@
 """Replicated key-value state; docs/concepts/state.md has the guarantees."""
 import asyncio
+import contextlib
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
 from typing import Any
@@ -10,6 +11,8 @@ from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 
 Change = tuple[str, bytes | None]
+
+SYNC_PATIENCE = 3  # seconds that a value with a lifetime waits for the first sync, as in the agent
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +121,8 @@ class Store(LocalStore):
 
         The value ends after `ttl` seconds, or with `owned` some time after this member. With `version` (0: no value)
         it raises Changed if our copy has another one. With `seen` of an Entry it replaces only the values read then.
+
+        A value that ends first waits up to 3 s for the first sync, so that it replaces the cluster's value.
         """
         if version is not None and seen is not None:
             raise Invalid("pass version or seen, not both")
@@ -131,6 +136,10 @@ class Store(LocalStore):
             how.lifetime, how.ttl = lib.BRUIT_KV_EXPIRES, to_nanoseconds("ttl", ttl)
         if owned:
             how.lifetime = lib.BRUIT_KV_OWNED
+        if (ttl is not None or owned) and version is None and seen is None and not self.synced:
+            self._inbox.require_open()
+            with contextlib.suppress(Timeout):  # a member that stays cut off still writes
+                await within(min(timeout, SYNC_PATIENCE), self._until_synced, str)
         await self._write("put", key, value, how)
 
     async def delete(self, key: Data, *, ack: int = 1, timeout: float = 5, version: int | None = None) -> bool:

@@ -262,6 +262,10 @@ static const char *execute_kv_write(struct br_request *request)
     if (needs_state && br_gate_command(request, args->how.ack_timeout != 0 ? args->how.ack_timeout
                                                                            : BR_GATE_PATIENCE) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
+    /* A value that this one has not replaced would show again at its end. An agent that stays cut off still writes. */
+    if (lifetime != BRUIT_KV_PERMANENT && mode == BRUIT_KV_REPLACE &&
+        br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
+        return BR_GATE_UNSYNCED;
     if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX))
         return br_request_error(request,
                                 "too many writes are under way (%d for a client, %d in all): try again later",
