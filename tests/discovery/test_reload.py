@@ -59,8 +59,9 @@ def not_applied(node: Node, query: str = "") -> list[str]:
 def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_reload(lab: Any) -> None:
     tokens, settings = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
     node = Node(lab, flags=[f"-http-token-file={tokens.path}/tokens", "-config-dir=" + settings.path])
-    for token_text, text, wanted in (("write new", "{", ["all settings"]),
-                                     ("", settings_of(OLD), ["the HTTP tokens and all settings"]),
+    for token_text, text, wanted in (("write new", "{", ["all settings except the HTTP tokens"]),
+                                     ("", settings_of(OLD),
+                                      ["the HTTP tokens and all settings except the gossip keys"]),
                                      ("write new", settings_of(OLD), [])):
         tokens.update(tokens=token_text)
         settings.update(key_json=text)

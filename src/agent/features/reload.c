@@ -49,6 +49,7 @@ struct br_reload_attempt {
     bool has_tokens;
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
+    bool has_set_certificate;
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
@@ -158,6 +159,7 @@ static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_att
         if (!was_open) /* clients may need no certificate any more */
             (void)br_agent_warn_of_open_http(agent);
         attempt->tls = NULL;
+        attempt->has_set_certificate = true;
         attempt->tls_why[0] = 0;
     } else if (attempt->tls_why[0] != 0) {
         br_reload_fail(agent, "Keeping the old HTTPS certificate and authorities: %s", attempt->tls_why);
@@ -196,6 +198,18 @@ static void answer_clients(struct br_reload *reload, struct br_reload_attempt *a
     }
 }
 
+/* Appends the parts that are not NULL: `first` before the first of them, and "and" between them. */
+static void append_parts(struct br_reload *reload, const char *first, const char *const *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        size_t size = strlen(reload->failure);
+        if (parts[i] == NULL)
+            continue;
+        (void)snprintf(reload->failure + size, sizeof reload->failure - size, "%s%s", first, parts[i]); /* fits */
+        first = " and ";
+    }
+}
+
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
@@ -207,13 +221,14 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                            : attempt->why[0] != 0 && !keeps_certificate ? "some settings"
                            : attempt->needs_restart ? "settings that need a restart"
                                                     : NULL};
+    const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
+                             attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
+                             attempt->has_keys && attempt->keys.count > 0 && !attempt->keeps_keys ? "the gossip keys"
+                                                                                                  : NULL};
     reload->failure[0] = 0;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        size_t size = strlen(reload->failure);
-        if (parts[i] != NULL) /* all of them fit */
-            (void)snprintf(reload->failure + size, sizeof reload->failure - size, "%s%s",
-                           size > 0 ? " and " : "", parts[i]);
-    }
+    append_parts(reload, "", parts, sizeof parts / sizeof parts[0]);
+    if (!is_valid && attempt->agent->state < BR_AGENT_LEAVING)
+        append_parts(reload, " except ", applied, sizeof applied / sizeof applied[0]);
 }
 
 static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt *attempt)
