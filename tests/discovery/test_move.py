@@ -188,9 +188,11 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
     code, report, _ = lab.command("ours", "doctor", "-rpc-addr=" + node.rpc_text)
     [finding] = node.read("bruit/doctor")["findings"]
     same((code, finding["id"], finding["warning"]), (0, "unsupported", True))
-    for text in (report, finding["who"]):
-        for words in ("locks (3 requests", "from Patroni/3.0 at 127.", " and vault at ", "check-and-set (1 request",
-                      "acls (2 requests"):
+    same(finding["who"], "locks, check-and-set, acls")
+    for text in (report, finding["details"]):
+        same([line.strip().split(",")[0] for line in text.splitlines() if ", the last " in line],
+             ["locks: 3 requests", "check-and-set: 1 request", "acls: 2 requests"])
+        for words in ("from Patroni/3.0 at 127.", " and vault at "):
             assert words in text, (words, text)
     until(lambda: node.log_since(0, "has no ACLs"), SECONDS, "the last refusal in the log")
     lines = node.log_since(0, "Answered 501")

@@ -12,8 +12,10 @@ _Static_assert(BR_FAULT_COUNT <= 64, "br_doctor_peer.faults has one bit for each
 
 void br_diagnosis_release(struct br_diagnosis *diagnosis)
 {
-    for (int i = 0; i < BR_FAULT_COUNT; i++)
+    for (int i = 0; i < BR_FAULT_COUNT; i++) {
         br_blob_release(&diagnosis->findings[i].subjects);
+        br_blob_release(&diagnosis->findings[i].details);
+    }
     br_diagnosis_set_peers(diagnosis, NULL, 0);
 }
 
@@ -113,6 +115,22 @@ static void add_map_of_texts(struct br_diagnosis *diagnosis, enum br_fault fault
     br_blob_release(&list);
 }
 
+/* The kinds of 501 are the subjects, and each has a line with its clients. */
+static void add_unsupported(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    struct br_blob *details = &diagnosis->findings[BR_FAULT_UNSUPPORTED].details;
+    if (br_reply_type(stats, "unsupported") == BR_MP_INVALID)
+        return;
+    struct br_replies pairs = br_reply_pairs(stats, "unsupported");
+    for (size_t i = 0; i < pairs.count; i++) {
+        br_diagnosis_add(diagnosis, BR_FAULT_UNSUPPORTED, "%.*s", BR_PRINT_BYTES(pairs.items[i].key));
+        br_quote_plain(details, pairs.items[i].key);
+        br_blob_text(details, ": ");
+        br_quote_plain(details, br_reply_text(pairs.items[i], NULL));
+        br_blob_text(details, "\n");
+    }
+}
+
 void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct bruit_bytes http_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
@@ -124,7 +142,7 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_HTTP, "%.*s", BR_PRINT_BYTES(http_addr));
     if (rpc_addr.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_RPC, "%.*s", BR_PRINT_BYTES(rpc_addr));
-    add_map_of_texts(diagnosis, BR_FAULT_UNSUPPORTED, stats, "unsupported");
+    add_unsupported(diagnosis, stats);
     add_map_of_texts(diagnosis, BR_FAULT_NO_EFFECT, stats, "no_effect");
 }
 
@@ -202,6 +220,8 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
         br_json_string(json, "id", br_faults[i].id);
         br_json_string(json, "who", br_blob_string(&finding->subjects));
         br_json_string(json, "what", br_faults[i].what);
+        if (finding->details.size > 0)
+            br_json_string(json, "details", br_blob_string(&finding->details));
         br_json_string(json, "means", br_faults[i].means);
         br_json_string(json, "do", br_faults[i].advice);
         if (br_fault_is_warning(i))

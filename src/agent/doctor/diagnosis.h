@@ -91,6 +91,7 @@ struct br_diagnosis {
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
+        struct br_blob details;  /* lines about single subjects, each with its newline */
         unsigned count;
     } findings[BR_FAULT_COUNT];
 };

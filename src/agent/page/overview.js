@@ -7,7 +7,10 @@ import { badge, card, heading, legend, link, note, number, plural, roundTrip, se
   from "./parts.js";
 
 /** @import {Member} from "./cluster.js" */
-/** @typedef {{id: string, who: string, what: string, means: string, do: string, warning?: true}} Finding */
+/**
+ * @typedef {{id: string, who: string, what: string, details?: string, means: string, do: string, warning?: true}}
+ *   Finding
+ */
 
 const SHOWN = 6;
 
@@ -47,6 +50,7 @@ function doctorCard() {
   return card("Doctor", found?.length === 0 && badge("passing", "no faults found"),
     found?.map((finding) => h("div", "finding",
       h("p", "", h("strong", "", finding.who), `: ${finding.what}.`),
+      ...(finding.details?.trimEnd().split("\n") ?? []).map((line) => note(line)),
       note(finding.means),
       h("p", "", prose(finding.do)))),
     !found?.length && note(prose("These checks read what this agent knows. `bruit doctor` also tests the network.")));

@@ -37,9 +37,13 @@ void br_doctor_report_findings(struct br_doctor *doctor)
                     "But it is alone, so the network was not tested. `bruit join ADDRESS` joins a cluster.");
     for (int i = 0; i < BR_FAULT_COUNT; i++) {
         struct br_doctor_finding *finding = &doctor->diagnosis->findings[i];
-        if (finding->count > 0)
-            br_cli_line(cli, "\n%s%s: %s\n  means  %s\n  do     %s",
-                        br_fault_is_warning(i) ? "Warning: " : "", br_blob_string(&finding->subjects),
-                        br_faults[i].what, br_faults[i].means, br_faults[i].advice);
+        if (finding->count == 0)
+            continue;
+        br_cli_line(cli, "\n%s%s: %s", br_fault_is_warning(i) ? "Warning: " : "",
+                    br_blob_string(&finding->subjects), br_faults[i].what);
+        for (const char *line = br_blob_string(&finding->details), *end; (end = strchr(line, '\n')) != NULL;
+             line = end + 1)
+            br_cli_line(cli, "         %.*s", (int)(end - line), line);
+        br_cli_line(cli, "  means  %s\n  do     %s", br_faults[i].means, br_faults[i].advice);
     }
 }
