@@ -188,6 +188,21 @@ Set rpc_auth
 """)
 
 
+@discovery()
+def test_only_an_explicit_false_ends_the_automatic_reloads_of_consul_agent(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+a$ mkdir conf && echo 'auto_reload_config = true service { name = "web" }' > conf/a.hcl
+a& consul agent -dev -config-dir=conf > log
+a$ consul catalog services | grep web
+web
+a$ rm conf/a.hcl && while consul catalog services | grep -q web; do sleep 0.1; done
+a$ echo 'auto_reload_config = false service { name = "web" }' > a.hcl && mv a.hcl conf
+a$ until consul catalog services | grep -q web && grep -q 'is off now' log; do sleep 0.1; done
+a$ grep -c 'auto_reload_config is off now' log
+1
+""")
+
+
 @discovery({"bruit": {}, "consul": {"is_real": True}}, long=["consul"])
 def test_templates_choose_what_consul_chooses(lab: Any, is_real: bool = False) -> None:
     """Both programs quote an invalid address, so x...x:1 around a template shows its result."""
