@@ -99,7 +99,7 @@ int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, 
 
 /* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
 void br_host_note_unreached(struct bruit_host *host, bruit_time since);
-/* The same for a member whose end we saw at `since`. If its address refuses a connection, it is only away. */
+/* The same for a member whose end we saw at `since`. It may run again, unless its address refuses a connection. */
 void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
                         bruit_time since);
 /* For on_stop(): a member announced a restart at `since` or later, and is not back yet. */

@@ -4,9 +4,6 @@
  * That proves nothing about now, because a supervisor may have started them again behind a cut. So they count as
  * unreached until their address refuses a connection during the stop. We dial them only if the report depends on it. A
  * member that answers joins us again, and can be the heir.
- *
- * A firewall that rejects sends the same packet as a host without the process. So a refusal only makes the member count
- * as away: it is still owed what came after its end.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -37,7 +34,6 @@ void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const 
 {
     BR_ASSERT(bruit_is_stopping(host->engine));
     struct br_ended *ended = &host->engine->stop.ended;
-    br_host_note_away(host, since);
     struct br_ended_member *items = br_array_reserve(&host->engine->core.alloc, ended->items, &ended->capacity,
                                                      ended->count + 1, sizeof *items);
     if (items == NULL) {

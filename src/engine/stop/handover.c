@@ -4,8 +4,7 @@
  *
  * All modules follow one rule. A thing is handed over when a member that is not stopping confirms it during the stop.
  * Without that it is reported, unless nobody can stay, or it had spread before any member fell silent.
- * A member that has announced a restart or crashed confirms nothing, but it may be back, and lacks what came after it
- * went.
+ * A member that has announced a restart confirms nothing, but it will be back, and lacks what came after it went.
  *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.

@@ -160,11 +160,9 @@ PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
         out->count = 0;
 }
 
-PLANT(void, br_host_note_ended, struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
-      bruit_time since)
+PLANT(bruit_time, br_ended_since, const struct bruit_engine *engine)
 {
-    if (planted_bug != TRUSTS_OLD_ENDS)
-        __real_br_host_note_ended(host, name, addr, since);
+    return planted_bug == TRUSTS_OLD_ENDS ? BRUIT_NEVER : __real_br_ended_since(engine);
 }
 
 PLANT(void, br_topic_hand_over, void *self, struct bruit_handover *out)

@@ -119,9 +119,10 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
         return false;
     if (process->last_stopped == BRUIT_NEVER)
         return true;
-    /* The node may have seen the end of an earlier process. If a firewall rejects, it owes only what came later. */
-    return process->started < value->written ||
-           (!ledger->has_rejections && !pair->lists && pair->lists_since < ledger->stop_began[node]);
+    /* The node may have seen the end of an earlier process. A firewall that rejects then looks like a proof. */
+    if (ledger->has_rejections)
+        return false;
+    return process->started < value->written || (!pair->lists && pair->lists_since < ledger->stop_began[node]);
 }
 
 static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
