@@ -343,6 +343,11 @@ if(BRUIT_AGENT)
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
         src/codec/tls/*.c src/engine/tls/*.c)
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
+    # Tables for unwinding are a sixth of that code. A debugger needs none for commands and for reading the settings,
+    # whose faults can be repeated; a build with -g has its own.
+    file(GLOB_RECURSE repeatable src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c)
+    set_property(SOURCE ${repeatable} APPEND PROPERTY COMPILE_OPTIONS
+        $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)
     set(page_table ${CMAKE_CURRENT_BINARY_DIR}/generated/page_files.inc)
