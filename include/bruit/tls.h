@@ -135,7 +135,7 @@ struct bruit_tls_options {
      * 255 bytes; copied.
      */
     const char *pattern;
-    bruit_time key_lifetime; /* after which the datagram key is replaced: at least a minute. 0: an hour */
+    bruit_time key_lifetime; /* after which the datagram key is replaced: a minute to a week. 0: an hour */
     bool is_renewed;         /* the provider has new certificates: links are replaced, without a loss */
 };
 

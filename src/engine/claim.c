@@ -67,7 +67,7 @@ static bool is_vetoed(struct bruit_engine *engine, const struct br_alive *alive)
 static inline bool admit_member(struct bruit_engine *engine, const struct br_alive *alive)
 {
     if (BR_UNLIKELY(engine->tls != NULL) && br_tls_bans_name(engine->tls, alive->node)) {
-        br_core_drop(&engine->core, BRUIT_DROP_VETOED);
+        br_core_drop(&engine->core, BRUIT_DROP_REVOKED);
         return false;
     }
     if (is_welcome(engine, alive))

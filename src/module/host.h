@@ -72,6 +72,9 @@ struct br_former {
 /* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
+/* Has a note of <bruit/tls.h> revoked this name? `on_revocation` is called when that may have become true of some. */
+bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name);
+void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(void *self));
 /* Does the engine carry a module that other members must know of, such as replicated state? */
 bool br_host_has_capabilities(const struct bruit_host *host);
 

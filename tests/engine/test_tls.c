@@ -180,6 +180,21 @@ static void test_revokes_at_once_and_undoes_it(void **state)
     expect_one_key(NODES);
 }
 
+/* Most hosts are revoked after they were taken off the network. Nobody shall dial them for a day. */
+static void test_a_failed_member_has_left_once_it_is_revoked(void **state)
+{
+    struct bruit_status_member member;
+    (void)state;
+    bruit_config_standard_modules(&w->config);
+    cluster(3, BRUIT_TLS_REQUIRE);
+    world_kill(w, 2);
+    world_run(w, 40 * BRUIT_SECOND);
+    assert_int_equal(revoke_member(0, "ca", "n2"), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(bruit_status_find(w->nodes[1].engine, bruit_text("n2"), &member), 0);
+    assert_int_equal(member.status, BRUIT_STATUS_LEFT);
+}
+
 /* Each side of a cut revokes a member of the other. */
 static void test_unites_concurrent_revocations(void **state)
 {
@@ -262,6 +277,8 @@ static void expect_refusal(const char *ours, const char *theirs)
     assert_false(status_of(1).has_key);
     assert_string_equal(status_of(0).refusal, ours);
     assert_string_equal(status_of(1).refusal, theirs);
+    assert_true(world_stats(w, 0).drops[BRUIT_DROP_TLS_REFUSED] > 0);
+    assert_true(world_stats(w, 1).drops[BRUIT_DROP_TLS_REFUSED] > 0);
 }
 
 static void test_names_a_refusal_on_both_sides(void **state)
@@ -310,6 +327,69 @@ static void test_accepts_no_recorded_datagram(void **state)
         world_settle(w, node);
     }
     assert_true(recorded_size > 0);
+    assert_int_equal(world_stats(w, 1).drops[BRUIT_DROP_REPLAYED], 3);
+}
+
+/* The new process hears the key's age late, so by its clock the datagram was sent after its start. */
+static void test_accepts_no_datagram_of_its_predecessor(void **state)
+{
+    (void)state;
+    w->latency = 100 * BRUIT_MILLISECOND;
+    cluster(2, BRUIT_TLS_REQUIRE);
+    recorded_size = 0;
+    for (w->passes = record_datagram; recorded_size == 0;)
+        world_run(w, BRUIT_MILLISECOND);
+    w->passes = NULL;
+    struct bruit_bytes datagram = br_bytes(recorded, recorded_size);
+    assert_int_equal(bruit_recv_datagram(w->nodes[1].engine, &w->nodes[0].addr, datagram, w->now), 0);
+    assert_int_equal(world_stats(w, 1).drops[BRUIT_DROP_REPLAYED], 0);
+    world_kill(w, 1);
+    start(1, BRUIT_TLS_REQUIRE);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, 2 * BRUIT_SECOND);
+    expect_one_key(2);
+    struct bruit_stats before = world_stats(w, 1);
+    assert_int_equal(bruit_recv_datagram(w->nodes[1].engine, &w->nodes[0].addr, datagram, w->now), 0);
+    assert_int_equal(world_stats(w, 1).messages_in, before.messages_in);
+    assert_int_equal(world_stats(w, 1).drops[BRUIT_DROP_REPLAYED], before.drops[BRUIT_DROP_REPLAYED] + 1);
+}
+
+/* The key of an authority was stolen, and n2 has a certificate from it. */
+static void test_a_dropped_authority_loses_the_key(void **state)
+{
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    for (unsigned step = 0; step < 3; step++)
+        for (uint32_t i = 0; i < 2; i++) {
+            provide(i, step < 2 ? "both" : "ca2", step == 0 ? w->nodes[i].name : i == 0 ? "new0" : "new1");
+            configure(i, BRUIT_TLS_REQUIRE, PATTERN, true);
+        }
+    world_run(w, 12 * BRUIT_SECOND);
+    expect_one_key(2);
+    expect_nobody(2, BRUIT_CHANGE_SUSPECTED);
+}
+
+/* Two clusters meet. The one with the lesser key is about to replace it, and the other keeps its own until then. */
+static void test_reads_a_key_while_its_successor_settles(void **state)
+{
+    (void)state;
+    cluster(2, BRUIT_TLS_REQUIRE);
+    for (uint32_t i = 2; i < 4; i++) {
+        provide(world_add(w), "ca", i == 2 ? "n2" : "n3");
+        start(i, BRUIT_TLS_REQUIRE);
+    }
+    assert_int_equal(world_join(w, 3, 2), 0);
+    world_run(w, 12 * BRUIT_SECOND);
+    uint32_t lesser = status_of(0).key_id < status_of(2).key_id ? 0 : 2;
+    configure(lesser, BRUIT_TLS_REQUIRE, "any.test," PATTERN, false);
+    while (status_of(lesser).key_generation == 1)
+        world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(world_join(w, 2 - lesser, lesser), 0);
+    world_run(w, 2 * BRUIT_SECOND);
+    uint64_t drops = world_stats(w, lesser).drops[BRUIT_DROP_UNDECRYPTABLE];
+    world_run(w, 7 * BRUIT_SECOND);
+    assert_int_equal(world_stats(w, lesser).drops[BRUIT_DROP_UNDECRYPTABLE], drops);
+    expect_one_key(4);
 }
 
 static void test_moves_from_a_shared_key_and_back(void **state)
@@ -350,7 +430,7 @@ static void test_changes_the_authority(void **state)
         }
     expect_one_key(6);
     assert_int_equal(status_of(0).notes, 0);
-    assert_true(status_of(0).key_generation < 10);
+    assert_true(status_of(0).key_generation < 16);
     expect_nobody(6, BRUIT_CHANGE_SUSPECTED);
 }
 
@@ -450,12 +530,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_replaces_the_key_without_a_loss),
         TEST(test_revokes_at_once_and_undoes_it),
+        TEST(test_a_failed_member_has_left_once_it_is_revoked),
         TEST(test_unites_concurrent_revocations),
         TEST(test_bans_a_key_under_any_name),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
         TEST(test_names_a_refusal_on_both_sides),
         TEST(test_accepts_no_recorded_datagram),
+        TEST(test_accepts_no_datagram_of_its_predecessor),
+        TEST(test_a_dropped_authority_loses_the_key),
+        TEST(test_reads_a_key_while_its_successor_settles),
         TEST(test_moves_from_a_shared_key_and_back),
         TEST(test_changes_the_authority),
         TEST(test_a_stranger_gets_few_handshakes),

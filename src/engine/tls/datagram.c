@@ -49,6 +49,25 @@ static const struct br_wire *drop_envelope(struct br_tls *tls, const struct brui
     return NULL;
 }
 
+/*
+ * Whether an authentic datagram is new. What was sealed before we got its key is not, since the process before ours may
+ * have accepted it. That holds as far as members agree on the key's age, so each datagram brings ours up to date.
+ */
+static bool admit_envelope(struct br_tls *tls, struct br_datagram_key *key, const struct br_envelope *envelope,
+                           const struct bruit_addr *from)
+{
+    int64_t now_ms = br_tls_now_ms(tls), age_ms = now_ms - key->born_ms;
+    int64_t ahead_ms = (int32_t)(envelope->age_ms - (uint32_t)age_ms);
+    if (ahead_ms > BR_REPLAY_WINDOW_MS / 2 || ahead_ms < -BR_REPLAY_WINDOW_MS / 2)
+        repair_key_with(tls, from);
+    if (age_ms + ahead_ms < key->first_age_ms ||
+        !br_replay_admit(&tls->replay, envelope->nonce, now_ms + ahead_ms, now_ms))
+        return false;
+    if (ahead_ms > 1) /* One millisecond may be rounding, by which two members would drive each other on. */
+        key->born_ms -= ahead_ms - 1;
+    return true;
+}
+
 const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr *from, struct bruit_bytes *packet)
 {
     struct br_core *core = tls->core;
@@ -63,18 +82,13 @@ const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr 
     struct bruit_bytes us =
         envelope.kind == BR_ENVELOPE_NAMED ? core->config.name : br_envelope_address(&home, address);
     bool is_known = false;
-    for (const struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
+    for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
         if (key->read_until <= core->now || key->id != envelope.key_id)
             continue;
         is_known = true;
-        if (br_envelope_open(&envelope, tls->provider->cipher, key->prepared, us, opened->data, packet) != 0)
-            continue;
-        int64_t now_ms = br_tls_now_ms(tls);
-        int64_t ahead_ms = (int32_t)(envelope.age_ms - (uint32_t)(now_ms - key->born_ms));
-        if (ahead_ms > BR_REPLAY_WINDOW_MS / 2 || ahead_ms < -BR_REPLAY_WINDOW_MS / 2)
-            repair_key_with(tls, from);
-        bool is_new = br_replay_admit(&tls->replay, envelope.nonce, now_ms + ahead_ms, now_ms);
-        return is_new ? &tls->wire : drop_envelope(tls, from, BRUIT_DROP_UNDECRYPTABLE);
+        if (br_envelope_open(&envelope, tls->provider->cipher, key->prepared, us, opened->data, packet) == 0)
+            return admit_envelope(tls, key, &envelope, from) ? &tls->wire
+                                                             : drop_envelope(tls, from, BRUIT_DROP_REPLAYED);
     }
     if (!is_known)
         repair_key_with(tls, from);

@@ -5,6 +5,7 @@
  * 2. Whoever has none after an update makes one. The greatest (generation, ID, secret) wins.
  * 3. A key that replaces a settled one is used after 10 s, and the old one is read for another minute.
  * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
+ * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before.
  *
  * Generations begin anew with each note, so a thief that has used them up leaves no damage behind.
  */
@@ -14,6 +15,8 @@
 #define KEY_READ_TIME (60 * BRUIT_SECOND)
 /* A smaller correction of a key's age is the delay of the network, and is not passed on. */
 #define KEY_AGE_NEWS_MS 2000
+/* When all members drop an authority at once, one of them makes a key in about this time. The others then need not. */
+#define NARROWING_TURN (200 * BRUIT_MILLISECOND)
 
 static void drop_datagram_key(struct br_tls *tls, struct br_datagram_key *key)
 {
@@ -64,6 +67,7 @@ static struct br_datagram_key *keep_key(struct br_tls *tls, const struct br_tls_
         return NULL;
     }
     key->born_ms = br_tls_now_ms(tls) - (int64_t)given->age_ms;
+    key->first_age_ms = (int64_t)given->age_ms;
     key->read_until = br_time_add(tls->core->now, KEY_READ_TIME);
     key->generation = given->generation;
     key->id = given->id;
@@ -92,10 +96,33 @@ static bruit_time time_until_age(const struct br_tls *tls, bruit_time age)
     return br_time_since((bruit_time)key_age_ms(tls, tls->newest) * BRUIT_MILLISECOND, age);
 }
 
+static bool is_from_before_narrowing(const struct br_tls *tls)
+{
+    return tls->newest->born_ms <= tls->narrowed_ms;
+}
+
+static void plan_replacement(struct br_tls *tls)
+{
+    bruit_time wait = time_until_age(tls, tls->key_lifetime);
+    if (is_from_before_narrowing(tls)) {
+        bruit_time turns = br_time_mul(NARROWING_TURN, br_view_live_count(&tls->core->view) + 1);
+        bruit_time grace = br_time_since(tls->core->now, (bruit_time)(tls->narrowed_ms + 1) * BRUIT_MILLISECOND);
+        wait = br_time_min(wait, grace + br_rng_time_below(&tls->rng, turns));
+    }
+    tls->replace_at = br_time_add(tls->core->now, wait);
+}
+
+void br_keys_after_narrowing(struct br_tls *tls, bruit_time shut_at)
+{
+    tls->narrowed_ms = (int64_t)(shut_at / BRUIT_MILLISECOND);
+    if (tls->newest != NULL)
+        plan_replacement(tls);
+}
+
 static void announce_key(struct br_tls *tls, bool needs_visits)
 {
     tls->version++;
-    tls->replace_at = br_time_add(tls->core->now, time_until_age(tls, tls->key_lifetime));
+    plan_replacement(tls);
     if (needs_visits && tls->spread_at == BRUIT_NEVER)
         tls->spread_at = tls->core->now;
 }
@@ -162,7 +189,8 @@ static void correct_key_age(struct br_tls *tls, struct br_datagram_key *key, con
         announce_key(tls, true);
 }
 
-static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given, struct bruit_bytes trusted)
+static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given, struct bruit_bytes trusted,
+                              bool is_peer_current)
 {
     bool is_greater = tls->newest == NULL || compare_keys(given, tls->newest) > 0;
     if (!br_notes_match(tls, given->ledger, br_bytes(NULL, 0))) {
@@ -176,20 +204,23 @@ static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given
             correct_key_age(tls, key, given);
             return;
         }
-    /* A young key that has lost is still read, while the members that use it learn of the winner. */
-    struct br_datagram_key *key = is_greater || given->age_ms < KEY_SETTLED_MS ? keep_key(tls, given) : NULL;
+    /* A key that has lost is still read while its users learn of the winner, or wait for the winner to settle. */
+    bool is_in_use = is_peer_current || given->age_ms < KEY_SETTLED_MS;
+    struct br_datagram_key *key = is_greater || is_in_use ? keep_key(tls, given) : NULL;
     if (key != NULL && is_greater)
         adopt_key(tls, key);
 }
 
 bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted)
 {
-    for (unsigned i = 0; i < update->key_count; i++)
-        take_datagram_key(tls, &update->keys[i], trusted);
-    if (update->key_count == 0 || tls->newest == NULL)
+    if (update->key_count == 0)
         return false;
     const struct br_tls_key *last = &update->keys[update->key_count - 1];
-    return compare_keys(last, tls->newest) < 0 && br_notes_match(tls, last->ledger, br_bytes(NULL, 0));
+    bool is_peer_current = tls->newest != NULL && compare_keys(last, tls->newest) >= 0;
+    for (unsigned i = 0; i < update->key_count; i++)
+        take_datagram_key(tls, &update->keys[i], trusted, is_peer_current);
+    return tls->newest != NULL && compare_keys(last, tls->newest) < 0 &&
+           br_notes_match(tls, last->ledger, br_bytes(NULL, 0));
 }
 
 void br_keys_describe(struct br_tls *tls, struct br_tls_update *out)
@@ -218,7 +249,7 @@ static bool has_first_name(const struct br_core *core)
 void br_keys_replace(struct br_tls *tls)
 {
     BR_ASSERT(tls->newest != NULL);
-    bool is_overdue = time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0;
+    bool is_overdue = time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0 || is_from_before_narrowing(tls);
     tls->replace_at = br_time_add(tls->core->now, BRUIT_SECOND + br_rng_time_below(&tls->rng, tls->key_lifetime));
     if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core)))
         make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger));

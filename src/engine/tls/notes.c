@@ -264,7 +264,7 @@ static bool notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
 }
 
 /* The member has *left*, not failed: nobody shall wait for it, or count it in a cut. */
-void br_notes_expel(struct br_tls *tls, struct bruit_bytes name)
+static void expel_member(struct br_tls *tls, struct bruit_bytes name)
 {
     struct br_core *core = tls->core;
     uint32_t slot = br_view_find_text(&core->view, name);
@@ -292,6 +292,15 @@ bool br_notes_ban_peer(const struct br_tunnel *tunnel)
            (tunnel->stage > BR_TUNNEL_HELLO && names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name)));
 }
 
+/* Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address. */
+void br_notes_refuse_peer(struct br_tunnel *tunnel)
+{
+    struct br_tls *tls = tunnel->tls;
+    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_buf_bytes(tunnel->name)))
+        expel_member(tls, br_buf_bytes(tunnel->name));
+    br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
+}
+
 void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
 {
     remove_outdated_crls(tls);
@@ -309,12 +318,23 @@ void br_notes_shut_out(struct br_tls *tls)
     const struct br_view *view = &tls->core->view;
     for (uint32_t slot = 1; slot < view->used; slot++)
         if (br_view_is_listed(view, slot) && br_tls_bans_name(tls, br_core_name(tls->core, slot)))
-            br_notes_expel(tls, br_core_name(tls->core, slot));
+            expel_member(tls, br_core_name(tls->core, slot));
     for (uint32_t i = 0; i < tls->tunnel_count; i++) {
         struct br_tunnel *tunnel = tls->tunnels[i];
-        if (tunnel->stage < BR_TUNNEL_HELLO || tunnel->stage == BR_TUNNEL_ENDING || !br_notes_ban_peer(tunnel))
-            continue;
-        br_notes_expel(tls, br_buf_bytes(tunnel->name));
-        br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
+        if (tunnel->stage >= BR_TUNNEL_HELLO && tunnel->stage != BR_TUNNEL_ENDING && br_notes_ban_peer(tunnel))
+            br_notes_refuse_peer(tunnel);
     }
+    for (size_t i = 0; i < tls->engine->host_count; i++)
+        if (tls->engine->hosts[i].on_revocation != NULL)
+            tls->engine->hosts[i].on_revocation(tls->engine->hosts[i].state);
+}
+
+bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name)
+{
+    return host->engine->tls != NULL && br_tls_bans_name(host->engine->tls, name);
+}
+
+void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(void *self))
+{
+    host->on_revocation = on_revocation;
 }

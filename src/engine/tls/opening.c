@@ -49,9 +49,7 @@ void br_opening_begin(struct br_tunnel *tunnel)
     if (!br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes(NULL, 0))) {
         br_opening_refuse(tunnel, BR_REFUSAL_NAME);
     } else if (br_notes_ban_peer(tunnel)) {
-        if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_buf_bytes(tunnel->name)))
-            br_notes_expel(tls, br_buf_bytes(tunnel->name));
-        br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
+        br_notes_refuse_peer(tunnel);
     } else if (tunnel->is_dialled) {
         send_tls_hello(tunnel);
     }

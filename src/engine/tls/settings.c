@@ -11,6 +11,8 @@
 #define FIRST_KEY_LEAD (2 * BRUIT_SECOND)
 /* A link that is out of date is closed after this, even without a replacement. */
 #define RENEWAL_GRACE (5 * BRUIT_SECOND)
+/* The age in a datagram wraps around after 49 days, and a recording would then be new again. */
+#define KEY_LIFETIME_MAX (7 * 86400 * BRUIT_SECOND)
 #define SPREAD_VISITS 3
 /* Up to this many members, the ring of watch links alone carries a new key to all within 16 steps. */
 #define RING_MEMBERS_MAX 64
@@ -30,6 +32,7 @@ static struct br_tls *tls_of(struct bruit_engine *engine)
     tls->wire = engine->wire;
     tls->wire.keyring = NULL;
     tls->version = 1;
+    tls->narrowed_ms = INT64_MIN;
     tls->replace_at = tls->spread_at = tls->renew_at = tls->save_at = tls->wrap_at = tls->turn_at = BRUIT_NEVER;
     br_rng_init(&tls->rng, core->config.seed, "tls");
     br_token_bucket_init(&tls->strangers, HANDSHAKES_A_SECOND, HANDSHAKES_AT_ONCE, core->now);
@@ -56,8 +59,9 @@ const char *bruit_tls_check(const struct bruit_tls_options *options, struct brui
         return NULL;
     if (options->mode > BRUIT_TLS_REQUIRE || options->provider == NULL || options->pattern == NULL)
         return "TLS needs a mode, a provider, and a pattern for the names in certificates";
-    if (options->key_lifetime != 0 && options->key_lifetime < 60 * BRUIT_SECOND)
-        return "the lifetime of the datagram key must be a minute or more";
+    if (options->key_lifetime != 0 &&
+        (options->key_lifetime < 60 * BRUIT_SECOND || options->key_lifetime > KEY_LIFETIME_MAX))
+        return "the lifetime of the datagram key must be between a minute and a week";
     const char *wrong = br_tls_pattern_check(br_bytes_string(options->pattern));
     if (wrong != NULL)
         return wrong;
@@ -108,6 +112,27 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
         br_keys_clear(tls);
 }
 
+/* The ledger still lists the authorities from before. A pattern that was only extended at its end admits no fewer. */
+static bool admits_fewer(const struct br_tls *tls, const struct bruit_tls_provider *provider,
+                         struct bruit_bytes pattern)
+{
+    struct bruit_bytes authorities = provider->authorities(provider->context);
+    size_t size = tls->pattern.size;
+    for (size_t at = 0; at < tls->ledger.size; at += BR_LEDGER_ENTRY)
+        if (!br_marks_have(authorities, tls->ledger.data + at))
+            return true;
+    return size > 0 && (pattern.size < size || memcmp(pattern.data, tls->pattern.data, size) != 0 ||
+                        (pattern.size > size && pattern.data[size] != ','));
+}
+
+/* Links get their grace and a second for the bye. renew_links() then needs up to a second, and one more is spare. */
+static void begin_narrowing(struct br_tls *tls)
+{
+    tls->narrow_epoch = ++tls->epoch;
+    tls->shut_at = br_time_add(tls->core->now, RENEWAL_GRACE + BRUIT_SECOND);
+    br_keys_after_narrowing(tls, br_time_add(tls->shut_at, 2 * BRUIT_SECOND));
+}
+
 int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now)
 {
     bool is_on = options->mode != BRUIT_TLS_OFF;
@@ -126,7 +151,8 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
     bool is_outdating = !is_on || options->is_renewed;
     if (is_on) {
         struct bruit_bytes pattern = br_bytes_string(options->pattern);
-        is_outdating |= !br_bytes_equal(pattern, tls->pattern);
+        bool is_narrowing = admits_fewer(tls, options->provider, pattern);
+        is_outdating |= is_narrowing || !br_bytes_equal(pattern, tls->pattern);
         BR_ASSERT(pattern.size <= sizeof tls->pattern_text); /* bruit_tls_check() has refused a longer one */
         memcpy(tls->pattern_text, pattern.data, pattern.size);
         tls->pattern = br_bytes(tls->pattern_text, pattern.size);
@@ -134,6 +160,8 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
+        if (is_narrowing)
+            begin_narrowing(tls);
     }
     tls->epoch += is_outdating;
     if (is_outdating || options->mode != tls->mode)
@@ -237,7 +265,9 @@ static void renew_links(struct br_tls *tls)
             br_link_renew(links, link);
     }
     for (uint32_t i = 0; i < tls->tunnel_count; i++) { /* one of them may become a link later */
-        const struct br_tunnel *tunnel = tls->tunnels[i];
+        struct br_tunnel *tunnel = tls->tunnels[i];
+        if (tunnel->epoch < tls->narrow_epoch && tls->shut_at <= now)
+            br_tunnel_fail(tunnel, BRUIT_ETIMEOUT, "it began before our authorities or our pattern changed");
         bruit_time from = tunnel->epoch != tls->epoch ? now : tunnel->expires_at;
         tls->renew_at = br_time_min(tls->renew_at, br_time_max(from, br_time_add(now, BRUIT_SECOND)));
     }

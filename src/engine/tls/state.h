@@ -36,6 +36,7 @@ struct br_datagram_key {
     void *prepared; /* the cipher's; NULL: the place is free */
     struct br_buf *ledger;
     int64_t born_ms;       /* on our clock */
+    int64_t first_age_ms;  /* when we got it. An earlier process may have accepted datagrams up to this age */
     bruit_time read_until; /* BRUIT_NEVER for the newest, and for the one in use */
     uint32_t generation;
     uint32_t id;
@@ -113,6 +114,7 @@ struct br_tls {
     struct br_datagram_key *newest; /* these two are NULL together */
     struct br_datagram_key *in_use;
     bruit_time key_lifetime;
+    int64_t narrowed_ms; /* keys born until then may have reached peers that we no longer trust */
     uint32_t version; /* grows with each change of notes or keys that links must hear of */
     struct br_replay replay;
 
@@ -127,8 +129,10 @@ struct br_tls {
     bruit_time quiet_until; /* of the log about refusals */
 
     uint32_t epoch;         /* grows when all tunnels are out of date */
+    uint32_t narrow_epoch;  /* the first since we last dropped an authority or a part of the pattern */
     uint32_t last_plain;    /* the number of the last stream before the change of mode */
     bruit_time changed_at;  /* of mode or epoch */
+    bruit_time shut_at;     /* then the tunnels from before narrow_epoch end, whatever they are doing */
     bruit_time replace_at;  /* timers: the next key */
     bruit_time spread_at;   /* visits with a new key */
     bruit_time renew_at;    /* a look for links that are out of date */
@@ -156,7 +160,8 @@ void br_notes_settle(struct br_tls *tls, uint32_t arrivals);
 void br_notes_shut_out(struct br_tls *tls);
 void br_notes_save(struct br_tls *tls);
 bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
-void br_notes_expel(struct br_tls *tls, struct bruit_bytes name);
+/* Refuses a peer that is banned, and marks it as left. */
+void br_notes_refuse_peer(struct br_tunnel *tunnel);
 /* Does `ledger` have our notes, for each authority that we trust and, unless `among` is empty, it lists? */
 bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among);
 
@@ -171,6 +176,8 @@ bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct
 void br_keys_describe(struct br_tls *tls, struct br_tls_update *out);
 struct br_datagram_key *br_keys_in_use(struct br_tls *tls);
 void br_keys_replace(struct br_tls *tls);
+/* We admit fewer certificates. Their holders may get keys until `shut_at`, so each key from before that must go. */
+void br_keys_after_narrowing(struct br_tls *tls, bruit_time shut_at);
 
 /* ---- tunnel.c ---- */
 

@@ -136,7 +136,7 @@ void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
     if (tunnel->stage == BR_TUNNEL_ENDING)
         return;
     tls->refusal = why;
-    br_core_drop(tls->core, BRUIT_DROP_VETOED);
+    br_core_drop(tls->core, BRUIT_DROP_TLS_REFUSED);
     if (tls->core->now >= tls->quiet_until) { /* a stranger must not fill the log */
         tls->quiet_until = br_time_add(tls->core->now, BRUIT_SECOND);
         br_text_init(&text, line, sizeof line);

@@ -170,6 +170,8 @@ size_t br_status_verify(const void *self);
 /* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
 void br_status_announce(struct br_status *s);
 void br_status_set_leaving(struct br_status *s, uint32_t entry);
+/* For br_host_set_on_revocation(): failed members whose names are revoked have left. The engine ends the live ones. */
+void br_status_dismiss_revoked(void *self);
 /*
  * Makes a leave intent about the member called `name`, and is the first to hear it. Returns the message to broadcast,
  * in `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes.

@@ -128,6 +128,15 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
     return true;
 }
 
+void br_status_dismiss_revoked(void *self)
+{
+    struct br_status *s = self;
+    for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
+        if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
+            br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
+            (void)apply_leave(s, i, false);
+}
+
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
 {
     if (time > e->status_time)

@@ -552,6 +552,7 @@ static uint32_t failed_at(const struct br_status *s, uint64_t n)
  */
 static void reconnect(struct br_status *s)
 {
+    br_status_dismiss_revoked(s); /* those that were listed after their revocation, from the disk or by a sync */
     uint64_t failed = s->roll.count[BRUIT_STATUS_FAILED];
     uint64_t rest = br_roll_count(&s->roll) - failed - s->roll.count[BRUIT_STATUS_LEFT];
     if (failed == 0 || (rest > 0 && bruit_host_random_below(s->host, rest) >= failed))
@@ -620,6 +621,7 @@ static int status_init(void *self, struct bruit_host *host)
     bruit_status_options_default(&s->options);
     br_host_set_verify(host, br_status_verify);
     br_host_set_recall(host, br_reach_recall);
+    br_host_set_on_revocation(host, br_status_dismiss_revoked);
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
