@@ -92,6 +92,8 @@ static int open_record(const char *text, const struct br_scenario *scenario, str
                             (unsigned)(scenario->config.nodes - 1));
     if (scenario->config.in_step || scenario->in_rounds)
         return br_tool_fail(COMMAND, "--record does not go with \"in_step yes\" or \"in_rounds yes\".");
+    if (scenario->has_tls)
+        return br_tool_fail(COMMAND, "--record does not go with \"tls\": a recording lacks the keys. Use --trace.");
     if (br_recorder_new(recorder, (uint32_t)node, end + 1, why, sizeof why) != 0)
         return br_tool_fail(COMMAND, "%s.", why);
     return 0;

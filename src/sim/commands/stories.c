@@ -20,7 +20,7 @@
 struct options {
     uint64_t nodes, steps, seeds, every, jobs, minutes, show;
     const char *without, *into;
-    bool keep_going;
+    bool tls, keep_going;
     struct br_tool_output output;
 };
 
@@ -33,6 +33,8 @@ static const struct br_flag flags[] = {
      "Run each story with so many seeds. Default: 1."},
     {"every", BR_FLAG_POSITIVE, offsetof(struct options, every), "N", NULL,
      "Take a sample: one of each N stories."},
+    {"tls", BR_FLAG_SWITCH, offsetof(struct options, tls), NULL, NULL,
+     "With TLS, a renewal, and one member more, which is revoked."},
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no story fail by them."},
     {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
@@ -108,7 +110,7 @@ static size_t text_of_run(struct shelf *shelf, uint64_t run, char text[BR_SWARM_
     bool exists = turn_to(shelf, 1 + sample * options->every + sample % options->every);
     BR_ASSERT(exists);
     uint64_t seed = (shelf->number - 1) * options->seeds + run / 2 % options->seeds + 1;
-    return br_swarm_story_text(&shelf->story, seed, does_run_watch(run), text);
+    return br_swarm_story_text(&shelf->story, seed, does_run_watch(run), options->tls, text);
 }
 
 enum figure { WRONG_VERDICTS, OUTAGES, UNKNOWN_MS, FIGURES };
@@ -152,8 +154,9 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
         summarize(&shelf->story, summary);
         (void)snprintf(title, sizeof title, "Story %" PRIu64 " of %u nodes", shelf->number,
                        (unsigned)shelf->story.nodes);
-        (void)snprintf(path, sizeof path, "%s/story-%u-%" PRIu64 "%s.scn", shelf->options->into,
-                       (unsigned)shelf->story.nodes, shelf->number, watches ? "" : "-probes");
+        (void)snprintf(path, sizeof path, "%s/story-%u-%" PRIu64 "%s%s.scn", shelf->options->into,
+                       (unsigned)shelf->story.nodes, shelf->number, shelf->options->tls ? "-tls" : "",
+                       watches ? "" : "-probes");
         bool is_written = br_campaign_save(COMMAND, path, title, &failure->verdict, text);
         br_sheet_text(sheet, "%s",
                       failure->verdict.check[0] != 0 ? failure->verdict.check
@@ -238,6 +241,8 @@ static int run_stories(struct shelf *shelf, uint64_t stories)
     br_report_set(report, "stories", "%s%" PRIu64, stories == STORIES_MAX ? "the first " : "", stories);
     br_report_set_number(report, "every", (double)options->every);
     br_report_set_number(report, "seeds", (double)options->seeds);
+    if (options->tls)
+        br_report_set(report, "tls", "require");
     br_report_set(report, "revision", "%s", BRUIT_VERSION);
     br_tool_begin(report, &options->output);
     br_tool_catch_stop(NULL);
@@ -259,7 +264,7 @@ static int show(struct shelf *shelf)
                            options->show);
         return BR_OUTCOME_REFUSED;
     }
-    (void)br_swarm_story_text(&shelf->story, options->show, true, text);
+    (void)br_swarm_story_text(&shelf->story, options->show, true, options->tls, text);
     (void)fputs(text, stdout);
     return 0;
 }

@@ -59,7 +59,7 @@ static const struct br_tool_usage usage = {
         "  the cluster must recover; the rules are checked all the time (\"bruit sim run --language\" lists\n"
         "  them). The scenario of a failing seed is written to a file. The exit codes are those of bruit-sim\n"
         "  run. Half of the seeds run like agents, and all from 2000M on do. Every tenth is about topics, and\n"
-        "  so are all from 1000M up to there.\n",
+        "  so are all from 1000M up to there. From 3000M on, the agents have TLS, and some are revoked.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "checks|failures",
@@ -143,12 +143,14 @@ static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
 
 /*
  * The seeds about topics draw no services and no values, and few faults of members. Those that all run like agents
- * draw no second cluster.
+ * draw no second cluster. Those about TLS draw few other incidents, and no others draw TLS.
  */
 static bool is_aimed_at(const struct br_swarm_options *wanted, size_t check)
 {
     if (wanted->without >> check & 1u)
         return false;
+    if (wanted->first >= BR_SWARM_TLS_SEEDS || br_checks[check]->needs_tls)
+        return wanted->first >= BR_SWARM_TLS_SEEDS && (br_checks[check]->needs_tls || check == br_check_id_accuracy);
     if (wanted->first >= BR_SWARM_AGENT_SEEDS)
         return check != br_check_id_separation;
     return wanted->first < BR_SWARM_TOPIC_SEEDS || check == br_check_id_topics;

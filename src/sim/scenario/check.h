@@ -47,7 +47,11 @@
     X(handover) \
     X(replication) \
     X(synced) \
-    X(complete)
+    X(complete) \
+    X(secrecy) \
+    X(rekeying) \
+    X(exclusion) \
+    X(readmission)
 
 enum br_check_id {
 #define BR_CHECK_ID(name) br_check_id_##name,
@@ -80,6 +84,7 @@ struct br_check {
     const char *name;
     const char *sentence; /* what must hold */
     bool is_liveness;
+    bool needs_tls; /* it judges only scenarios with the setting `tls` */
     /* Makes `*state`; 0 or BRUIT_ENOMEM. NULL: nothing is needed. It is freed with free(), after `end`. */
     int (*begin)(struct br_run *run, void **state);
     void (*end)(void *state);

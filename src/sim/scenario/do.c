@@ -434,6 +434,11 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_SUSPEND:
     case BR_ACT_WALL:
     case BR_ACT_RENEW: br_run_host_act(st, node); break;
+    case BR_ACT_TLS:
+    case BR_ACT_CERTIFY:
+    case BR_ACT_TRUST:
+    case BR_ACT_REVOKE:
+    case BR_ACT_UNREVOKE: br_run_tls_act(st, node); break;
     case BR_ACT_RESUME: resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
     case BR_ACT_CLONE: clone(run, node); break;

@@ -32,6 +32,8 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_JOIN:
     case BR_ACT_FORGET:
         return takes_requests && br_run_first(run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
+    case BR_ACT_REVOKE:
+    case BR_ACT_UNREVOKE: return false; /* until a member has taken the note */
     default: return true; /* it changes the machine, also for a process that starts later */
     }
 }
@@ -100,6 +102,8 @@ const char *br_run_warning(const struct br_run_statement *st)
         return NULL; /* heal, network and calm name no nodes */
     if (st->count == 0)
         return "it names no node; a share is drawn from the seed and may be empty";
+    if (s->verb == BR_ACT_REVOKE || s->verb == BR_ACT_UNREVOKE)
+        return "no node has taken a note: one behind \"by\" must run with TLS, and only a revocation can be undone";
     return s->verb == BR_ACT_START    ? "all of its nodes run already"
            : s->verb == BR_ACT_RESUME ? "none of its nodes is paused"
                                       : "none of its nodes runs at that time, or it names no other node";

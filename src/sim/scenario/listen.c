@@ -39,6 +39,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     if (run->recorder != NULL)
         br_recorder_started(run->recorder, node, bruit_sim_clock(sim, node));
     br_run_begin_older(run, node);
+    br_run_tls_started(run, node);
     br_run_tell_wall_time(run, node);
     br_truth_started(run, node);
     br_run_note_start(run, node);
@@ -56,6 +57,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
         br_recorder_stopped(run->recorder, node, engine);
     (void)br_run_incarnation(run, node);
     br_run_note_stop(run, node);
+    br_run_tls_stopped(run, node);
     br_truth_stopped(run, node);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_stop != NULL)

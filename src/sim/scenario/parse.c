@@ -35,6 +35,8 @@ bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,
                      struct bruit_bytes value)
 {
+    if (space.size == 3 && memcmp(space.data, "tls", 3) == 0)
+        return bruit_tls_load(engine, key, value);
     for (size_t i = 0; i < br_scenario_module_count; i++) {
         const struct br_scenario_module *known = &br_scenario_modules[i];
         const char *name = known->module->name;
@@ -332,6 +334,8 @@ static const struct setting settings[] = {
      "what the engines carry; the default is status", set_modules},
     {"tied", "tied NODES", "their services are tied to their processes, and get no grace", set_tied},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
+    {"tls", "tls off|accept|send|require [lifetime D]",
+     "each node has a certificate of ca1, and begins in this mode; D is of the datagram key", br_read_tls_setting},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},
     {"across", "across LINK-SETTING", "the links between different zones", set_across},
     {"bandwidth", "bandwidth BYTES", "what each node can send, and take, in a second", set_bandwidth},

@@ -31,6 +31,14 @@ void br_read_never(struct br_words *w, struct br_statement *s);
 /* What stands behind `put` (writes.c). */
 void br_read_put(struct br_words *w, struct br_statement *s);
 
+/* What stands behind the setting `tls`, and behind its verbs (tls/words.c). */
+void br_read_tls_setting(struct br_words *w);
+void br_read_tls(struct br_words *w, struct br_statement *s);
+void br_read_certify(struct br_words *w, struct br_statement *s);
+void br_read_trust(struct br_words *w, struct br_statement *s);
+void br_read_revoke(struct br_words *w, struct br_statement *s);
+void br_read_unrevoke(struct br_words *w, struct br_statement *s);
+
 /* One of the engine's keys by its name, behind which its value stands; false when it is none. */
 bool br_read_key(struct br_words *w, struct bruit_config *config, uint32_t *index);
 /* The names of the engine's keys, for "the nearest word"; returns how many there are. */

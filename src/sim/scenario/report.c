@@ -91,6 +91,10 @@ void br_run_describe(struct br_report *report, const struct br_scenario *scenari
     set_time(report, "retry_join", scenario->retry_join);
     describe_engine(report, scenario);
     br_report_set_number(report, "keys", scenario->key_count);
+    if (scenario->has_tls) {
+        br_report_set(report, "tls", "%s", br_scenario_tls_modes[scenario->tls_mode]);
+        set_time(report, "key lifetime", scenario->key_lifetime);
+    }
     br_report_set_number(report, "statements", scenario->statement_count);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (scenario->checks_off >> i & 1u)

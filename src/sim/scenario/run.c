@@ -343,7 +343,9 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     free(links);
     if (status != 0)
         return status;
-    status = br_truth_begin(run);
+    status = br_run_tls_begin(run);
+    if (status == 0)
+        status = br_truth_begin(run);
     if (status == 0)
         status = begin_checks(run);
     if (status == 0)
@@ -398,6 +400,7 @@ void br_run_free(struct br_run *run)
     }
     free(run->statements);
     free(run->nodes);
+    free(run->tls);
     free(run->modules);
     if (run->has_cipher)
         bruit_cipher_openssl_close(&run->cipher);
@@ -431,6 +434,7 @@ static void count_coverage(struct br_run *run)
 
 static void look(struct br_run *run)
 {
+    br_run_tls_reload(run);
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT && !run->is_stopping; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->look != NULL)

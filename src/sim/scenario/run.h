@@ -53,7 +53,9 @@ struct br_run_node {
     bool has_ended_in_order; /* after one of these two it ended by itself, and was not killed */
     bool is_wiped;           /* its disk was lost while it ran */
     bool has_moved;        /* came back at another address */
-    bool is_odd;           /* a clone, or has had another's name or address: nobody knows what is right */
+    bool is_odd;           /* a clone, or has had another's name or address, or was revoked: nothing is sure */
+    bool is_banned;        /* a running node knows it to be revoked */
+    bool is_silenced;      /* and its accusations must therefore harm nobody */
     enum br_join_how join;
     uint32_t target; /* BR_JOIN_WHOM: the first it was told to join */
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
@@ -126,6 +128,7 @@ struct br_run {
     uint64_t checks_applying; /* since the last look */
     struct br_coverage coverage;
     struct br_truth *truth; /* truth.h; NULL in large runs */
+    struct br_run_tls *tls; /* tls/state.h; NULL without the setting `tls` */
     struct br_detection detection;
     struct br_finding findings[BR_FINDINGS_MAX];
     uint32_t finding_count;
@@ -268,6 +271,20 @@ uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 /* Lets the new process of `node` offer its service, if it has the module. */
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
 bool br_run_is_tied(const struct br_run *run, uint32_t node);
+
+/* tls/files.c. All but br_run_tls_act() do nothing in a run without TLS. */
+int br_run_tls_begin(struct br_run *run); /* 0, or BRUIT_ENOMEM; free() ends run->tls */
+void br_run_tls_started(struct br_run *run, uint32_t node);
+void br_run_tls_stopped(struct br_run *run, uint32_t node);
+void br_run_tls_act(struct br_run_statement *st, uint32_t node);
+/* Lets the processes read their new files that could not before. */
+void br_run_tls_reload(struct br_run *run);
+
+/* tls/touch.c */
+/* Finds out who is banned, and whose certificate or mode is a fault. */
+void br_run_tls_review(struct br_run *run);
+/* What TLS leaves of a clear path between two nodes, as of the last review. */
+enum bruit_sim_path br_run_tls_path(const struct br_run *run, uint32_t a, uint32_t b);
 
 /* ask.c */
 void br_run_ask(struct br_run_statement *st, uint32_t node);

@@ -94,6 +94,11 @@ enum br_verb {
     BR_ACT_PUBLISH,
     BR_ACT_KEEP,
     BR_ACT_JUDGE,
+    BR_ACT_TLS,
+    BR_ACT_CERTIFY,
+    BR_ACT_TRUST,
+    BR_ACT_REVOKE,
+    BR_ACT_UNREVOKE,
     BR_ACT_RULE, /* cut, lose, delay, clog, duplicate, corrupt, mtu, partition */
     BR_ACT_HEAL,
     BR_ACT_NETWORK, /* the links are others from now on */
@@ -150,7 +155,7 @@ struct br_statement {
     struct bruit_sim_rule rule; /* RULE: all but its sets */
     struct bruit_sim_link link; /* NETWORK: all of it, as it is after this line */
     struct bruit_sim_link across;
-    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after; PUT: ttl */
+    bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after; PUT: ttl; CERTIFY: validity */
     bruit_time stall;
     int64_t jump; /* CLOCK; WALL: its error */
     int32_t drift;
@@ -205,6 +210,9 @@ struct br_scenario {
     uint8_t keys[8][BRUIT_KEY_MAX];
     struct bruit_bytes key_bytes[8];
     uint32_t key_count;
+    bool has_tls;      /* the nodes have certificates, even if they begin with TLS off */
+    uint32_t tls_mode; /* at the start: enum bruit_tls_mode, and the index of br_scenario_tls_modes */
+    bruit_time key_lifetime;
     struct br_group groups[BR_SCENARIO_GROUPS_MAX];
     uint32_t group_count;
     struct br_statement *statements; /* in the order of the file */
@@ -261,6 +269,8 @@ struct br_scenario_module {
 };
 extern const struct br_scenario_module br_scenario_modules[];
 extern const size_t br_scenario_module_count;
+
+extern const char *const br_scenario_tls_modes[4];
 
 bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_module *module);
 /* What a new process does with the service module; a replay does the same. */

@@ -13,15 +13,16 @@
 #define BR_SWARM_FAILURES_MAX 32
 #define BR_FIGURES_MAX 32
 
-/* Seeds below the first of these are of all kinds. From there on all publish on topics, or all run like agents. */
+/* Seeds below the first of these are of several kinds. From each on, all are about topics, agents, or TLS. */
 #define BR_SWARM_TOPIC_SEEDS 1000000000
 #define BR_SWARM_AGENT_SEEDS 2000000000
+#define BR_SWARM_TLS_SEEDS UINT64_C(3000000000)
 
 /* The scenario of a seed, as text with a final zero. Returns its size. */
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX]);
 
 /* The same for a story of <bruit/sim.h>. */
-size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches,
+size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches, bool has_tls,
                            char text[BR_SWARM_TEXT_MAX]);
 
 /* How the run of a text ended. Everything in it is a value: it crosses process borders. */

@@ -2,7 +2,7 @@
  * A story as a scenario: agents with default settings, the story's actions, and what their users do meanwhile.
  *
  * Every process owns a key. Just before a process ends, it accepts a write and a message, since that is the worst
- * moment.
+ * moment. With TLS there is one member more, which the story leaves alone and the operator revokes.
  */
 #include "sim/scenario/swarm.h"
 
@@ -41,8 +41,24 @@ static void write_beginning(struct writer *w, uint32_t nodes)
     write_line(w, "at 8s put n%u job-for-n0 x owned by n0\n", (unsigned)nodes - 1);
 }
 
+/*
+ * The seed chooses the moment of the revocation: before the story, just before its first step, or just after its last.
+ * All certificates are renewed at the last step, and the revocation is undone at the end.
+ */
+static void write_tls(struct writer *w, const struct bruit_sim_story *story, uint64_t seed)
+{
+    unsigned thief = story->nodes, last = in_ms(story->steps[story->count - 1].at);
+    const unsigned moments[] = {9000, in_ms(story->steps[0].at) - 1, last + 1};
+    unsigned revoked = moments[seed % 3], end = in_ms(story->end);
+    write_line(w, "nodes %u\ntls require lifetime 1m\n", thief + 1);
+    write_line(w, "at %ums revoke n%u by all but n%u\n", revoked, thief, thief);
+    write_line(w, "at %ums put n%u secret x\n", revoked + 1000, thief - 1);
+    write_line(w, "at %ums certify all\n", last);
+    write_line(w, "at %ums unrevoke n%u by all but n%u\n", end + 10000, thief, thief);
+}
+
 /* Statements of the same time happen in the order of their lines. */
-size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches,
+size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches, bool has_tls,
                            char text[BR_SWARM_TEXT_MAX])
 {
     struct writer w = {.text = text};
@@ -62,6 +78,8 @@ size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, b
         if (step->action >= BRUIT_SIM_START && step->action <= BRUIT_SIM_START_ELSEWHERE)
             write_line(&w, "at %ums put n%u session-%u x owned\n", in_ms(step->at), (unsigned)step->node, i);
     }
+    if (has_tls)
+        write_tls(&w, story, seed);
     write_line(&w, "at %ums publish all news 200\n", in_ms(story->end));
     write_line(&w, "at %ums expect one view within 10m\nuntil decided\nsettle 100s\n", in_ms(story->end));
     return w.size;

@@ -157,6 +157,8 @@ static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
         (!run->truth->is_fair || run->has_odd_network || !understand_each_other(run, a, b) ||
          is_gone_from_its_address(run, a) || is_gone_from_its_address(run, b)))
         path = BRUIT_SIM_PATH_IMPAIRED;
+    if (path != BRUIT_SIM_PATH_BLOCKED && br_run_tls_path(run, a, b) != BRUIT_SIM_PATH_CLEAR)
+        path = br_run_tls_path(run, a, b);
     struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
     forth->path = back->path = path;
     forth->clear_since = back->clear_since =
@@ -320,7 +322,7 @@ static bool do_refutations_arrive(const struct br_run *run)
  */
 static bool has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
-    return br_run_now(run) < run->truth->nodes[accuser].slow_until &&
+    return br_run_now(run) < run->truth->nodes[accuser].slow_until && !run->nodes[accuser].is_silenced &&
            (!br_truth_pair(run, accuser, subject)->lists || !do_refutations_arrive(run));
 }
 
@@ -353,7 +355,8 @@ static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subj
 {
     const struct br_truth_node *truth = &run->truth->nodes[accuser];
     const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
-    if (accuser == subject || !br_truth_runs(run, accuser) || !(pair->may_count || pair->lists))
+    if (accuser == subject || !br_truth_runs(run, accuser) || !(pair->may_count || pair->lists) ||
+        run->nodes[accuser].is_silenced)
         return false;
     if (truth->paused_since != BRUIT_NEVER)
         return run->truth->nodes[subject].exposed_until > truth->paused_since;
@@ -416,6 +419,7 @@ static void update_exposure(const struct br_run *run, uint32_t node)
 
 void br_truth_update(struct br_run *run)
 {
+    br_run_tls_review(run);
     if (run->truth == NULL)
         return;
     for (uint32_t a = 0; a < run->count; a++) {

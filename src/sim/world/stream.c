@@ -15,6 +15,7 @@
  * last data has been sent.
  */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/world/clock.h"
 #include "sim/world/core.h"
 
@@ -381,6 +382,15 @@ static void accept_line(struct br_sim_node *node, const struct br_sim_packet *pa
     input.stream = stream;
     br_sim_input(node, input); /* notes it only */
     struct br_sim_line *line = stream == 0 ? NULL : line_new(node, packet->line, stream, packet->from);
+    /*
+     * A real kernel has accepted the connection before the engine turns it down. That matters only with TLS, where a
+     * member may lack the key for an ack, and a refusal would then prove a crash.
+     */
+    if (line == NULL && node->engine->tls != NULL) {
+        answer_for_kernel(node, packet, BR_SIM_OPENED, 0, 0);
+        answer_for_kernel(node, packet, BR_SIM_END, BRUIT_ERESET, PROXY_DIAL);
+        return;
+    }
     if (line == NULL) {
         br_sim_stream_refuse(node, packet);
         return;

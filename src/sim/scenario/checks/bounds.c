@@ -3,7 +3,7 @@
  * messages are sent and then removed.
  */
 #include "codec/lzw.h"
-#include "engine/engine.h"
+#include "engine/tls/state.h"
 #include "module/kv/core.h"
 #include "module/kv/reserved.h"
 #include "sim/scenario/run.h"
@@ -36,6 +36,18 @@ static uint64_t bytes_of_comparison(const struct bruit_engine *engine)
            2 * (BR_KV_PATHS_MAX * sizeof(struct br_kv_path));
 }
 
+/*
+ * What has been decrypted, one record to encrypt, and the replay window, which grows with the rate of datagrams. Each
+ * connection has up to four buffers of 4 KiB while it is busy.
+ */
+static uint64_t bytes_of_tls(const struct br_tls *tls)
+{
+    if (tls == NULL)
+        return 0;
+    return BR_STREAM_CHUNK + 16384 + tls->replay.count * sizeof(struct br_replay_bucket) +
+           tls->tunnel_count * (sizeof(struct br_tunnel) + 4 * (size_t)4096);
+}
+
 static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine *engine, bool is_quiet)
 {
     struct bruit_stats stats;
@@ -45,7 +57,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
         limit += BYTES_OF_EVENTS;
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
-    limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine);
+    limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine) + bytes_of_tls(engine->tls);
     br_run_applies(run, &br_check_bounds);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,

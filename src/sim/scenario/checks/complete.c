@@ -55,7 +55,8 @@ void br_judge_completeness(struct br_run *run, struct value *value)
         struct copy *copy = &value->copies[node];
         struct bruit_kv_stat stat;
         bool has_sign = false;
-        if (!(copy->is_awaited || copy->is_refused) || !has_store(run, node) || bruit_kv_stat(engine, &stat) != 0)
+        if (!(copy->is_awaited || copy->is_refused) || !has_store(run, node) || run->nodes[node].is_odd ||
+            bruit_kv_stat(engine, &stat) != 0)
             continue;
         for (uint32_t holder = 0; holder < run->count; holder++)
             has_sign |= is_holder(run, value, holder) && knows_of_holder(run, value, node, holder);

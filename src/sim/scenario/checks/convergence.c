@@ -48,9 +48,11 @@ static bool have_other_seeds(const struct br_run *run, uint32_t a, uint32_t b)
            br_run_cluster_of(run, a) != br_run_cluster_of(run, b);
 }
 
-/* Without `islands`, everybody must know everybody. */
+/* Without `islands`, everybody must know everybody who is not revoked. */
 static bool must_know(const struct br_run *run, const uint32_t *islands, uint32_t observer, uint32_t about)
 {
+    if (run->nodes[observer].is_banned || run->nodes[about].is_banned)
+        return false;
     return islands == NULL || (!run->nodes[observer].is_odd && !run->nodes[about].is_odd &&
                                (islands[about] == BRUIT_SIM_NOBODY || islands[about] == islands[observer]));
 }

@@ -45,7 +45,9 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again%s, but its process has ended",
                     (unsigned)observer, (unsigned)subject, passes ? "" : " for stale reads");
-    *was_critical = br_truth_is_sure_of_end(run, observer, subject) && !passes_stale;
+    /* A record that is still on its way from a listed member was never critical. */
+    bool is_awaited = instance == NULL && pair->lists && !*was_critical;
+    *was_critical = br_truth_is_sure_of_end(run, observer, subject) && !passes_stale && !is_awaited;
 }
 
 static void look_at_outages(struct br_run *run, void *state)

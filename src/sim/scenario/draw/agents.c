@@ -99,7 +99,7 @@ static uint32_t draw_pause(struct br_draw *d)
     return between(d, 0, longest[below(d, 4)]);
 }
 
-static void draw_end(struct br_fleet *f)
+void br_draw_end(struct br_fleet *f)
 {
     struct br_draw *d = f->draw;
     say(d, "at %ums calm\n", f->now);
@@ -138,5 +138,5 @@ void br_draw_agents(struct br_draw *d)
     }
     if (f.now % 8 == 0 && f.count <= 8)
         br_draw_loss_of_disks(&f);
-    draw_end(&f);
+    br_draw_end(&f);
 }

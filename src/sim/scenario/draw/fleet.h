@@ -28,6 +28,8 @@ void br_draw_loss_of_disks(struct br_fleet *f);
 /* Lets the agent at `place` write a key of any lifetime, or publish, at `now`. */
 void br_draw_write(struct br_fleet *f, uint32_t place);
 void br_draw_messages(struct br_fleet *f, uint32_t place);
+/* Ends all faults and the scenario. Most agents that are down come back. */
+void br_draw_end(struct br_fleet *f);
 /* Starts it again at `now`, usually with its disk and at its address. */
 void br_draw_return(struct br_fleet *f, uint32_t place);
 

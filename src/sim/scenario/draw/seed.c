@@ -16,7 +16,9 @@ size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
     struct br_draw d = {.text = text};
     br_rng_init(&d.rng, seed, "swarm");
     say(&d, "seed %" PRIu64 "\n", seed);
-    if (seed >= BR_SWARM_AGENT_SEEDS)
+    if (seed >= BR_SWARM_TLS_SEEDS)
+        br_draw_tls(&d);
+    else if (seed >= BR_SWARM_AGENT_SEEDS)
         br_draw_agents(&d);
     else if (seed >= BR_SWARM_TOPIC_SEEDS)
         br_draw_topics(&d);
