@@ -3,7 +3,6 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/consul_keys.h"
-#include "agent/config/definition.h"
 #include "agent/config/hcl.h"
 #include "agent/config/repeats.h"
 #include "base/check.h"
@@ -465,79 +464,13 @@ static int looks_like_config(const struct dirent *entry)
                            br_word_is_one_of(dot, ".yaml|.yml|.toml|.conf|.cfg|.jsonc|.json5"));
 }
 
-/* Whether it would do harm to ignore a file with this key. */
-static bool is_vital_key(const char *key)
-{
-    return br_definitions_have_key(key) ||
-           br_word_is_one_of(key, "encrypt|encrypt_key|decrypt_keys|keyring_file|rpc_auth|http_token_file");
-}
-
-static bool is_our_key(const char *key)
-{
-    size_t size = strlen(key);
-    for (size_t i = 0; i < TABLE_SIZE; i++)
-        if (table[i].key != NULL && strcspn(table[i].key, ".") == size &&
-            strncasecmp(table[i].key, key, size) == 0)
-            return true;
-    return false;
-}
-
-/* Whether the first word of any line is a vital key. */
-static bool has_vital_line(const char *text)
-{
-    char word[20];
-    for (; *text != 0; text += strcspn(text, "\n")) {
-        text += strspn(text, " \t\r\n{\"");
-        (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(text, " \t\r\n{[(\"=:"), text);
-        if (is_vital_key(word))
-            return true;
-    }
-    return false;
-}
-
-/*
- * A directory may also hold the HCL of other programs, which Serf ignores, and which shares keys such as data_dir with
- * ours. A file is ours if it has a vital key, or no key that we do not know.
- */
-static bool is_foreign_hcl(const struct br_options *options, const char *path)
-{
-    struct br_json_file file;
-    char why[BR_WHY_MAX];
-    const char *key, *unknown = NULL;
-    json_t *value;
-    int error = br_json_file_read(&file, path, why);
-    if (error == 0)
-        error = br_hcl_file_parse(&file, why); /* after an error, the root has the keys up to there */
-    bool fails_at_first_key = error != 0 && json_object_size(file.root) == 0;
-    bool is_vital = fails_at_first_key && has_vital_line(br_blob_string(&file.text)), has_ours = false;
-    json_object_foreach(file.root, key, value)
-    {
-        bool is_misspelt =
-            (json_is_object(value) || json_is_array(value)) && br_definitions_nearest_key(key) != NULL;
-        is_vital |= is_vital_key(key) || is_misspelt;
-        has_ours |= is_our_key(key);
-        unknown = unknown == NULL && !is_our_key(key) ? key : unknown;
-    }
-    bool is_foreign = !is_vital && !(has_ours && (unknown == NULL || options->is_strict));
-    if (error == 0)
-        (void)br_why(why, BRUIT_EINVAL, unknown != NULL ? "'%.100s' is not a key of bruit" : "it is empty",
-                     unknown);
-    if (error == 0 && unknown != NULL && br_consul_has_key(unknown))
-        (void)br_why(why, BRUIT_EINVAL, "%s; " BR_CONSUL_POINTER, why);
-    br_json_file_release(&file);
-    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: %s", path, why);
-    if (is_foreign)
-        options->files.warn(options->files.context, why);
-    return is_foreign;
-}
-
 static int merge_entry(struct br_options *options, const char *path, char *why)
 {
     if (is_directory(path))
         return 0;
     if (has_config_suffix(path))
         br_config_note_input(&options->files, path);
-    if (br_hcl_has_suffix(path) && is_foreign_hcl(options, path))
+    if (br_hcl_has_suffix(path) && br_hcl_is_foreign(options, path))
         return 0;
     if (has_config_suffix(path))
         return merge_file(options, path, why);

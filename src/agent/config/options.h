@@ -132,6 +132,12 @@ struct br_syslog;
 /* Receives a warning. */
 typedef void (*br_options_note_fn)(void *context, const char *sentence);
 
+/*
+ * A directory may also hold the HCL of other programs, which Serf ignores, and which shares keys such as data_dir with
+ * ours. A file is ours if it has a vital key, or no key that we do not know. Warns of one that is not.
+ */
+bool br_hcl_is_foreign(const struct br_options *options, const char *path);
+
 /* Reads the configuration files and merges defaults, files and flags. Part of br_options_read. */
 int br_options_merge(struct br_options *options, char why[BR_WHY_MAX]);
 
