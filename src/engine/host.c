@@ -135,7 +135,7 @@ bool br_host_question(struct bruit_host *host, const struct bruit_question *ques
             engine->hosts[i].module->on_question(engine->hosts[i].state, question);
             return true;
         }
-    return false;
+    return br_tls_answer(host, question);
 }
 
 void br_host_answered(struct bruit_host *host, uint32_t asker, const struct bruit_answer *answer)

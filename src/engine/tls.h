@@ -14,6 +14,10 @@ bruit_time br_tls_deadline(const struct br_tls *tls);
 void br_tls_tick(struct br_tls *tls);
 void br_tls_store_failed(struct br_tls *tls);
 bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);
+/* Answers the question of codec/tls/report.h, also if TLS is off. False: it is another question. */
+struct bruit_host;
+struct bruit_question;
+bool br_tls_answer(struct bruit_host *host, const struct bruit_question *question);
 
 /* Seals the datagram in `buffer`, which has room for wire.wrapping more. Returns 0, or an error. */
 int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer, size_t *size);

@@ -18,6 +18,9 @@
 /* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */
 #define BR_ORDER_NOTE_SIZE_MAX 8192
 
+/* What the agent answers if no authority that it trusts stands behind a note. */
+#define BR_NOTE_UNTRUSTED "Neither an authority of this agent has signed this, nor an administrator of one"
+
 /* What an order does to the earlier notes that it lists. It names them, so it never undoes one that it did not know. */
 enum br_lift {
     BR_LIFT_NAME = 1, /* their names are free again, and their keys stay banned */

@@ -4,6 +4,7 @@
  *     tunnel.c   TLS around one stream or link        opening.c   the frames with which a tunnel begins
  *     notes.c    revocations, and whom they ban       keys.c      the rules of the datagram key
  *     datagram.c envelopes                            settings.c  modes, timers, and the renewal of links
+ *     report.c   what an operator is told
  *
  * Two rules keep a key from those whom its notes ban. We hold only keys that were made under exactly our notes, and we
  * tell keys only to a peer whom our notes do not ban.
@@ -20,6 +21,13 @@
 #include "engine/engine.h"
 
 #define BR_TLS_KEYS_MAX 8
+/* Each member is then remembered by about as many others, whatever the size of the cluster. */
+#define BR_TLS_SEEN_MAX 64
+
+struct br_seen_peer {
+    uint64_t name_hash;
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+};
 
 struct br_kept_note {
     struct br_buf *bytes;
@@ -126,6 +134,9 @@ struct br_tls {
     struct br_token_bucket strangers, members, repairs;
     uint64_t handshakes;
     const char *refusal;
+    struct bruit_addr refusal_addr;
+    bruit_time refused_at;
+    struct br_seen_peer seen[BR_TLS_SEEN_MAX];
     bruit_time quiet_until; /* of the log about refusals */
 
     uint32_t epoch;         /* grows when all tunnels are out of date */
@@ -190,6 +201,11 @@ void br_tunnel_open(struct br_tunnel *tunnel);
 /* Logs the static sentence, and ends the tunnel and its stream. */
 void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why);
 void br_tunnels_tick(struct br_tls *tls);
+
+/* ---- report.c ---- */
+
+/* Remembers the name and the key of a peer whose hello was welcome. */
+void br_report_note_peer(const struct br_tunnel *tunnel);
 
 /* ---- opening.c ---- */
 

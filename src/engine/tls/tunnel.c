@@ -136,6 +136,8 @@ void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
     if (tunnel->stage == BR_TUNNEL_ENDING)
         return;
     tls->refusal = why;
+    tls->refusal_addr = tunnel->addr;
+    tls->refused_at = tls->core->now;
     br_core_drop(tls->core, BRUIT_DROP_TLS_REFUSED);
     if (tls->core->now >= tls->quiet_until) { /* a stranger must not fill the log */
         tls->quiet_until = br_time_add(tls->core->now, BRUIT_SECOND);
@@ -205,6 +207,7 @@ static void tell_link_news(struct br_tunnel *tunnel)
 void br_tunnel_open(struct br_tunnel *tunnel)
 {
     tunnel->stage = BR_TUNNEL_OPEN;
+    br_report_note_peer(tunnel);
     if (tunnel->held.size > 0)
         br_tunnel_write(tunnel, BR_CONTROL_DATA, br_bytes(tunnel->held.memory.data, tunnel->held.size));
     clear_tunnel_bytes(tunnel->tls, &tunnel->held);

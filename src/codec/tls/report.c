@@ -1,0 +1,35 @@
+/* The bytes of a report; see report.h. */
+#include "codec/tls/report.h"
+
+#include "codec/tls/control.h"
+
+void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report)
+{
+    br_write_u8(w, report->mode);
+    br_write_u8(w, report->flags);
+    br_write_u32(w, report->seconds_left);
+    br_write_bytes(w, br_bytes(report->key, sizeof report->key));
+    br_write_bytes(w, br_bytes(report->authority, sizeof report->authority));
+    br_write_counted(w, report->authorities, BR_REPORT_AUTHORITY_SIZE);
+    br_write_counted(w, report->seen, BR_REPORT_SEEN_SIZE);
+}
+
+/* A later release may append fields. */
+int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
+{
+    struct br_reader r;
+    br_reader_init(&r, bytes);
+    out->mode = br_read_u8(&r);
+    out->flags = br_read_u8(&r);
+    out->seconds_left = br_read_u32(&r);
+    struct bruit_bytes key = br_read_bytes(&r, sizeof out->key), authority = br_read_bytes(&r, sizeof out->authority);
+    out->authorities = br_read_counted(&r, BR_REPORT_AUTHORITY_SIZE);
+    out->seen = br_read_counted(&r, BR_REPORT_SEEN_SIZE);
+    if (r.failed || out->mode > BRUIT_TLS_REQUIRE ||
+        out->authorities.size > (size_t)BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE ||
+        out->seen.size > (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE)
+        return BRUIT_EFORMAT;
+    memcpy(out->key, key.data, sizeof out->key);
+    memcpy(out->authority, authority.data, sizeof out->authority);
+    return 0;
+}

@@ -1,0 +1,47 @@
+/*
+ * The internal query by which a member is asked about its TLS, and its answer (docs/internals/wire/tls.md).
+ *
+ *     question   note[32]  name
+ *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  authority[8]  count:u8 authorities[8]...
+ *                count:u8 (key[32] is_shared:u8)...
+ *
+ * A report travels in a datagram, so any member can forge it. It informs an operator, and decides nothing by itself.
+ */
+#ifndef BR_CODEC_TLS_REPORT_H
+#define BR_CODEC_TLS_REPORT_H
+
+#include "base/bytes.h"
+
+#include <bruit/tls.h>
+
+#define BR_TLS_QUESTION "tls"
+#define BR_TLS_QUERY "_serf_" BR_TLS_QUESTION
+
+/* The start of a mark is enough to tell 16 authorities apart. */
+#define BR_REPORT_AUTHORITY_SIZE 8
+#define BR_REPORT_SEEN_SIZE (BRUIT_TLS_MARK_SIZE + 1)
+#define BR_REPORT_SEEN_MAX 8
+#define BR_REPORT_SIZE_MAX 512
+
+enum br_report_flag {
+    BR_REPORT_STORES = 1,   /* its notes survive a restart */
+    BR_REPORT_SETTLING = 2, /* it still has links, or sends datagrams, as before its last change */
+    BR_REPORT_HAS_NOTE = 4, /* the note of the question is in force */
+};
+
+/* With the mode BRUIT_TLS_OFF, all else is zero. */
+struct br_tls_report {
+    uint8_t mode, flags;
+    uint32_t seconds_left; /* until the first certificate of its chain expires */
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    uint8_t authority[BR_REPORT_AUTHORITY_SIZE]; /* of its certificate */
+    struct bruit_bytes authorities;              /* that it trusts */
+    /* The keys with which the member of the question has connected to it, and whether another name has had each. */
+    struct bruit_bytes seen;
+};
+
+void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report);
+/* Returns 0, or BRUIT_EFORMAT. `out` points into `bytes`. */
+int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes);
+
+#endif

@@ -1,0 +1,148 @@
+/*
+ * What a member tells about its TLS: to the agent (engine/tls/view.h), and to other members (codec/tls/report.h).
+ *
+ * A revocation bans a public key, and the host that has it may be switched off, or lie. So each member remembers the
+ * keys of its latest peers.
+ */
+#include "codec/tls/report.h"
+
+#include "base/siphash.h"
+#include "engine/tls/state.h"
+#include "engine/tls/view.h"
+
+/* ---- the keys of peers ---- */
+
+static uint64_t hash_peer_name(struct bruit_bytes name)
+{
+    static const uint8_t key[16] = {0};
+    return br_siphash13(key, name) | 1; /* 0 is a free place */
+}
+
+/* The latest peer comes first, and the last is forgotten. */
+void br_report_note_peer(const struct br_tunnel *tunnel)
+{
+    struct br_seen_peer peer = {.name_hash = hash_peer_name(br_buf_bytes(tunnel->name))}, *seen = tunnel->tls->seen;
+    size_t place = 0;
+    BR_ASSERT(tunnel->peer.marks.size >= sizeof peer.key);
+    memcpy(peer.key, tunnel->peer.marks.data, sizeof peer.key);
+    while (place + 1 < BR_TLS_SEEN_MAX && seen[place].name_hash != 0 && memcmp(&seen[place], &peer, sizeof peer) != 0)
+        place++;
+    memmove(seen + 1, seen, place * sizeof *seen);
+    seen[0] = peer;
+}
+
+static bool has_other_name(const struct br_tls *tls, const struct br_seen_peer *peer)
+{
+    for (const struct br_seen_peer *other = tls->seen; other < tls->seen + BR_TLS_SEEN_MAX; other++)
+        if (other->name_hash != peer->name_hash && memcmp(other->key, peer->key, sizeof peer->key) == 0)
+            return true;
+    return false;
+}
+
+static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes name,
+                                         uint8_t buffer[BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE])
+{
+    uint64_t name_hash = hash_peer_name(name);
+    struct br_writer w;
+    for (uint32_t i = 0; i < tls->tunnel_count; i++) /* a link may be older than all that is remembered */
+        if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && br_bytes_equal(br_buf_bytes(tls->tunnels[i]->name), name))
+            br_report_note_peer(tls->tunnels[i]);
+    br_writer_init(&w, buffer, (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE);
+    for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
+        if (peer->name_hash == name_hash && br_writer_room(&w) > 0) {
+            br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
+            br_write_u8(&w, has_other_name(tls, peer));
+        }
+    return br_writer_bytes(&w);
+}
+
+/* ---- the answer to a member ---- */
+
+static bool is_tls_settling(const struct br_tls *tls)
+{
+    const struct br_links *links = &tls->engine->links;
+    for (uint32_t i = 0; i < links->count; i++) {
+        const struct br_tunnel *tunnel = br_tunnel_find(tls, links->items[i]->number);
+        if (links->items[i]->stage == BR_LINK_UP &&
+            (tunnel != NULL ? tunnel->epoch != tls->epoch : tls->mode >= BRUIT_TLS_SEND))
+            return true;
+    }
+    return tls->wrap_at != BRUIT_NEVER;
+}
+
+static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out, uint8_t *authorities)
+{
+    const struct bruit_tls_provider *provider = tls->provider;
+    struct bruit_bytes marks = provider->authorities(provider->context);
+    size_t count = marks.size / BRUIT_TLS_MARK_SIZE;
+    struct bruit_tls_identity self;
+    BR_ASSERT(count <= BRUIT_TLS_AUTHORITIES_MAX);
+    for (size_t i = 0; i < count; i++)
+        memcpy(authorities + i * BR_REPORT_AUTHORITY_SIZE, marks.data + i * BRUIT_TLS_MARK_SIZE,
+               BR_REPORT_AUTHORITY_SIZE);
+    out->authorities = br_bytes(authorities, count * BR_REPORT_AUTHORITY_SIZE);
+    provider->self(provider->context, &self);
+    memcpy(out->key, self.marks.data, sizeof out->key);
+    for (size_t at = 0; at < self.marks.size; at += BRUIT_TLS_MARK_SIZE)
+        if (br_marks_have(provider->authorities(provider->context), self.marks.data + at))
+            memcpy(out->authority, self.marks.data + at, sizeof out->authority);
+    out->mode = (uint8_t)tls->mode;
+    out->seconds_left = self.lasts / BRUIT_SECOND < UINT32_MAX ? (uint32_t)(self.lasts / BRUIT_SECOND) : UINT32_MAX;
+    out->flags = (tls->core->config.has_store ? BR_REPORT_STORES : 0) | (is_tls_settling(tls) ? BR_REPORT_SETTLING : 0);
+}
+
+bool br_tls_answer(struct bruit_host *host, const struct bruit_question *question)
+{
+    struct br_tls *tls = host->engine->tls;
+    uint8_t authorities[BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE];
+    uint8_t seen[BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE], buffer[BR_REPORT_SIZE_MAX];
+    struct br_tls_report report = {.mode = BRUIT_TLS_OFF};
+    struct br_reader r;
+    struct br_writer w;
+    if (!br_bytes_equal(question->name, br_bytes_text(BR_TLS_QUESTION)))
+        return false;
+    br_reader_init(&r, question->payload);
+    struct bruit_bytes note = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE);
+    if (tls != NULL && tls->mode != BRUIT_TLS_OFF)
+        describe_own_tls(tls, &report, authorities);
+    if (report.mode != BRUIT_TLS_OFF && !r.failed) {
+        report.flags |= br_tls_has_note(host->engine, note.data) ? BR_REPORT_HAS_NOTE : 0;
+        report.seen = list_seen_keys(tls, br_reader_rest(&r), seen);
+    }
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_tls_report_encode(&w, &report);
+    BR_ASSERT(!w.failed);
+    (void)bruit_host_answer(host, question->id, br_writer_bytes(&w)); /* the asker lists us as silent */
+    return true;
+}
+
+/* ---- for the agent ---- */
+
+bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_tls_note_view *out)
+{
+    if (engine->tls == NULL || index >= engine->tls->note_count)
+        return false;
+    const struct br_kept_note *note = &engine->tls->notes[index];
+    *out = (struct br_tls_note_view){.id = note->id,
+                                     .parts = &note->parts,
+                                     .serial_count = br_buf_bytes(note->serials).size / BRUIT_TLS_MARK_SIZE,
+                                     .is_in_force = note->arrival != 0,
+                                     .lift = note->lift};
+    return true;
+}
+
+bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id)
+{
+    struct br_tls_note_view note;
+    for (size_t i = 0; br_tls_note_at(engine, i, &note); i++)
+        if (memcmp(note.id, id, BRUIT_TLS_MARK_SIZE) == 0)
+            return note.is_in_force;
+    return false;
+}
+
+struct br_tls_refusal_seen br_tls_latest_refusal(const struct bruit_engine *engine)
+{
+    const struct br_tls *tls = engine->tls;
+    return tls == NULL ? (struct br_tls_refusal_seen){.at = 0}
+                       : (struct br_tls_refusal_seen){tls->refusal_addr, tls->refused_at};
+}

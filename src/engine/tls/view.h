@@ -1,0 +1,29 @@
+/* Shows the agent what TLS between members knows, beyond bruit_tls_status_get(). report.c has the functions. */
+#ifndef BR_ENGINE_TLS_VIEW_H
+#define BR_ENGINE_TLS_VIEW_H
+
+#include "codec/tls/note.h"
+
+/* Valid until the next input. */
+struct br_tls_note_view {
+    const uint8_t *id;
+    const struct br_tls_note *parts;
+    size_t serial_count; /* of a CRL */
+    bool is_in_force;    /* false while its authority is not trusted */
+    uint8_t lift;        /* enum br_lift, by other notes; or 0 */
+};
+
+/* False after the last. */
+bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_tls_note_view *out);
+
+/* Is the note with this ID in force? */
+bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id);
+
+/* The peer and the time of bruit_tls_status.refusal. */
+struct br_tls_refusal_seen {
+    struct bruit_addr addr;
+    bruit_time at;
+};
+struct br_tls_refusal_seen br_tls_latest_refusal(const struct bruit_engine *engine);
+
+#endif
