@@ -50,3 +50,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The store is full or its disk has failed. Run `bruit doctor`.
+      - alert: BruitCertificateExpires
+        expr: bruit_tls_certificate_seconds_left < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of this member expires within 30 days. Replace its files.

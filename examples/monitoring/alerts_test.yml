@@ -97,3 +97,17 @@ tests:
           - exp_labels: {job: bruit, instance: a, severity: critical}
             exp_annotations:
               summary: The store is full or its disk has failed. Run `bruit doctor`.
+
+  - name: an expiry is announced a month ahead
+    interval: 1m
+    input_series:
+      - series: bruit_tls_certificate_seconds_left{job="bruit", instance="a"}
+        values: 2592090-60x5
+    alert_rule_test:
+      - {alertname: BruitCertificateExpires, eval_time: 1m}
+      - alertname: BruitCertificateExpires
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: bruit, instance: a, severity: warning}
+            exp_annotations:
+              summary: The certificate of this member expires within 30 days. Replace its files.

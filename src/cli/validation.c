@@ -7,6 +7,7 @@
 #include "agent/dns/zone.h"
 #include "agent/http/tls.h"
 #include "agent/service/state.h"
+#include "agent/trust/files.h"
 #include "cli/readable.h"
 #include "text/libc.h"
 
@@ -53,6 +54,19 @@ static int check_https_options(struct br_options *options, char *why)
     }
     br_tls_release(tls);
     return error == BRUIT_ENOSYS ? 0 : error; /* and so may the library */
+}
+
+/* Files that name no node may be meant for another host, so its certificate may then be that of any member. */
+static int check_trust_files(struct br_options *options, char *why)
+{
+    struct br_trust_files files = {.key.root = NULL};
+    if (access(options->tls_ca_file, R_OK) != 0 || access(options->tls_cert_file, R_OK) != 0 ||
+        access(options->tls_key_file, R_OK) != 0)
+        return 0;
+    br_trust_settings_copy(&files.settings, options);
+    int error = br_trust_files_read(&files, options->node != NULL ? options->node : "", &options->files, why);
+    br_trust_files_release(&files);
+    return error == BRUIT_ENOSYS ? 0 : error;
 }
 
 /* A path that does not exist yet may exist where the agent runs, or be created by it. */
@@ -113,6 +127,8 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
         error = br_options_listen_addrs(options, options->http_addr, 8500, &addrs, why);
     if (error == 0 && options->https_addr != NULL && options->https_addr[0] != 0)
         error = check_https_options(options, why);
+    if (error == 0 && options->tls_step != BRUIT_TLS_OFF)
+        error = check_trust_files(options, why);
     if (error == 0 && options->dns_addr != NULL)
         error = check_dns_options(options, why);
     if (error == 0)

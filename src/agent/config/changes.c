@@ -6,7 +6,7 @@
 
 bool br_option_is_reloaded(const char *key)
 {
-    return strncmp(key, "dns_config.", 11) == 0 ||
+    return strncmp(key, "dns_config.", 11) == 0 || strncmp(key, "tls_", 4) == 0 ||
            br_word_is_one_of(key,
                              "log_level|event_handlers|tags|role|leave_on_terminate|skip_leave_on_interrupt|"
                              "node_meta|enable_script_checks|enable_local_script_checks|domain|alt_domain|"

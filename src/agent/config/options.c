@@ -206,6 +206,20 @@ static const struct br_option table[] = {
           "A tag of this member; may be repeated. All tags together may have 512 bytes."),
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
+    FLAG("tls-ca-file", BR_FLAG_TEXT, tls_ca_file, "path", NULL, "tls_ca_file",
+         "For TLS between members: the trusted authorities in PEM, or a directory of such files. Needs "
+         "-tls-cert-file, -tls-key-file and -tls-name. Changed files take effect by themselves."),
+    FLAG("tls-cert-file", BR_FLAG_TEXT, tls_cert_file, "path", NULL, "tls_cert_file",
+         "The certificate of this member in PEM, followed by any intermediates. \"bruit tls\" makes one."),
+    FLAG("tls-key-file", BR_FLAG_TEXT, tls_key_file, "path", NULL, "tls_key_file",
+         "The private key of -tls-cert-file in PEM, without a passphrase."),
+    FLAG("tls-mode", BR_FLAG_TEXT, tls_mode, "off|accept|send|require", NULL, "tls_mode",
+         "The steps by which a running cluster moves to TLS. With accept, the agent also takes TLS; with send, "
+         "it also uses it; with require, it takes nothing else. Default: require if there are certificates "
+         "and no gossip key."),
+    FLAG("tls-name", BR_FLAG_TEXT, tls_name, "pattern", NULL, "tls_name",
+         "The DNS name or URI that the certificate of each member must have, such as {name}.prod.example, "
+         "where {name} is the member's. Commas separate alternatives."),
     FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
          "How many feeds this agent carries. Each publisher of each topic needs one."),
     FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",

@@ -15,6 +15,7 @@
 #include "text/blob.h"
 
 #include <bruit/config.h>
+#include <bruit/tls.h>
 
 /* The port of gossip when none is given. */
 #define BR_GOSSIP_PORT 7946
@@ -66,6 +67,10 @@ struct br_options {
         disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once, start_empty;
     bool auto_reload_config;
     bool has_datacenter; /* it was given, and is not the default */
+
+    /* TLS between members. */
+    const char *tls_ca_file, *tls_cert_file, *tls_key_file, *tls_name, *tls_mode;
+    enum bruit_tls_mode tls_step; /* set by br_options_read; a reload keeps that of the agent up to date */
 
     /* Service discovery. */
     const char *http_addr, *http_token_file, *dns_addr, *datacenter, *domain, *alt_domain;
@@ -170,6 +175,18 @@ int br_options_resolve(const char *text, uint16_t port, struct bruit_addr *out, 
 
 /* Whether -data-dir was given. */
 bool br_options_has_data(const struct br_options *options);
+
+/* Sets `tls_step`. Unless that is off, the three files and the pattern are given. Part of br_options_read. */
+int br_options_check_trust(struct br_options *options, char why[BR_WHY_MAX]);
+
+/* The word of -tls-mode. */
+const char *br_tls_mode_word(enum bruit_tls_mode mode);
+
+/* Whether a gossip key or TLS protects all traffic between members. */
+static inline bool br_options_is_encrypted(const struct br_options *options)
+{
+    return options->key_size != 0 || options->tls_step == BRUIT_TLS_REQUIRE;
+}
 
 /* Encodes the tags into `meta`, unless a tags file provides them. Part of br_options_check_start. */
 int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX]);

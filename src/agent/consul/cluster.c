@@ -89,7 +89,7 @@ static void write_self_stats(struct br_json *json, const struct br_agent *agent)
         br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}",
                        server_count - (server_count > 0), is_leader ? "Leader" : "Follower");
     br_json_printf(json, "serf_lan", "{\"encrypted\":\"%s\",\"members\":\"%zu\"}",
-                   agent->options.key_size != 0 ? "true" : "false", bruit_status_count(agent->engine));
+                   br_options_is_encrypted(&agent->options) ? "true" : "false", bruit_status_count(agent->engine));
     br_json_close(json);
 }
 

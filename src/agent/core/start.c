@@ -145,7 +145,9 @@ static void print_banner(struct br_agent *agent)
     print_address(log, "                  Bind addr", bruit_uv_bound(agent->uv));
     print_address(log, "Advertise addr", options->advertise_addr);
     print_address(log, "                   RPC addr", rpc_addr);
-    br_log_detail(log, "                  Encrypted: %s", options->key_size != 0 ? "true" : "false");
+    br_log_detail(log, "                  Encrypted: %s", br_options_is_encrypted(options) ? "true" : "false");
+    if (options->tls_step != BRUIT_TLS_OFF)
+        br_log_detail(log, "        TLS between members: %s", br_tls_mode_word(options->tls_step));
     br_log_detail(log, "                   Snapshot: %s", options->snapshot != NULL ? "true" : "false");
     if (br_options_has_data(options))
         br_log_detail(log, "             Data directory: %s", options->data_dir);

@@ -7,7 +7,12 @@
 
 #define NO_PEER_TLS \
     "Agents show each other no certificates. Whoever has the gossip key may join, and read and write all keys and " \
-    "services."
+    "services. tls_mode switches TLS between agents on."
+
+static bool requires_member_tls(const struct br_options *options)
+{
+    return strcmp(br_setting_text(options->consul, "tls_mode"), "require") == 0;
+}
 
 static bool asks_for_something(const json_t *value)
 {
@@ -33,7 +38,8 @@ static bool meets_condition(const struct br_options *options, const char *name)
         return !json_is_false(br_setting(settings, "acl.enabled"));
     if (strcmp(name, "primary_datacenter") == 0)
         return strcasecmp(br_setting_text(settings, name), options->datacenter) != 0;
-    return options->encrypt == NULL && options->keyring_file == NULL && !is_overridden(settings, name);
+    return options->encrypt == NULL && options->keyring_file == NULL && !requires_member_tls(options) &&
+           !is_overridden(settings, name);
 }
 
 /* The sentence shows no argument but the provider, because the others may be credentials. */
@@ -125,7 +131,7 @@ void br_dropin_note_needless(struct br_options *options)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
         if (row->answer == BR_CONSUL_MISSED && asks_for_something(json_object_get(setting, "value")))
             br_setting_warn_no_effect(options, name, row->text);
-        if (asks_for_peer_tls(options->consul, name))
+        if (asks_for_peer_tls(options->consul, name) && !requires_member_tls(options))
             note_peer_tls(options, name);
     }
     if (json_is_true(json_object_get(br_setting(options->consul, "tls.grpc"), "verify_incoming")))
@@ -153,6 +159,11 @@ void br_dropin_reword(char why[BR_WHY_MAX])
         {"-https-cert-file", "cert_file"},
         {"-https-key-file", "key_file"},
         {"-https-client-ca-file", "ca_file"},
+        {"-tls-cert-file", "cert_file"},
+        {"-tls-key-file", "key_file"},
+        {"-tls-ca-file", "ca_file"},
+        {"-tls-name", "tls_name"},
+        {"-tls-mode", "tls_mode"},
         {"-http-token-file", "http_token_file"},
         {" -kv-memory", " kv_memory"},
         {"-rpc-addr", "rpc_addr"},

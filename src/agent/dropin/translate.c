@@ -318,6 +318,36 @@ static void translate_https(struct translation *t)
         FAIL_AT(t, "ports.https", " with verify_incoming needs a ca_file or ca_path");
 }
 
+static const char *member_tls_text(const struct translation *t, const char *key)
+{
+    char names[3 * BR_CONSUL_NAME_MAX], name[BR_CONSUL_NAME_MAX];
+    (void)snprintf(names, sizeof names, "tls.internal_rpc.%s tls.defaults.%s %s", key, key, key);
+    const char *text = br_setting_text(t->settings, br_setting_among(t->settings, names, name));
+    return text[0] != 0 ? text : NULL;
+}
+
+/* Only tls_mode switches it on: files with verify_incoming start without it, and their clients may have no key. */
+static void translate_member_tls(struct translation *t)
+{
+    struct br_options *options = t->options;
+    if (options->tls_mode == NULL) {
+        options->tls_name = NULL;
+        return;
+    }
+    options->tls_ca_file = member_tls_text(t, member_tls_text(t, "ca_file") != NULL ? "ca_file" : "ca_path");
+    options->tls_cert_file = member_tls_text(t, "cert_file");
+    options->tls_key_file = member_tls_text(t, "key_file");
+    if (strcmp(options->tls_mode, "off") != 0 &&
+        (options->tls_ca_file == NULL || options->tls_cert_file == NULL || options->tls_key_file == NULL))
+        FAIL_AT(t, "tls_mode", " needs a ca_file, a cert_file and a key_file, also on clients with auto_encrypt: "
+                               "\"consul tls cert create -client\" makes them");
+    if (options->tls_name != NULL || !options->has_datacenter)
+        return;
+    int size = (int)strlen(options->domain) - (options->domain[strlen(options->domain) - 1] == '.');
+    options->tls_name = derive_text(t, "tls_mode", "server.%s.%.*s,client.%s.%.*s", options->datacenter, size,
+                                    options->domain, options->datacenter, size, options->domain);
+}
+
 /* Consul's files never name bruit's RPC, so it must neither collide nor give more than the HTTP API gives. */
 static void translate_rpc(struct translation *t)
 {
@@ -452,6 +482,7 @@ void br_dropin_translate(const struct br_settings_reader *reader, struct br_opti
         br_dropin_judge(reader, options);
     translate_addresses(&t);
     translate_https(&t);
+    translate_member_tls(&t);
     translate_rpc(&t);
     translate_role(&t);
     if (t.error != 0)

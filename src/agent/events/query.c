@@ -6,6 +6,7 @@
 #include "agent/events/feature.h"
 
 #include "agent/metrics/feature.h"
+#include "codec/tls/report.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,10 +41,11 @@ static const char *const until_words[] = {
     NULL,
 };
 
-/* Whether a query is one of Serf's internal ones. Clients may send only its ping, without a payload. */
+/* Whether a query is one of Serf's internal ones. Clients may send only its ping, and our question about TLS. */
 static bool is_reserved_query(const struct bruit_query_params *params)
 {
     return params->name.size >= 6 && memcmp(params->name.data, "_serf_", 6) == 0 &&
+           !br_bytes_equal(params->name, br_bytes_text(BR_TLS_QUERY)) &&
            (!br_bytes_equal(params->name, br_bytes_text("_serf_ping")) || params->payload.size > 0);
 }
 

@@ -137,12 +137,16 @@ static void on_new_paths_timer(uv_timer_t *timer)
     }
 }
 
+static bool is_path_within(const char *path, const char *folder)
+{
+    size_t size = folder == NULL ? 0 : strlen(folder);
+    return size > 0 && strncmp(path, folder, size) == 0 && (path[size] == 0 || path[size] == '/');
+}
+
 /* That holds for the folders of authorities, and for all with Consul's -config-format. */
 static bool reads_any_name(const struct br_options *options, const char *path)
 {
-    const char *authorities = options->https_client_ca_file;
-    size_t size = authorities == NULL ? 0 : strlen(authorities);
-    return (size > 0 && strncmp(path, authorities, size) == 0 && (path[size] == 0 || path[size] == '/')) ||
+    return is_path_within(path, options->https_client_ca_file) || is_path_within(path, options->tls_ca_file) ||
            (options->consul != NULL && br_setting_text(options->consul, "-config-format")[0] != 0);
 }
 

@@ -17,6 +17,7 @@
 #include "agent/metrics/feature.h"
 #include "agent/service/feature.h"
 #include "agent/topic/feature.h"
+#include "agent/trust/feature.h"
 
 /* clang-format off */
 const struct br_feature *const br_features[] = {
@@ -43,6 +44,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_aggregate,
     &br_feature_kv,
     &br_feature_store,
+    &br_feature_trust,  /* after the stored revocations */
     &br_feature_memory, /* lowers the limits of the loaded store */
     &br_feature_owner,
     &br_feature_catalog,

@@ -22,6 +22,7 @@
 #include "agent/http/server.h"
 #include "agent/service/feature.h"
 #include "agent/service/state.h"
+#include "agent/trust/feature.h"
 #include "text/libc.h"
 #include "text/reply.h"
 
@@ -50,6 +51,8 @@ struct br_reload_attempt {
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
     bool has_set_certificate;
+    struct br_trust_files trust;
+    char trust_why[BR_WHY_MAX]; /* why TLS between members stays as it was, or empty */
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
@@ -104,6 +107,16 @@ static void read_fresh_certificate(struct br_reload_attempt *attempt)
         attempt->tls_why[0] = 0;
 }
 
+/* Here too, the settings are those in force while the configuration cannot be read. */
+static void read_fresh_trust(struct br_reload_attempt *attempt)
+{
+    if (attempt->has_options)
+        br_trust_settings_copy(&attempt->trust.settings, &attempt->fresh);
+    if (br_trust_files_read(&attempt->trust, attempt->agent->options.name, &attempt->fresh.files,
+                            attempt->trust_why) == 0)
+        attempt->trust_why[0] = 0;
+}
+
 /* Keys among the settings need all files, because any of those may override them. */
 static bool has_tried_keys(const struct br_reload_attempt *attempt)
 {
@@ -124,6 +137,7 @@ static void read_fresh_options(void *context)
                                                                    &attempt->keys, attempt->keys_why) == 0;
     if (attempt->https != NULL)
         read_fresh_certificate(attempt);
+    read_fresh_trust(attempt);
     if (!attempt->has_options)
         return;
     if (attempt->token_file != NULL && !attempt->has_tokens)
@@ -164,6 +178,17 @@ static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_att
     } else if (attempt->tls_why[0] != 0) {
         br_reload_fail(agent, "Keeping the old HTTPS certificate and authorities: %s", attempt->tls_why);
     }
+}
+
+static void apply_fresh_trust(struct br_agent *agent, struct br_reload_attempt *attempt)
+{
+    if (attempt->trust_why[0] == 0 && br_trust_apply(agent, &attempt->trust, attempt->trust_why) == 0) {
+        br_agent_kick(agent);
+        return;
+    }
+    if (agent->options.dialect != NULL)
+        agent->options.dialect->reword(attempt->trust_why);
+    br_reload_fail(agent, "TLS between members stays as it was: %s", attempt->trust_why);
 }
 
 /* As in Serf, a wrong log level or too long tags do not keep the other settings from changing. */
@@ -213,9 +238,10 @@ static void append_parts(struct br_reload *reload, const char *first, const char
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
-    bool keeps_certificate = attempt->tls_why[0] != 0;
+    bool keeps_certificate = attempt->tls_why[0] != 0 || attempt->trust_why[0] != 0;
     const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
-                           keeps_certificate ? "the HTTPS certificate" : NULL,
+                           attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
+                           attempt->trust_why[0] != 0 ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
                            !is_valid                                    ? "all settings"
                            : attempt->why[0] != 0 && !keeps_certificate ? "some settings"
@@ -223,6 +249,9 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                                                     : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
+                             attempt->trust.settings.mode != BRUIT_TLS_OFF && attempt->trust_why[0] == 0
+                                 ? "TLS between members"
+                                 : NULL,
                              attempt->has_keys && attempt->keys.count > 0 && !attempt->keeps_keys ? "the gossip keys"
                                                                                                   : NULL};
     reload->failure[0] = 0;
@@ -241,6 +270,7 @@ static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt
         br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0;
     if (attempt->keeps_keys)
         keep_warning(attempt, attempt->keys_why);
+    apply_fresh_trust(agent, attempt);
 }
 
 static void start_attempt(struct br_agent *agent);
@@ -275,6 +305,7 @@ static void on_options_read(void *context)
     br_options_release(&attempt->fresh);
     br_blob_release(&attempt->tokens);
     br_tls_release(attempt->tls);
+    br_trust_files_release(&attempt->trust);
     br_blob_release(&attempt->warnings);
     explicit_bzero(&attempt->keys, sizeof attempt->keys);
     free(attempt);
@@ -362,6 +393,8 @@ static void start_attempt(struct br_agent *agent)
     attempt->agent = agent;
     attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
     attempt->keyring_file = agent->options.keyring_file;
+    if (br_trust_settings_of(agent) != NULL)
+        attempt->trust.settings = *br_trust_settings_of(agent);
     attempt->is_automatic = !reload->is_asked_for;
     reload->is_asked_for = false;
     attempt->job = (struct br_job){.disk = &agent->disk,

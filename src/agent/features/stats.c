@@ -10,6 +10,7 @@
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
 #include "agent/topic/feature.h"
+#include "agent/trust/feature.h"
 
 #include <dirent.h>
 #include <jansson.h>
@@ -57,7 +58,7 @@ static void write_serf_stats(struct br_blob *out, const struct br_agent *agent,
     (void)bruit_coord_stats(agent->engine, &coord);
     br_pack_map(out, "serf", 12);
     br_rpc_write_decimal(out, "coordinate_resets", coord.resets);
-    br_pack_string(out, "encrypted", agent->options.key_size != 0 ? "true" : "false");
+    br_pack_string(out, "encrypted", br_options_is_encrypted(&agent->options) ? "true" : "false");
     br_rpc_write_decimal(out, "event_queue", bruit_event_queued(agent->engine));
     br_rpc_write_decimal(out, "event_time", bruit_event_time(agent->engine));
     br_rpc_write_decimal(out, "failed", counts.failed);
@@ -195,6 +196,7 @@ static const char *execute_stats(struct br_request *request)
     write_runtime_stats(out);
     write_serf_stats(out, agent, &stats);
     br_rpc_write_tags(out, "tags", br_agent_self(agent).meta);
+    br_trust_write_stats(agent, out);
     br_topics_write_stats(agent, out);
     br_consul_write_stats(agent, out);
     br_rpc_end_map(out, 0);

@@ -3,6 +3,7 @@
 
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
+#include "agent/trust/feature.h"
 
 void br_readings_take(struct br_readings *out, struct br_agent *agent)
 {
@@ -14,6 +15,9 @@ void br_readings_take(struct br_readings *out, struct br_agent *agent)
     out->has_coord = bruit_coord_stats(agent->engine, &out->coord) == 0;
     out->has_kv = bruit_kv_stat(agent->engine, &out->kv) == 0;
     (void)bruit_topic_stats_get(agent->engine, &out->topics); /* zero without the module */
+    bruit_tls_status_get(agent->engine, &out->tls);
+    if (out->tls.mode != BRUIT_TLS_OFF)
+        out->tls_seconds_left = br_trust_seconds_left(agent);
     out->has_dns = dns != NULL;
     if (dns != NULL)
         out->dns = *dns;

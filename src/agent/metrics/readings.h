@@ -17,6 +17,8 @@ struct br_readings {
     struct bruit_kv_stat kv;
     struct bruit_topic_stats topics;
     struct br_dns_stats dns;
+    struct bruit_tls_status tls;
+    uint64_t tls_seconds_left;
     bool has_coord, has_kv, has_dns; /* a part that is absent is zero */
 };
 

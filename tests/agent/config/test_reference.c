@@ -40,7 +40,8 @@ static const char examples[] =
     "|syslog_facility 'DAEMON'|tombstone_timeout '1h'|user_event_size_limit 1024|check {'name': 'cron', 'ttl': '1h'}"
     "|checks [{'name': 'cron', 'ttl': '1h'}]|service {'name': 'web', 'port': 80}|services [{'name': 'web'}]"
     "|coalesce_period '0s'|packet_size 1280|service_grace '0s'|watch 'on'|watch_window '5s'|stop_timeout '2m'"
-    "|decrypt_keys ['KEY']";
+    "|decrypt_keys ['KEY']|tls_ca_file 'ca.pem'|tls_cert_file 'web1.pem'|tls_key_file 'web1-key.pem'"
+    "|tls_mode 'accept'|tls_name '{name}.prod.example'";
 
 static bool must_write;
 

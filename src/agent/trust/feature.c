@@ -1,0 +1,165 @@
+/* The provider of the agent's TLS, and its settings; see feature.h. */
+#include "agent/trust/state.h"
+
+#include "codec/addr.h"
+#include "engine/tls/view.h"
+
+#include <stdlib.h>
+
+/* A member that is refused tries again at each -retry-interval, by default 30 s. */
+#define REFUSAL_SHOWN_FOR (130 * BRUIT_SECOND)
+
+const struct br_trust_settings *br_trust_settings_of(const struct br_agent *agent)
+{
+    const struct br_trust_settings *settings = br_trust_of(agent)->settings;
+    return settings != NULL && settings->mode != BRUIT_TLS_OFF ? settings : NULL;
+}
+
+const struct bruit_tls_provider *br_trust_provider(const struct br_agent *agent)
+{
+    return br_trust_settings_of(agent) != NULL ? &br_trust_of(agent)->provider : NULL;
+}
+
+uint64_t br_trust_seconds_left(const struct br_agent *agent)
+{
+    const struct bruit_tls_provider *provider = br_trust_provider(agent);
+    struct bruit_tls_identity self;
+    BR_ASSERT(provider != NULL);
+    provider->self(provider->context, &self);
+    return self.lasts / BRUIT_SECOND;
+}
+
+/* A file that has gone missing must not open the cluster, and one that has appeared must not split it. */
+static int check_implied_step(const struct br_agent *agent, enum bruit_tls_mode from, enum bruit_tls_mode to, char *why)
+{
+    if (to == BRUIT_TLS_OFF && from > BRUIT_TLS_ACCEPT)
+        return br_why(why, BRUIT_EINVAL,
+                      "the configuration no longer has it. To switch it off, lower -tls-mode step by step");
+    if (to > from && bruit_member_alive_count(agent->engine) > 1)
+        return br_why(why, BRUIT_EINVAL,
+                      "without -tls-mode this agent would require it at once, and lose the other members. Set it to "
+                      "%s, the next step",
+                      br_tls_mode_word(from + 1));
+    return 0;
+}
+
+static int give_provider_files(struct br_trust *trust, const struct br_trust_files *files, char *why)
+{
+    const struct bruit_tls_pem pem = br_trust_files_pem(files);
+    const char *wrong;
+    int error = (trust->provider.context == NULL ? bruit_tls_openssl : bruit_tls_openssl_renew)(&trust->provider, &pem,
+                                                                                                &wrong);
+    if (error != 0)
+        return br_why(why, error, "%s", wrong);
+    trust->digest = files->digest;
+    return 0;
+}
+
+static void log_trust(struct br_agent *agent, bool was_off)
+{
+    const struct br_trust_settings *settings = br_trust_settings_of(agent);
+    if (settings == NULL) {
+        BR_LOG(agent, INFO, "TLS between members: off");
+        return;
+    }
+    const struct bruit_tls_provider *provider = br_trust_provider(agent);
+    BR_LOG(agent, INFO, "TLS between members: %s; trusted authorities: %zu; days until the certificate expires: %llu",
+           br_tls_mode_word(settings->mode), provider->authorities(provider->context).size / BRUIT_TLS_MARK_SIZE,
+           (unsigned long long)(br_trust_seconds_left(agent) / 86400));
+    if (was_off && !br_options_has_data(&agent->options))
+        BR_LOG(agent, WARN,
+               "Without a data directory this agent forgets all revocations at a restart, and admits a revoked member "
+               "until another tells it");
+}
+
+int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX])
+{
+    struct br_trust *trust = br_trust_of(agent);
+    const struct br_trust_settings *fresh = &files->settings;
+    enum bruit_tls_mode old_mode = trust->settings != NULL ? trust->settings->mode : BRUIT_TLS_OFF;
+    if (old_mode == BRUIT_TLS_OFF && fresh->mode == BRUIT_TLS_OFF)
+        return 0;
+    int error = fresh->is_mode_given ? 0 : check_implied_step(agent, old_mode, fresh->mode, why);
+    if (error == 0 && trust->settings == NULL && (trust->settings = calloc(1, sizeof *trust->settings)) == NULL)
+        error = br_why(why, BRUIT_ENOMEM, "out of memory");
+    /* New files replace all links, which a reload for another reason should not. */
+    bool is_renewed = fresh->mode != BRUIT_TLS_OFF && trust->digest != files->digest;
+    if (error == 0 && is_renewed)
+        error = give_provider_files(trust, files, why);
+    if (error != 0)
+        return error;
+    bool has_changed = is_renewed || old_mode != fresh->mode || strcmp(trust->settings->pattern, fresh->pattern) != 0;
+    const struct bruit_tls_options options = {
+        .mode = fresh->mode, .provider = &trust->provider, .pattern = fresh->pattern, .is_renewed = is_renewed};
+    error = has_changed ? bruit_tls_configure(agent->engine, &options, br_agent_now(agent)) : 0;
+    if (error != 0)
+        return br_why(why, error, "%s", br_agent_strerror(error));
+    *trust->settings = *fresh;
+    trust->revision++;
+    trust->failure[0] = 0;
+    agent->options.tls_step = fresh->mode;
+    br_trust_poll(agent);
+    if (has_changed)
+        log_trust(agent, old_mode == BRUIT_TLS_OFF);
+    return 0;
+}
+
+void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
+{
+    const struct br_trust_settings *settings = br_trust_settings_of(agent);
+    struct bruit_tls_status status;
+    struct br_tls_refusal_seen refusal = br_tls_latest_refusal(agent->engine);
+    char addr[BRUIT_ADDR_TEXT_MAX];
+    if (settings == NULL)
+        return;
+    bruit_tls_status_get(agent->engine, &status);
+    size_t map = br_rpc_begin(out, "tls");
+    br_rpc_write_decimal(out, "expires_in_seconds", br_trust_seconds_left(agent));
+    if (br_trust_of(agent)->failure[0] != 0)
+        br_pack_string(out, "files_error", br_trust_of(agent)->failure);
+    br_pack_string(out, "gossip_key", agent->options.key_size != 0 ? "true" : "false");
+    br_rpc_write_decimal(out, "handshakes", status.handshakes);
+    br_rpc_write_decimal(out, "key_generation", status.key_generation);
+    br_rpc_write_decimal(out, "key_id", status.key_id);
+    br_pack_string(out, "mode", br_tls_mode_word(settings->mode));
+    br_pack_string(out, "name", settings->pattern);
+    br_rpc_write_decimal(out, "notes", status.notes);
+    br_pack_string(out, "notes_stored", br_options_has_data(&agent->options) ? "true" : "false");
+    if (status.refusal != NULL && br_agent_now(agent) < refusal.at + REFUSAL_SHOWN_FOR) {
+        br_addr_format(&refusal.addr, addr);
+        br_pack_string(out, "refusal", status.refusal);
+        br_pack_string(out, "refusal_addr", addr);
+    }
+    br_rpc_end_map(out, map);
+}
+
+/* The stored notes are loaded by now, so no connection is made without them. */
+static int open_trust(struct br_agent *agent)
+{
+    if (agent->options.tls_step == BRUIT_TLS_OFF)
+        return 0;
+    struct br_trust_files *files = calloc(1, sizeof *files);
+    if (files == NULL)
+        return BRUIT_ENOMEM;
+    br_trust_settings_copy(&files->settings, &agent->options);
+    int error = br_trust_files_read(files, agent->options.name, &agent->options.files, agent->why);
+    if (error == 0)
+        error = br_trust_apply(agent, files, agent->why);
+    br_trust_files_release(files);
+    free(files);
+    return error;
+}
+
+static void fini_trust(struct br_agent *agent)
+{
+    bruit_tls_openssl_close(&br_trust_of(agent)->provider);
+    free(br_trust_of(agent)->settings);
+}
+
+const struct br_feature br_feature_trust = {
+    .state_size = sizeof(struct br_trust),
+    .commands = br_trust_commands,
+    .open = open_trust,
+    .error_prefix = "Failed to start TLS between members: ",
+    .fini = fini_trust,
+};

@@ -1,0 +1,25 @@
+/* TLS between members in the agent: it gives the engine its certificates, and new ones when their files change. */
+#ifndef BR_AGENT_TRUST_FEATURE_H
+#define BR_AGENT_TRUST_FEATURE_H
+
+#include "agent/core/agent.h"
+#include "agent/trust/files.h"
+
+extern const struct br_feature br_feature_trust;
+
+/* The settings in force. NULL while TLS is off. */
+const struct br_trust_settings *br_trust_settings_of(const struct br_agent *agent);
+
+/* NULL while TLS is off. */
+const struct bruit_tls_provider *br_trust_provider(const struct br_agent *agent);
+
+/* The seconds until the first certificate of our chain expires, or 0. TLS must be on. */
+uint64_t br_trust_seconds_left(const struct br_agent *agent);
+
+/* Puts files in force that br_trust_files_read() has accepted. Returns 0, or an error with a sentence in `why`. */
+int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX]);
+
+/* Writes the map "tls" of `stats`, while TLS is on. */
+void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out);
+
+#endif

@@ -1,0 +1,150 @@
+/* Reads and tries the files of TLS between members; see files.h. */
+#include "agent/trust/files.h"
+
+#include "base/check.h"
+#include "base/siphash.h"
+#include "codec/tls/control.h"
+#include "codec/tls/pattern.h"
+#include "text/quote.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+void br_trust_settings_copy(struct br_trust_settings *out, const struct br_options *options)
+{
+    *out = (struct br_trust_settings){.mode = options->tls_step, .is_mode_given = options->tls_mode != NULL};
+    if (out->mode == BRUIT_TLS_OFF)
+        return;
+    (void)snprintf(out->authorities, sizeof out->authorities, "%s", options->tls_ca_file);
+    (void)snprintf(out->certificate, sizeof out->certificate, "%s", options->tls_cert_file);
+    (void)snprintf(out->key, sizeof out->key, "%s", options->tls_key_file);
+    (void)snprintf(out->pattern, sizeof out->pattern, "%s", options->tls_name);
+}
+
+static int read_trust_file(struct br_json_file *out, const char *flag, const char *path, struct br_config_files *inputs,
+                           char *why)
+{
+    if (inputs != NULL)
+        br_config_note_input(inputs, path);
+    int error = br_json_file_read(out, path, why);
+    return error == 0 ? 0 : br_why(why, error, "%s: %s", flag, why);
+}
+
+/* The path may be a directory, as Consul's ca_path is. Its subdirectories are not read: they may hold retired ones. */
+static int read_authority_files(struct br_json_file *out, const char *path, struct br_config_files *inputs, char *why)
+{
+    struct dirent **entries;
+    int error = 0, count = scandir(path, &entries, NULL, alphasort);
+    if (count < 0)
+        return read_trust_file(out, "-tls-ca-file", path, inputs, why);
+    if (inputs != NULL)
+        br_config_note_input(inputs, path);
+    for (int i = 0; i < count; i++) {
+        struct br_json_file one = {.root = NULL};
+        struct br_blob joined = BR_BLOB_EMPTY;
+        struct stat status;
+        br_blob_printf(&joined, "%s/%s", path, entries[i]->d_name);
+        const char *child = br_blob_string(&joined);
+        if (error == 0 && stat(child, &status) == 0 && S_ISREG(status.st_mode)) {
+            error = read_trust_file(&one, "-tls-ca-file", child, inputs, why);
+            br_blob_add(&out->text, br_blob_bytes(&one.text));
+            br_blob_text(&out->text, "\n");
+        }
+        out->text.failed |= joined.failed;
+        br_json_file_release(&one);
+        br_blob_release(&joined);
+        free(entries[i]);
+    }
+    free(entries);
+    return out->text.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : error;
+}
+
+struct bruit_tls_pem br_trust_files_pem(const struct br_trust_files *files)
+{
+    return (struct bruit_tls_pem){.authorities = br_blob_bytes(&files->authorities.text),
+                                  .certificate = br_blob_bytes(&files->certificate.text),
+                                  .key = br_blob_bytes(&files->key.text)};
+}
+
+static int check_own_name(const struct br_trust_settings *settings, const struct bruit_tls_provider *provider,
+                          const char *name, char *why)
+{
+    struct bruit_tls_identity self;
+    struct br_blob names = BR_BLOB_EMPTY;
+    struct br_reader r;
+    provider->self(provider->context, &self);
+    if (br_tls_pattern_admits(br_bytes_string(settings->pattern), self.names, br_bytes_string(name)))
+        return 0;
+    for (br_reader_init(&r, self.names); br_reader_left(&r) > 0;) {
+        br_blob_text(&names, names.size > 0 ? ", " : "");
+        br_quote_plain(&names, br_read_counted(&r, 1));
+    }
+    (void)br_why(why, BRUIT_EINVAL,
+                 "-tls-cert-file %.200s has the wrong name: -tls-name asks the member '%.64s' for %.100s, and it "
+                 "has %.120s",
+                 settings->certificate, name, settings->pattern,
+                 names.size > 0 ? br_blob_string(&names) : "no DNS name or URI (a common name does not count)");
+    br_blob_release(&names);
+    return BRUIT_EINVAL;
+}
+
+/* A provider of its own, so that files which fail the last check have not replaced those of the running one. */
+int br_trust_files_try(const struct br_trust_files *files, const char *name, char why[BR_WHY_MAX])
+{
+    const struct br_trust_settings *settings = &files->settings;
+    const struct bruit_tls_pem pem = br_trust_files_pem(files);
+    struct bruit_tls_provider trial;
+    const char *wrong;
+    int error = bruit_tls_openssl(&trial, &pem, &wrong);
+    if (error == BRUIT_EKEY)
+        return br_why(why, error, "%s: see -tls-cert-file %.120s, -tls-key-file %.120s and -tls-ca-file %.120s", wrong,
+                      settings->certificate, settings->key, settings->authorities);
+    if (error != 0)
+        return br_why(why, error, "%s", wrong);
+    error = check_own_name(settings, &trial, name, why);
+    bruit_tls_openssl_close(&trial);
+    return error;
+}
+
+static uint64_t digest_of_files(const struct br_trust_files *files)
+{
+    const struct bruit_tls_pem pem = br_trust_files_pem(files);
+    const struct bruit_bytes texts[] = {pem.authorities, pem.certificate, pem.key};
+    uint8_t key[16] = {0};
+    uint64_t digest = 0;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        memcpy(key, &digest, sizeof digest);
+        digest = br_siphash13(key, texts[i]);
+    }
+    return digest;
+}
+
+int br_trust_files_load(struct br_trust_files *files, struct br_config_files *inputs, char why[BR_WHY_MAX])
+{
+    const struct br_trust_settings *settings = &files->settings;
+    BR_ASSERT(settings->mode != BRUIT_TLS_OFF);
+    int error = read_authority_files(&files->authorities, settings->authorities, inputs, why);
+    if (error == 0)
+        error = read_trust_file(&files->certificate, "-tls-cert-file", settings->certificate, inputs, why);
+    if (error == 0)
+        error = read_trust_file(&files->key, "-tls-key-file", settings->key, inputs, why);
+    files->digest = digest_of_files(files);
+    return error;
+}
+
+int br_trust_files_read(struct br_trust_files *files, const char *name, struct br_config_files *inputs,
+                        char why[BR_WHY_MAX])
+{
+    if (files->settings.mode == BRUIT_TLS_OFF)
+        return 0;
+    int error = br_trust_files_load(files, inputs, why);
+    return error != 0 ? error : br_trust_files_try(files, name, why);
+}
+
+void br_trust_files_release(struct br_trust_files *files)
+{
+    br_json_file_release(&files->authorities);
+    br_json_file_release(&files->certificate);
+    br_json_file_release(&files->key);
+}

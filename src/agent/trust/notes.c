@@ -1,0 +1,90 @@
+/*
+ * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
+ *
+ *     tls-notes           -> {Authorities, Name, Notes: [{ID, Keys, Kind, Name, Serials, State}], Pattern}
+ *     tls-note {Note}     -> {ID, InForce}
+ */
+#include "agent/trust/state.h"
+
+#include "engine/tls/view.h"
+
+#define TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
+
+struct note_args {
+    struct bruit_bytes note;
+};
+
+static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0)};
+
+static const char *state_of_note(const struct br_tls_note_view *note)
+{
+    if (!note->is_in_force)
+        return "untrusted";
+    return note->lift == BR_LIFT_ALL ? "undone" : note->lift == BR_LIFT_NAME ? "readmitted" : "revoked";
+}
+
+static const char *execute_tls_notes(struct br_request *request)
+{
+    const struct bruit_tls_provider *provider = br_trust_provider(request->agent);
+    struct br_blob *out = request->out;
+    struct br_tls_note_view note;
+    if (provider == NULL)
+        return TLS_IS_OFF;
+    br_pack_map(out, NULL, 4);
+    br_rpc_write_bytes(out, "Authorities", provider->authorities(provider->context));
+    br_pack_string(out, "Name", request->agent->options.name);
+    size_t notes = br_rpc_begin(out, "Notes");
+    for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
+        br_pack_map(out, NULL, 6);
+        br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
+        br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
+        br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : note.parts->order.lift != 0 ? "lift" : "ban");
+        br_pack_text(out, "Name", note.parts->order.name);
+        br_pack_uint(out, "Serials", note.serial_count);
+        br_pack_string(out, "State", state_of_note(&note));
+    }
+    br_rpc_end_array(out, notes);
+    br_pack_string(out, "Pattern", br_trust_settings_of(request->agent)->pattern);
+    return NULL;
+}
+
+static const char *explain_note_error(int error)
+{
+    switch (error) {
+    case BRUIT_EFORMAT: return "This is no note, or it is too large: a CRL may have 64 KiB with its signer's chain";
+    case BRUIT_EKEY: return BR_NOTE_UNTRUSTED;
+    case BRUIT_EFULL: return "This cluster holds as many revocations as it can: 1,024, or 4 MiB";
+    default: return br_agent_strerror(error);
+    }
+}
+
+static const char *execute_tls_note(struct br_request *request)
+{
+    struct br_agent *agent = request->agent;
+    const struct bruit_tls_provider *provider = br_trust_provider(agent);
+    const struct note_args *args = request->args;
+    struct br_tls_note parts;
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+    if (provider == NULL)
+        return TLS_IS_OFF;
+    int error = br_tls_note_decode(&parts, args->note);
+    if (error == 0)
+        error = bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));
+    if (error != 0)
+        return explain_note_error(error);
+    provider->sha256(provider->context, parts.text, id);
+    if (parts.order.name.size > 0)
+        BR_LOG(agent, INFO, "A client has revoked '%s'", BR_ESCAPED(parts.order.name));
+    else
+        BR_LOG(agent, INFO, "A client has %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations");
+    br_pack_map(request->out, NULL, 2);
+    br_rpc_write_bytes(request->out, "ID", br_bytes(id, sizeof id));
+    br_pack_bool(request->out, "InForce", br_tls_has_note(agent->engine, id));
+    return NULL;
+}
+
+const struct br_rpc_command br_trust_commands[] = {
+    {"tls-note", execute_tls_note, BR_RPC_BODY(note_fields)},
+    {"tls-notes", execute_tls_notes, BR_RPC_NO_BODY},
+    {0},
+};

@@ -1,0 +1,30 @@
+/* What the files of this folder share. */
+#ifndef BR_AGENT_TRUST_STATE_H
+#define BR_AGENT_TRUST_STATE_H
+
+#include "agent/trust/feature.h"
+
+struct br_trust {
+    struct bruit_tls_provider provider; /* without a context until TLS is first switched on */
+    struct br_trust_settings *settings; /* likewise NULL */
+    uint64_t digest;                    /* of the files that the provider has */
+    uint64_t revision;                  /* counts the successes of br_trust_apply() */
+
+    uv_timer_t look_timer;
+    bool is_looking;
+    uint64_t last_digest;     /* of the files at the last look */
+    char failure[BR_WHY_MAX]; /* why they are not in force, or empty */
+};
+
+static inline struct br_trust *br_trust_of(const struct br_agent *agent)
+{
+    return br_feature_state(agent, &br_feature_trust);
+}
+
+/* poll.c: looks at the files in some seconds, and again and again while TLS is on. */
+void br_trust_poll(struct br_agent *agent);
+
+/* notes.c */
+extern const struct br_rpc_command br_trust_commands[];
+
+#endif
