@@ -66,6 +66,12 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(const void *, X509_REVOKED_get0_serialNumber, (const void *))                                \
     X(void *, ASN1_TIME_set, (void *, long))                                                       \
     X(void, ASN1_TIME_free, (void *))                                                              \
+    X(int, EVP_DigestSignInit, (void *, void *, const void *, void *, void *))                     \
+    X(int, EVP_DigestSign, (void *, uint8_t *, size_t *, const uint8_t *, size_t))                 \
+    X(int, X509_check_private_key, (const void *, const void *))                                   \
+    X(int, i2d_X509, (const void *, uint8_t **))                                                   \
+    X(int, i2d_X509_CRL, (const void *, uint8_t **))                                               \
+    X(void *, PEM_read_bio_X509_CRL, (void *, void *, br_ssl_password_fn *, void *))               \
     X(const void *, TLS_method, (void))                                                            \
     X(void *, SSL_CTX_new, (const void *))                                                         \
     X(void, SSL_CTX_free, (void *))                                                                \
@@ -121,7 +127,20 @@ struct br_ssl {
     uint8_t *serials; /* of the last CRL */
 };
 
+/* ---- tls.c ---- */
+
+/* Fills in the functions. */
+bool br_ssl_load(struct br_ssl *ssl);
+#define BR_SSL_MISSING \
+    "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)"
+
 /* ---- x509.c ---- */
+
+/* A BIO that borrows `pem`, or NULL; and a stack of all certificates in it, or NULL. The caller frees them. */
+void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
+void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
+/* The digest with which this key signs a note. */
+const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);

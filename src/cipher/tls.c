@@ -195,7 +195,7 @@ static struct bruit_bytes list_authorities(void *context)
 }
 
 /* The library is never unloaded: it has registered a function for the exit. The static program has none. */
-static bool load_libssl(struct br_ssl *ssl)
+bool br_ssl_load(struct br_ssl *ssl)
 {
 #ifdef BRUIT_STATIC
     (void)ssl;
@@ -222,8 +222,8 @@ static bool load_libssl(struct br_ssl *ssl)
 int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why)
 {
     struct br_ssl found = {0};
-    *why = "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)";
-    if (!load_libssl(&found))
+    *why = BR_SSL_MISSING;
+    if (!br_ssl_load(&found))
         return BRUIT_ENOSYS;
     struct br_ssl *ssl = found.CRYPTO_zalloc(sizeof *ssl, "", 0);
     *why = "out of memory";

@@ -143,14 +143,14 @@ static int refuse_password(char *buffer, int size, int is_writing, void *context
     return -1;
 }
 
-static void *open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
+void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
 {
     return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
 }
 
-static void *read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
+void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 {
-    void *bio = open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one;
+    void *bio = br_ssl_open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one;
     while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL)
         if (ssl->OPENSSL_sk_push(list, one) <= 0)
             ssl->X509_free(one);
@@ -210,8 +210,9 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why)
 {
-    void *authorities = read_certificates(ssl, pem->authorities), *chain = read_certificates(ssl, pem->certificate);
-    void *bio = open_pem(ssl, pem->key);
+    void *authorities = br_ssl_read_certificates(ssl, pem->authorities);
+    void *chain = br_ssl_read_certificates(ssl, pem->certificate);
+    void *bio = br_ssl_open_pem(ssl, pem->key);
     void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
     *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method())};
     *why = out->context != NULL && set_up_context(ssl, out->context) ? trust_authorities(ssl, authorities, out)
@@ -247,13 +248,18 @@ static bool is_administrator(const struct br_ssl_identity *signer)
     return false;
 }
 
-static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof)
+const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key)
 {
     bool hashes_itself = ssl->EVP_PKEY_is_a(key, "ED25519") == 1 || ssl->EVP_PKEY_is_a(key, "ED448") == 1;
+    return hashes_itself ? NULL : ssl->EVP_sha256();
+}
+
+static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof)
+{
     void *check = ssl->EVP_MD_CTX_new();
     bool is_signed =
         check != NULL &&
-        ssl->EVP_DigestVerifyInit(check, NULL, hashes_itself ? NULL : ssl->EVP_sha256(), NULL, key) == 1 &&
+        ssl->EVP_DigestVerifyInit(check, NULL, br_ssl_digest_for(ssl, key), NULL, key) == 1 &&
         ssl->EVP_DigestVerify(check, proof->signature.data, proof->signature.size,
                               proof->text.data, proof->text.size) == 1;
     ssl->EVP_MD_CTX_free(check);

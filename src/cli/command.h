@@ -188,6 +188,7 @@ extern const struct br_command br_command_query;
 extern const struct br_command br_command_reachability;
 extern const struct br_command br_command_reload;
 extern const struct br_command br_command_restore;
+extern const struct br_command br_command_revoke;
 extern const struct br_command br_command_rtt;
 extern const struct br_command br_command_service;
 extern const struct br_command br_command_service_deregister;

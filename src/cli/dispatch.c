@@ -42,6 +42,7 @@ const struct br_command *const br_commands[] = {
     &br_command_reachability,
     &br_command_reload,
     &br_command_restore,
+    &br_command_revoke,
     &br_command_rtt,
     &br_command_service,
     &br_command_service_deregister,

@@ -34,7 +34,8 @@ int br_cli_query_send(struct br_session *session, const struct br_cli_query *que
     pack_filters(&body, query);
     br_pack_string(&body, "Name", query->name);
     br_pack_bin(&body, "Payload",
-                query->payload == NULL ? br_bytes(NULL, 0) : br_bytes_string(query->payload));
+                query->payload == NULL || query->payload_size > 0 ? br_bytes(query->payload, query->payload_size)
+                                                                  : br_bytes_string(query->payload));
     br_pack_uint(&body, "RelayFactor", query->relay_factor);
     br_pack_bool(&body, "RequestAck", query->wants_acks);
     br_pack_uint(&body, "Timeout", query->timeout);

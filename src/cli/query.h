@@ -11,6 +11,7 @@
 struct br_cli_query {
     const char *name;
     const char *payload;          /* may be NULL */
+    size_t payload_size;          /* 0: up to its zero byte */
     struct br_values nodes;       /* empty: all members */
     const struct br_values *tags; /* valid pairs key=expression, or NULL */
     bool wants_acks;

@@ -1,0 +1,141 @@
+/* Signatures for notes; see sign.h. x509.c checks them. */
+#include "cipher/sign.h"
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "cipher/libssl.h"
+
+#include <limits.h>
+
+#define SIGNER_CHAIN_SIZE_MAX 16384
+
+struct br_signer {
+    struct br_ssl ssl; /* only its functions */
+    void *key;
+    uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
+    size_t chain_size;
+    uint8_t *crl; /* in DER */
+};
+
+const char *br_signer_open(struct br_signer **out)
+{
+    struct br_ssl found = {0};
+    *out = NULL;
+    if (!br_ssl_load(&found))
+        return BR_SSL_MISSING;
+    *out = found.CRYPTO_zalloc(sizeof **out, "", 0);
+    if (*out == NULL)
+        return "out of memory";
+    (*out)->ssl = found;
+    return NULL;
+}
+
+void br_signer_close(struct br_signer *signer)
+{
+    if (signer == NULL)
+        return;
+    signer->ssl.EVP_PKEY_free(signer->key);
+    signer->ssl.CRYPTO_free(signer->crl, "", 0);
+    signer->ssl.CRYPTO_free(signer, "", 0);
+}
+
+static bool add_to_chain(struct br_signer *signer, const void *certificate)
+{
+    uint8_t *end = signer->chain + signer->chain_size;
+    int size = signer->ssl.i2d_X509(certificate, NULL);
+    if (size <= 0 || (size_t)size > sizeof signer->chain - signer->chain_size)
+        return false;
+    signer->chain_size += (size_t)size;
+    return signer->ssl.i2d_X509(certificate, &end) == size;
+}
+
+/* The chain begins at the issuer of `crl`, or without one at the certificate of our key. */
+static const char *take_chain(struct br_signer *signer, struct bruit_bytes certificates, void *crl)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *list = br_ssl_read_certificates(ssl, certificates);
+    int count = ssl->OPENSSL_sk_num(list), first = 0;
+    const char *wrong = NULL;
+    BR_ASSERT(signer->chain_size == 0);
+    for (; first < count; first++) {
+        void *certificate = ssl->OPENSSL_sk_value(list, first);
+        if ((crl != NULL ? ssl->X509_CRL_verify(crl, ssl->X509_get0_pubkey(certificate))
+                         : ssl->X509_check_private_key(certificate, signer->key)) == 1)
+            break;
+    }
+    if (first >= count)
+        wrong = count < 1     ? "the signer's file has no certificate in PEM"
+                : crl != NULL ? "no certificate in the signer's file has signed the CRL"
+                              : "no certificate in the signer's file belongs to the key";
+    for (int i = first; i < count && i < first + BR_SSL_CHAIN_MAX && wrong == NULL; i++)
+        if (!add_to_chain(signer, ssl->OPENSSL_sk_value(list, i)))
+            wrong = "the signer's certificates are too large";
+    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    ssl->ERR_clear_error();
+    return wrong;
+}
+
+const char *br_signer_take_key(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes key)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *bio = br_ssl_open_pem(ssl, key);
+    BR_ASSERT(signer->key == NULL);
+    signer->key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL);
+    (void)ssl->BIO_free(bio);
+    return signer->key == NULL ? "the signer's key is not in PEM, or the password is wrong"
+                               : take_chain(signer, certificates, NULL);
+}
+
+const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes crl,
+                               struct bruit_bytes *der)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *bio = br_ssl_open_pem(ssl, crl);
+    void *list = bio == NULL ? NULL : ssl->PEM_read_bio_X509_CRL(bio, NULL, NULL, NULL);
+    BR_ASSERT(signer->crl == NULL);
+    if (list == NULL && bio != NULL)
+        list = ssl->d2i_X509_CRL(NULL, &crl.data, (long)crl.size);
+    (void)ssl->BIO_free(bio);
+    int size = list == NULL ? 0 : ssl->i2d_X509_CRL(list, &signer->crl);
+    *der = br_bytes(signer->crl, size > 0 ? (size_t)size : 0);
+    const char *wrong = size <= 0 ? "the file has no CRL, neither in PEM nor in DER"
+                        : ssl->X509_CRL_get_ext_by_critical(list, 1, -1) >= 0
+                            ? "the CRL has a critical extension, as a delta or a part has: give a complete one"
+                            : take_chain(signer, certificates, list);
+    ssl->X509_CRL_free(list);
+    return wrong;
+}
+
+struct bruit_bytes br_signer_chain(const struct br_signer *signer)
+{
+    return br_bytes(signer->chain, signer->chain_size);
+}
+
+const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,
+                           uint8_t signature[BR_SIGNATURE_SIZE_MAX], size_t *size)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    BR_ASSERT(signer->key != NULL);
+    void *context = ssl->EVP_MD_CTX_new();
+    *size = BR_SIGNATURE_SIZE_MAX;
+    bool is_signed =
+        context != NULL &&
+        ssl->EVP_DigestSignInit(context, NULL, br_ssl_digest_for(ssl, signer->key), NULL, signer->key) == 1 &&
+        ssl->EVP_DigestSign(context, signature, size, text.data, text.size) == 1;
+    ssl->EVP_MD_CTX_free(context);
+    return is_signed ? NULL : "OpenSSL cannot sign with this key";
+}
+
+const char *br_signer_mark_key(const struct br_signer *signer, struct bruit_bytes pem, uint8_t out[BRUIT_TLS_MARK_SIZE])
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *list = br_ssl_read_certificates(ssl, pem);
+    void *first = ssl->OPENSSL_sk_num(list) > 0 ? ssl->OPENSSL_sk_value(list, 0) : NULL;
+    const char *wrong = NULL;
+    if (first == NULL || ssl->X509_pubkey_digest(first, ssl->EVP_sha256(), out, NULL) != 1)
+        wrong = "it has no certificate in PEM";
+    else if (ssl->X509_check_ca(first) == 1)
+        wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
+    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    return wrong;
+}

@@ -1,0 +1,36 @@
+/* Signs the notes of <bruit/tls.h>, for `bruit revoke`. OpenSSL's libssl is loaded for it. */
+#ifndef BR_CIPHER_SIGN_H
+#define BR_CIPHER_SIGN_H
+
+#include <bruit/tls.h>
+
+/* That of an RSA key of 16,384 bits. */
+#define BR_SIGNATURE_SIZE_MAX 2048
+
+struct br_signer;
+
+/* All functions that can fail return NULL, or a static sentence. Close *out in any case. */
+const char *br_signer_open(struct br_signer **out);
+void br_signer_close(struct br_signer *signer);
+
+/*
+ * Each takes `certificates` in PEM, of which the signer is the one that belongs to the key, or that has signed the CRL.
+ * Those behind it are its chain. OpenSSL asks at the terminal for the password of a key that has one.
+ */
+const char *br_signer_take_key(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes key);
+/* `crl` is in PEM or DER. Sets *der, which the signer owns. */
+const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes crl,
+                               struct bruit_bytes *der);
+
+/* The certificates in DER, the signer's first. */
+struct bruit_bytes br_signer_chain(const struct br_signer *signer);
+
+/* Needs a key. */
+const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,
+                           uint8_t signature[BR_SIGNATURE_SIZE_MAX], size_t *size);
+
+/* The mark of the public key in the first certificate of `pem`, which must be no authority's. */
+const char *br_signer_mark_key(const struct br_signer *signer, struct bruit_bytes pem,
+                               uint8_t out[BRUIT_TLS_MARK_SIZE]);
+
+#endif

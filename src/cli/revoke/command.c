@@ -1,0 +1,153 @@
+/* bruit revoke: shuts a member out of a cluster with TLS, lists who is out, and takes that back; see job.h. */
+#include "cli/revoke/job.h"
+
+/* A healthy member answers at once. The one that is to be revoked must not delay it for long by its silence. */
+#define FIRST_SURVEY_TIME (400 * BRUIT_MILLISECOND)
+
+static const struct br_flag flags[] = {
+    {"cert", BR_FLAG_TEXT, offsetof(struct options, cert_file), "path", NULL,
+     "The member's certificate, whose key is banned too. Without it, the other members are asked which keys "
+     "they have seen."},
+    {"crl", BR_FLAG_TEXT, offsetof(struct options, crl_file), "path", NULL,
+     "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
+     "its older ones."},
+    {"list", BR_FLAG_SWITCH, offsetof(struct options, list), NULL, NULL, "List the revocations."},
+    {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
+     "Free the name for a host with a new key. The old keys stay banned."},
+    {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
+     "Also ban a key that other members have. They are all out then."},
+    {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
+     "The certificate of the authority or of an administrator, followed by any intermediates."},
+    {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
+     "Its private key, which never leaves this command. Default: FILE-key.pem for the signer FILE.pem."},
+    {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "10s", "10s",
+     "How long to wait for the members to confirm."},
+    {"undo", BR_FLAG_SWITCH, offsetof(struct options, undo), NULL, NULL,
+     "Take back a mistake: free the name and its keys. An ID of -list works too."},
+};
+
+const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1])
+{
+    for (size_t i = 0; i < BR_MARK_SHOWN / 2; i++)
+        (void)snprintf(out + 2 * i, 3, "%02x", mark[i]);
+    return out;
+}
+
+/* Later replies would overwrite this one, so it is copied. */
+static bool fetch_notes(struct br_revoke *job)
+{
+    if (!br_cli_call(job->cli, "tls-notes", &job->state))
+        return false;
+    br_blob_add(&job->state_bytes, job->state.encoded);
+    job->state.encoded = br_blob_bytes(&job->state_bytes);
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        job->state.decoder->is_invalid |= br_reply_text(notes.items[i], "ID").size != BRUIT_TLS_MARK_SIZE ||
+                                          br_reply_text(notes.items[i], "Keys").size % BRUIT_TLS_MARK_SIZE != 0;
+    return (!job->state_bytes.failed && !job->state.decoder->is_invalid) || !br_cli_error(job->cli, "out of memory");
+}
+
+static void write_note_row(struct br_cli *cli, struct br_reply note)
+{
+    struct bruit_bytes keys = br_reply_text(note, "Keys"), state = br_reply_text(note, "State");
+    const char *id = BR_MARK_TEXT(br_reply_text(note, "ID").data);
+    bool is_crl = br_reply_is(note, "Kind", "crl");
+    br_json_object(&cli->json, NULL);
+    br_json_string(&cli->json, "id", id);
+    br_json_text(&cli->json, "name", br_reply_text(note, "Name"));
+    br_json_text(&cli->json, "state", state);
+    if (is_crl)
+        br_json_uint(&cli->json, "crl_serials", br_reply_uint(note, "Serials"));
+    br_columns_add(&cli->table, is_crl ? br_bytes_string("(CRL)") : br_reply_text(note, "Name"), "|");
+    br_columns_add(&cli->table, state, "|%s|", id);
+    if (is_crl)
+        br_blob_printf(&cli->table.rows, "certificates: %" PRIu64, br_reply_uint(note, "Serials"));
+    br_json_array(&cli->json, "keys");
+    for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE) {
+        br_json_string(&cli->json, NULL, BR_MARK_TEXT(keys.data + at));
+        br_blob_printf(&cli->table.rows, "%s%s", at == 0 ? "" : ", ", BR_MARK_TEXT(keys.data + at));
+    }
+    br_blob_text(&cli->table.rows, is_crl || keys.size > 0 ? "\n" : "-\n");
+    br_json_close(&cli->json);
+    br_json_close(&cli->json);
+}
+
+static int list_notes(struct br_revoke *job)
+{
+    struct br_cli *cli = job->cli;
+    struct br_replies notes = br_replies_sort(br_reply_list(job->state, "Notes"), "Name", "ID");
+    br_json_array(&cli->json, "revocations");
+    for (size_t i = 0; i < notes.count; i++) {
+        if (br_reply_is(notes.items[i], "Kind", "lift")) /* it shows in the state of others */
+            continue;
+        if (cli->table.rows.size == 0)
+            br_blob_text(&cli->table.rows, "Name|State|ID|Keys\n");
+        write_note_row(cli, notes.items[i]);
+    }
+    if (cli->table.rows.size == 0)
+        br_cli_line(cli, "Nothing is revoked, as far as this agent knows.");
+    return 0;
+}
+
+static int change_notes(struct br_revoke *job)
+{
+    struct br_cli *cli = job->cli;
+    if (!br_revoke_open_signer(job))
+        return 1;
+    if (br_revoke_is_lift(job))
+        return br_revoke_find_lifted(job) && br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+    /* A revocation goes ahead even if the agent cannot ask now. */
+    if (br_reports_gather(&job->before, &cli->session, NULL, job->name, FIRST_SURVEY_TIME) != 0 &&
+        cli->session.state != BR_SESSION_OPEN)
+        return br_cli_session_error(cli);
+    if (job->crl.size == 0 && !br_revoke_find_keys(job))
+        return 1;
+    return (job->crl.size == 0 && br_revoke_find_twin(job)) || br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+}
+
+/* Returns NULL, or what is wrong with the command line. */
+static const char *judge_words(const struct br_cli *cli, const struct options *options)
+{
+    bool takes_name = !options->list && options->crl_file == NULL;
+    if (options->list + options->undo + options->readmit + (options->crl_file != NULL) > 1)
+        return "Give only one of -list, -undo, -readmit and -crl.";
+    if ((options->cert_file != NULL || options->shared) && (!takes_name || options->undo || options->readmit))
+        return "-cert and -shared are for the revocation of a name.";
+    if (cli->word_count != takes_name)
+        return takes_name ? "The name of one member must be specified." : "-list and -crl take no name.";
+    if (takes_name && (cli->words[0][0] == 0 || strlen(cli->words[0]) > BRUIT_NAME_MAX))
+        return "No member can have this name: it is empty, or too long.";
+    return NULL;
+}
+
+static int run_revoke(struct br_cli *cli)
+{
+    struct br_revoke job = {.cli = cli, .options = cli->options, .name = cli->word_count > 0 ? cli->words[0] : ""};
+    const char *wrong = judge_words(cli, job.options);
+    if (wrong != NULL)
+        return br_cli_usage_error(cli, wrong);
+    int code = !fetch_notes(&job) ? 1 : job.options->list ? list_notes(&job) : change_notes(&job);
+    br_signer_close(job.signer);
+    br_reports_release(&job.before);
+    br_blob_release(&job.state_bytes);
+    br_blob_release(&job.keys);
+    br_blob_release(&job.spared);
+    br_blob_release(&job.lifted);
+    return code;
+}
+
+const struct br_command br_command_revoke = {
+    .name = "revoke",
+    .synopsis = "Shuts a member out of a cluster with certificates",
+    .usage = "Usage: bruit revoke [options] name\n"
+             "       bruit revoke -crl=path | -list\n\n"
+             "  Bans the name and the public key of a member on all others. The authority or\n"
+             "  an administrator signs that. It lists the members that have not confirmed,\n"
+             "  and may be repeated. Exit code 0: all live members have confirmed; 2: it is\n"
+             "  in force here, but something is left to do; 1: an error.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(flags),
+    .completes = "member",
+    .failure = "Error asking the agent",
+    .run = run_revoke,
+};

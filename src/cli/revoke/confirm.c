@@ -1,0 +1,223 @@
+/* bruit revoke: asks all members whether they have the note, and tells what is left to do; see job.h. */
+#include "cli/revoke/job.h"
+
+#include "codec/tls/pattern.h"
+
+/* A member cannot read the question before it has the new key, so the first one waits, and is repeated soon. */
+#define SPREAD_TIME (30 * BRUIT_MILLISECOND)
+#define ROUND_TIME_MIN (100 * BRUIT_MILLISECOND)
+#define ROUND_TIME_MAX (2 * BRUIT_SECOND)
+
+/* The text names so many members. JSON has all. */
+#define NAMES_SHOWN 20
+
+struct outcome {
+    const struct br_revoke *job;
+    struct br_reports after;
+};
+
+typedef bool member_test(const struct outcome *outcome, const struct br_member *member);
+
+static bool had_key_among(const struct br_revoke *job, const struct br_member *member, const struct br_blob *keys)
+{
+    const struct br_tls_report *report = br_reports_find(&job->before, member->name);
+    return report != NULL && br_marks_have(br_blob_bytes(keys), report->key);
+}
+
+static bool is_named(const struct br_revoke *job, const struct br_member *member)
+{
+    return br_tls_names_equal(member->name, br_bytes_string(job->name));
+}
+
+static bool is_staying(const struct outcome *outcome, const struct br_member *member, const char *status)
+{
+    const struct br_revoke *job = outcome->job;
+    return br_member_is(member, status) && !is_named(job, member) && !had_key_among(job, member, &job->keys);
+}
+
+static bool has_confirmed(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    return is_staying(outcome, member, "alive") && report != NULL && report->flags & BR_REPORT_HAS_NOTE;
+}
+
+static bool is_unconfirmed(const struct outcome *outcome, const struct br_member *member)
+{
+    return is_staying(outcome, member, "alive") && !has_confirmed(outcome, member);
+}
+
+static bool is_down(const struct outcome *outcome, const struct br_member *member)
+{
+    return is_staying(outcome, member, "failed");
+}
+
+static bool lacks_require(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    return is_staying(outcome, member, "alive") && report != NULL && report->mode != BRUIT_TLS_REQUIRE;
+}
+
+static bool lacks_store(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    return report != NULL && has_confirmed(outcome, member) && !(report->flags & BR_REPORT_STORES);
+}
+
+static bool has_spared_key(const struct outcome *outcome, const struct br_member *member)
+{
+    return !is_named(outcome->job, member) && had_key_among(outcome->job, member, &outcome->job->spared);
+}
+
+/* By a shared key or by a CRL. */
+static bool is_also_out(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_revoke *job = outcome->job;
+    bool has_left = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
+    return !is_named(job, member) && (job->crl.size > 0 ? has_left : had_key_among(job, member, &job->keys));
+}
+
+static size_t count_members(const struct outcome *outcome, member_test *test)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < outcome->after.members.count; i++)
+        count += test(outcome, &outcome->after.members.items[i]);
+    return count;
+}
+
+/* Lists the members that pass `test` in JSON, and if there are any, in a line between two texts. */
+static size_t list_members(const struct outcome *outcome, member_test *test, const char *key, const char *before,
+                           const char *after)
+{
+    struct br_cli *cli = outcome->job->cli;
+    size_t count = 0;
+    br_json_array(&cli->json, key);
+    for (size_t i = 0; i < outcome->after.members.count; i++) {
+        const struct br_member *member = &outcome->after.members.items[i];
+        if (!test(outcome, member))
+            continue;
+        br_json_text(&cli->json, NULL, member->name);
+        if (++count > NAMES_SHOWN)
+            continue;
+        br_blob_text(&cli->text, count == 1 ? before : ", ");
+        br_quote_plain(&cli->text, member->name);
+    }
+    br_json_close(&cli->json);
+    if (count > NAMES_SHOWN)
+        br_blob_printf(&cli->text, " and %zu more", count - NAMES_SHOWN);
+    if (count > 0)
+        br_cli_line(cli, "%s", after);
+    return count;
+}
+
+static bool await_members(struct outcome *outcome)
+{
+    const struct br_revoke *job = outcome->job;
+    bruit_time deadline = br_clock_now() + job->options->timeout, round = ROUND_TIME_MIN;
+    do {
+        br_clock_sleep(round == ROUND_TIME_MIN ? SPREAD_TIME : ROUND_TIME_MIN);
+        if (br_reports_gather(&outcome->after, &job->cli->session, job->id, "", round) != 0)
+            return false;
+        round = 2 * round < ROUND_TIME_MAX ? 2 * round : ROUND_TIME_MAX;
+    } while (count_members(outcome, is_unconfirmed) > 0 && br_clock_now() < deadline);
+    return true;
+}
+
+static void tell_note(const struct br_revoke *job)
+{
+    struct br_cli *cli = job->cli;
+    br_json_string(&cli->json, "id", BR_MARK_TEXT(job->id));
+    if (job->crl.size > 0)
+        br_blob_text(&cli->text, "The CRL is in force");
+    else if (job->options->undo)
+        br_blob_printf(&cli->text, "The revocation of %s is undone", job->name);
+    else if (job->options->readmit)
+        br_blob_printf(&cli->text, "The name %s is free for a new key", job->name);
+    else
+        br_blob_printf(&cli->text, "Revoked the name %s", job->name);
+    br_json_array(&cli->json, "keys");
+    for (size_t at = 0; at < job->keys.size; at += BRUIT_TLS_MARK_SIZE) {
+        br_blob_printf(&cli->text, " and the key %s", BR_MARK_TEXT(job->keys.data + at));
+        br_json_string(&cli->json, NULL, BR_MARK_TEXT(job->keys.data + at));
+    }
+    br_json_close(&cli->json);
+    br_cli_line(cli, ".");
+    br_cli_print_progress(cli);
+}
+
+/* Does an alternative of the pattern lack {name}, so that a certificate admits a member under any name? */
+static bool admits_any_name(struct bruit_bytes pattern)
+{
+    size_t alternatives = 1, places = 0;
+    for (size_t i = 0; i < pattern.size; i++) {
+        alternatives += pattern.data[i] == ',';
+        places += pattern.data[i] == '{';
+    }
+    return places < alternatives;
+}
+
+/* Returns whether the host may still have a key that admits it. */
+static bool tell_about_keys(const struct outcome *outcome)
+{
+    const struct br_revoke *job = outcome->job;
+    static const char shared_advice[] =
+        "\n  That key is not banned, so the host can return under another name. Give them\n"
+        "  certificates of their own and repeat this with -shared, which bans all who have it.";
+    if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", shared_advice) == 0 &&
+        job->spared.size > 0)
+        br_cli_line(job->cli, "Its key has also been seen under other names.%s", shared_advice);
+    if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
+        return job->spared.size > 0;
+    if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
+        br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
+                              "  Check the spelling. To ban a key too, give its certificate with -cert.");
+        return true;
+    }
+    bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
+    br_cli_line(job->cli, "Nobody knows its key, so the host can return under %s.\n  Give its certificate with -cert.",
+                is_open ? "any other name" : "another name that its certificate has");
+    return is_open;
+}
+
+/* Returns whether the host may still get in. */
+static bool tell_about_ban(const struct outcome *outcome)
+{
+    struct br_cli *cli = outcome->job->cli;
+    (void)list_members(outcome, is_also_out, "also_out", "Also out of the cluster: ", "");
+    bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
+                                "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
+    is_open |= tell_about_keys(outcome);
+    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
+                       "\n  They forget this at a restart, until another member tells them again.");
+    if (br_reply_text(outcome->job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
+        br_cli_line(cli, "This lasts while the signer's authority is trusted: sign with the one that stays.");
+    br_cli_line(cli, "Replace the HTTP and RPC tokens that the host had: they still work.");
+    return is_open;
+}
+
+static int tell_outcome(const struct outcome *outcome)
+{
+    struct br_cli *cli = outcome->job->cli;
+    size_t confirmed = count_members(outcome, has_confirmed);
+    br_cli_line(cli, "%zu of %zu live members have confirmed.", confirmed,
+                confirmed + count_members(outcome, is_unconfirmed));
+    br_json_uint(&cli->json, "confirmed", confirmed);
+    bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
+                                      "\n  They learn it from any member that knows. \"bruit doctor\" says why they "
+                                      "have not.") > 0;
+    (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
+                       "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
+    if (!br_revoke_is_lift(outcome->job))
+        is_incomplete |= tell_about_ban(outcome);
+    br_json_bool(&cli->json, "complete", !is_incomplete);
+    return is_incomplete ? BR_EXIT_INCOMPLETE : 0;
+}
+
+int br_revoke_confirm(struct br_revoke *job)
+{
+    struct outcome outcome = {.job = job};
+    tell_note(job);
+    job->cli->failure = "The agent has taken it, but cannot ask the other members";
+    int code = await_members(&outcome) ? tell_outcome(&outcome) : br_cli_session_error(job->cli);
+    br_reports_release(&outcome.after);
+    return code;
+}

@@ -1,0 +1,73 @@
+/*
+ * What the files of `bruit revoke` share.
+ *
+ *     command.c   the flags, the list, and the order of the steps
+ *     target.c    finds what a note shall ban or lift
+ *     submit.c    signs a note and gives it to the agent
+ *     confirm.c   asks all members for it, and tells what is left to do
+ *
+ * Their functions print an error and return false if the command has to end.
+ */
+#ifndef BR_CLI_REVOKE_JOB_H
+#define BR_CLI_REVOKE_JOB_H
+
+#include "cipher/sign.h"
+#include "cli/command.h"
+#include "cli/reports.h"
+#include "codec/tls/note.h"
+
+/* The note is in force on the asked agent, but something is left to do. */
+#define BR_EXIT_INCOMPLETE 2
+
+/* A member that has had more keys lately is lying. */
+#define BR_REVOKE_KEYS_MAX 32
+
+/* The hexadecimal digits of an ID or a key that are shown. */
+#define BR_MARK_SHOWN 16
+
+struct options {
+    const char *signer_file, *signer_key_file, *cert_file, *crl_file;
+    bool list, undo, readmit, shared;
+    bruit_time timeout;
+};
+
+struct br_revoke {
+    struct br_cli *cli;
+    const struct options *options;
+    const char *name; /* of the member; empty for a CRL */
+    struct br_signer *signer;
+    struct bruit_bytes crl;
+
+    struct br_blob state_bytes; /* the agent's answer to `tls-notes` */
+    struct br_reply state;
+
+    struct br_reports before;  /* the members before the note */
+    struct br_blob keys;       /* that the note bans */
+    struct br_blob spared;     /* keys of the member that it does not ban, because others have them too */
+    struct br_blob lifted;     /* the IDs of the notes that it lifts */
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+};
+
+static inline bool br_revoke_is_lift(const struct br_revoke *job)
+{
+    return job->options->undo || job->options->readmit;
+}
+
+/* The first BR_MARK_SHOWN digits of a mark. The text lives until the end of the enclosing block. */
+const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
+#define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
+
+/* target.c: fill `keys` and `spared`, or `lifted`. */
+bool br_revoke_find_keys(struct br_revoke *job);
+bool br_revoke_find_lifted(struct br_revoke *job);
+/* Sets `id` and returns true if a note in force bans the name and all these keys already. */
+bool br_revoke_find_twin(struct br_revoke *job);
+
+/* submit.c */
+bool br_revoke_open_signer(struct br_revoke *job);
+bool br_revoke_submit(struct br_revoke *job);
+
+/* confirm.c: returns the exit code. */
+int br_revoke_confirm(struct br_revoke *job);
+
+#endif

@@ -1,0 +1,108 @@
+/* bruit revoke: reads the signer's files, signs the note, and gives it to the agent; see job.h. */
+#include "cli/revoke/job.h"
+
+#include "agent/config/json.h"
+
+#include <bruit/cipher.h>
+
+#define SIGNER_ADVICE "-signer and -signer-key name the files of the authority, or of an administrator"
+
+/* Returns NULL, or a sentence that may be `why`. */
+static const char *read_signer_files(struct br_revoke *job, const char *second_path, char why[BR_WHY_MAX])
+{
+    struct br_json_file certificates = {.root = NULL}, second = {.root = NULL};
+    const char *wrong = why;
+    if (br_json_file_read(&certificates, job->options->signer_file, why) == 0 &&
+        br_json_file_read(&second, second_path, why) == 0) {
+        struct bruit_bytes pem = br_blob_bytes(&certificates.text), other = br_blob_bytes(&second.text);
+        wrong = job->options->crl_file != NULL ? br_signer_take_crl(job->signer, pem, other, &job->crl)
+                                               : br_signer_take_key(job->signer, pem, other);
+    }
+    br_json_file_release(&certificates);
+    br_json_file_release(&second);
+    return wrong;
+}
+
+bool br_revoke_open_signer(struct br_revoke *job)
+{
+    const struct options *options = job->options;
+    const char *path = options->signer_file, *dot = strrchr(path, '.');
+    char why[BR_WHY_MAX], key_path[BR_WHY_MAX];
+    const char *wrong = br_signer_open(&job->signer);
+    if (wrong != NULL)
+        return !br_cli_error(job->cli, "Error: %s", wrong);
+    (void)snprintf(key_path, sizeof key_path, "%.*s-key.pem",
+                   (int)(dot != NULL && strcmp(dot, ".pem") == 0 ? (size_t)(dot - path) : strlen(path)), path);
+    wrong = read_signer_files(job,
+                              options->crl_file != NULL          ? options->crl_file
+                              : options->signer_key_file != NULL ? options->signer_key_file
+                                                                 : key_path,
+                              why);
+    return wrong == NULL || !br_cli_error(job->cli, "Error: %s. %s", wrong,
+                                          options->crl_file != NULL ? "-signer names the certificate of its issuer"
+                                                                    : SIGNER_ADVICE);
+}
+
+/* Returns NULL, or a static sentence. */
+static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct br_writer *w)
+{
+    uint8_t nonce[BR_ORDER_NONCE_SIZE], signature[BR_SIGNATURE_SIZE_MAX];
+    size_t signature_size = 0;
+    const char *wrong = NULL;
+    if (job->crl.size > 0) {
+        br_tls_note_write_crl(w, authority, job->crl);
+    } else if (bruit_entropy_os(NULL, nonce, sizeof nonce) != 0) {
+        return "this system gives no random bytes";
+    } else {
+        uint8_t lift = job->options->undo ? BR_LIFT_ALL : job->options->readmit ? BR_LIFT_NAME : 0;
+        br_tls_note_write_order(w, authority,
+                                &(struct br_order){.nonce = br_bytes(nonce, sizeof nonce),
+                                                   .pattern = br_reply_text(job->state, "Pattern"),
+                                                   .name = br_bytes_string(lift != 0 ? "" : job->name),
+                                                   .marks = br_blob_bytes(&job->keys),
+                                                   .lift = lift,
+                                                   .lifted = br_blob_bytes(&job->lifted)});
+        wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &signature_size);
+    }
+    if (wrong != NULL)
+        return wrong;
+    br_tls_note_finish(w, br_bytes(signature, signature_size), br_signer_chain(job->signer));
+    return w->failed ? "the note is too large: a CRL may have 64 KiB with its signer's chain" : NULL;
+}
+
+static bool take_receipt(struct br_revoke *job, struct br_reply reply)
+{
+    struct bruit_bytes id = br_reply_text(reply, "ID");
+    reply.decoder->is_invalid |= id.size != sizeof job->id;
+    if (id.size != sizeof job->id || !br_reply_bool(reply, "InForce"))
+        return !br_cli_error(job->cli, "Error: nothing has changed, because a newer CRL of this issuer is in force");
+    memcpy(job->id, id.data, sizeof job->id);
+    return true;
+}
+
+/* A note names the authority at which its signer's chain ends. Only the agent can tell which that is. */
+bool br_revoke_submit(struct br_revoke *job)
+{
+    static uint8_t buffer[BRUIT_TLS_NOTE_SIZE_MAX];
+    struct br_cli *cli = job->cli;
+    struct bruit_bytes authorities = br_reply_text(job->state, "Authorities");
+    for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= authorities.size; at += BRUIT_TLS_MARK_SIZE) {
+        struct br_writer w;
+        struct br_reply reply;
+        br_writer_init(&w, buffer, sizeof buffer);
+        const char *wrong = write_note(job, authorities.data + at, &w);
+        if (wrong != NULL)
+            return !br_cli_error(cli, "Error: %s", wrong);
+        br_pack_map(&cli->request, NULL, 1);
+        br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
+        int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
+        if (error == 0)
+            return take_receipt(job, reply);
+        if (error != BRUIT_EREMOTE || strcmp(cli->session.why, BR_NOTE_UNTRUSTED) != 0)
+            return !br_cli_session_error(cli);
+    }
+    return !br_cli_error(cli,
+                         "Error: %s is neither an authority that this agent trusts, nor an administrator of one. "
+                         "\"bruit tls cert -admin NAME\" makes an administrator's certificate",
+                         job->options->signer_file);
+}

@@ -1,0 +1,122 @@
+/*
+ * bruit revoke: finds the keys that a note shall ban, or the notes that it shall lift; see job.h.
+ *
+ * A stolen member may lie about its key, and name that of a healthy one. So the others are asked too, and a key that
+ * another member has is spared unless the operator insists.
+ */
+#include "cli/revoke/job.h"
+
+#include "agent/config/json.h"
+#include "codec/tls/pattern.h"
+
+static void add_mark(struct br_blob *marks, const uint8_t *mark)
+{
+    if (!br_marks_have(br_blob_bytes(marks), mark) && marks->size < (size_t)BR_REVOKE_KEYS_MAX * BRUIT_TLS_MARK_SIZE)
+        br_blob_add(marks, br_bytes(mark, BRUIT_TLS_MARK_SIZE));
+}
+
+static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
+{
+    const char *path = job->options->cert_file;
+    struct br_json_file file;
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    char why[BR_WHY_MAX];
+    const char *wrong = br_json_file_read(&file, path, why) != 0
+                            ? why
+                            : br_signer_mark_key(job->signer, br_blob_bytes(&file.text), key);
+    br_json_file_release(&file);
+    if (wrong != NULL)
+        return !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
+    add_mark(found, key);
+    return true;
+}
+
+/* Collects the keys that the member has had, and those of them that have also been seen under another name. */
+static void add_reported_keys(const struct br_revoke *job, struct br_blob *found, struct br_blob *shared)
+{
+    const struct br_tls_report *own = br_reports_find(&job->before, br_bytes_string(job->name));
+    if (own != NULL && own->mode != BRUIT_TLS_OFF)
+        add_mark(found, own->key);
+    for (size_t i = 0; i < job->before.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&job->before, i);
+        for (size_t at = 0; report != NULL && report != own && at < report->seen.size; at += BR_REPORT_SEEN_SIZE) {
+            add_mark(found, report->seen.data + at);
+            if (report->seen.data[at + BRUIT_TLS_MARK_SIZE] != 0)
+                add_mark(shared, report->seen.data + at);
+        }
+    }
+    for (size_t i = 0; i < job->before.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&job->before, i);
+        if (report != NULL && report != own && br_marks_have(br_blob_bytes(found), report->key))
+            add_mark(shared, report->key);
+    }
+}
+
+bool br_revoke_find_keys(struct br_revoke *job)
+{
+    struct bruit_bytes asked = br_reply_text(job->state, "Name");
+    struct br_blob found = BR_BLOB_EMPTY, shared = BR_BLOB_EMPTY;
+    if (job->options->cert_file != NULL && !add_key_of_file(job, &found))
+        return false;
+    add_reported_keys(job, &found, &shared);
+    for (size_t at = 0; at < found.size; at += BRUIT_TLS_MARK_SIZE) {
+        bool is_spared = !job->options->shared && br_marks_have(br_blob_bytes(&shared), found.data + at);
+        add_mark(is_spared ? &job->spared : &job->keys, found.data + at);
+    }
+    bool has_memory = !found.failed && !shared.failed && !job->keys.failed && !job->spared.failed;
+    br_blob_release(&found);
+    br_blob_release(&shared);
+    /* The others would stop listening to it before all had heard. */
+    const struct br_tls_report *agent = br_reports_find(&job->before, asked);
+    if (br_tls_names_equal(asked, br_bytes_string(job->name)) ||
+        (agent != NULL && br_marks_have(br_blob_bytes(&job->keys), agent->key)))
+        return !br_cli_error(job->cli,
+                             "Error: this would revoke the asked agent %.*s itself. Ask a member that stays: "
+                             "run the command on its host, or give -rpc-addr",
+                             BR_PRINT_BYTES(asked));
+    return has_memory || !br_cli_error(job->cli, "out of memory");
+}
+
+static bool is_ban_of_name(const struct br_revoke *job, struct br_reply note)
+{
+    return br_tls_names_equal(br_reply_text(note, "Name"), br_bytes_string(job->name));
+}
+
+/* With two authorities, the same ban is signed again on purpose, by the one that stays. */
+bool br_revoke_find_twin(struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    if (br_reply_text(job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
+        return false;
+    for (size_t i = 0; i < notes.count; i++) {
+        struct bruit_bytes banned = br_reply_text(notes.items[i], "Keys");
+        bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
+        for (size_t at = 0; is_twin && at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
+            is_twin = br_marks_have(banned, job->keys.data + at);
+        if (!is_twin)
+            continue;
+        memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
+        for (size_t at = 0; at < banned.size; at += BRUIT_TLS_MARK_SIZE)
+            add_mark(&job->keys, banned.data + at);
+        return true;
+    }
+    return false;
+}
+
+bool br_revoke_find_lifted(struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++) {
+        struct br_reply note = notes.items[i];
+        const uint8_t *id = br_reply_text(note, "ID").data;
+        bool is_named = is_ban_of_name(job, note) || (job->options->undo && strcmp(BR_MARK_TEXT(id), job->name) == 0);
+        /* The keys of a name that was readmitted are a thief's, so only its ID frees them. */
+        bool is_in_force = br_reply_is(note, "State", "revoked") ||
+                           (br_reply_is(note, "State", "readmitted") && !is_ban_of_name(job, note));
+        if (is_named && is_in_force && !br_reply_is(note, "Kind", "lift"))
+            br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
+    }
+    if (job->lifted.size > 0 && !job->lifted.failed)
+        return true;
+    return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
+}
