@@ -140,6 +140,7 @@ void br_api_serve_doctor(struct br_http_request *request)
         diagnose_answer(&diagnosis, agent, "stats", br_diagnose_network) &&
         diagnose_answer(&diagnosis, agent, "stats", br_diagnose_setup) &&
         diagnose_answer(&diagnosis, agent, "stats", br_diagnose_topics) &&
+        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_tls) &&
         diagnose_answer(&diagnosis, agent, "why", br_diagnose_history) &&
         diagnose_answer(&diagnosis, agent, "kv-stat", br_diagnose_store)) {
         diagnose_failures(&diagnosis);

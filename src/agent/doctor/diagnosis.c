@@ -175,21 +175,29 @@ void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)
 }
 
 /*
- * An agent that missed a key change sees all others as failed or as strangers. The advice for those findings would
- * send the user to healthy members, so one finding about this agent replaces them.
+ * An agent that missed a key change, or whose certificate is refused, sees all others as failed or as strangers. The
+ * advice for those findings would send the user to healthy members, so one finding about this agent replaces them.
  */
-static void diagnose_missed_key_change(struct br_diagnosis *diagnosis)
+static void diagnose_exclusion(struct br_diagnosis *diagnosis)
 {
     static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_MINORITY,
                                              BR_FAULT_ADDRESS, BR_FAULT_SILENT, BR_FAULT_FAILED};
-    if (!diagnosis->is_isolated || !diagnosis->has_unreadable_input)
+    struct br_doctor_finding *findings = diagnosis->findings, *refusal = &findings[BR_FAULT_TLS_REFUSAL];
+    unsigned count = 0;
+    if (!diagnosis->is_isolated || (!diagnosis->has_unreadable_input && refusal->count == 0))
         return;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {
-        if (diagnosis->findings[symptoms[i]].count == 0)
-            continue;
-        diagnosis->findings[symptoms[i]].count = diagnosis->findings[BR_FAULT_STRANGERS].count = 0;
-        br_diagnosis_add_peer(diagnosis, BR_FAULT_OWN_KEY, diagnosis->self);
+        count += findings[symptoms[i]].count;
+        findings[symptoms[i]].count = 0;
     }
+    if (count == 0)
+        return;
+    findings[BR_FAULT_STRANGERS].count = 0;
+    if (refusal->count > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_TLS_SHUT_OUT, "%s", br_blob_string(&refusal->subjects));
+    else
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_OWN_KEY, diagnosis->self);
+    refusal->count = 0;
 }
 
 /* Only where no other finding gives the cause. */
@@ -203,7 +211,7 @@ static void diagnose_flaps(struct br_diagnosis *diagnosis)
 
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
-    diagnose_missed_key_change(diagnosis);
+    diagnose_exclusion(diagnosis);
     diagnose_flaps(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;

@@ -13,6 +13,8 @@
 
 /* In the order of the report: the most serious first. */
 enum br_fault {
+    BR_FAULT_TLS_EXPIRED,
+    BR_FAULT_TLS_SHUT_OUT,
     BR_FAULT_OWN_KEY,
     BR_FAULT_ALONE,
     BR_FAULT_OWN_ADDRESS,
@@ -29,6 +31,7 @@ enum br_fault {
     BR_FAULT_NAMES,
     BR_FAULT_DISK,
     BR_FAULT_RELOAD,
+    BR_FAULT_TLS_FILES,
     BR_FAULT_STORE_FULL,
     BR_FAULT_UNPUBLISHED,
     BR_FAULT_STORE_BEHIND,
@@ -44,6 +47,12 @@ enum br_fault {
     BR_FAULT_LEAVING,
     BR_FAULT_FAILED,
     BR_FAULT_FLAPPING,
+    BR_FAULT_TLS_EXPIRING,
+    BR_FAULT_TLS_REFUSAL,
+    BR_FAULT_TLS_STEP,
+    BR_FAULT_TLS_AUTHORITIES,
+    BR_FAULT_TLS_SHARED,
+    BR_FAULT_TLS_UNSTORED,
     BR_FAULT_LINK_STALLED,
     BR_FAULT_DIALS_OUT,
     BR_FAULT_TOPIC_MEMORY,
@@ -89,6 +98,7 @@ struct br_diagnosis {
     struct br_doctor_peer *self; /* the asked agent */
     bool is_isolated;            /* no other member answers */
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
+    bool has_tls;                /* between members, at any step */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
         struct br_blob details;  /* lines about single subjects, each with its newline */
@@ -114,13 +124,16 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 /* The number of different faults found so far, without warnings. */
 unsigned br_diagnosis_count(const struct br_diagnosis *diagnosis);
 
-/* These evaluate the answers to `stats` (the first four), to `why` for all members, and to `kv-stat`. */
+/* These evaluate the answers to `stats` (the first five), to `why` for all members, and to `kv-stat`. */
 void br_diagnose_join(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
+void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
+/* Judges the time until the certificate of a member expires. */
+void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left);
 /* Does this answer to `kv-stat` show a store that is fetching keys? A full store is behind too, but for good. */
 bool br_store_is_fetching(struct br_reply stat);
 

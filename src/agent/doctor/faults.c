@@ -10,6 +10,44 @@
     "Datagrams pass in one direction only. Other members must confirm this one at every probe, and news gets lost."
 
 const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
+    [BR_FAULT_TLS_EXPIRED] =
+        {"tls-expired", "its certificate, or one of its chain, has expired",
+         "No new connection with it succeeds, so it drops out of the cluster.",
+         "Replace its files: it takes them within seconds, and returns. If they are valid, check its clock."},
+    [BR_FAULT_TLS_SHUT_OUT] =
+        {"tls-shut-out", "no other member answers this agent, and TLS with this address fails",
+         "If the other members still see each other, they refuse this agent's certificate, or it refuses theirs.",
+         "Compare its -tls-ca-file and -tls-name with a healthy member's. `bruit revoke -list` there shows who is "
+         "revoked."},
+    [BR_FAULT_TLS_FILES] =
+        {"tls-files", "the new files of TLS are not in force",
+         "The agent goes on with the old ones until they expire. It would not start with these.",
+         "Mend the files. The agent takes them within seconds."},
+    [BR_FAULT_TLS_EXPIRING] =
+        {"tls-expiring", "its certificate, or one of its chain, expires within 30 days",
+         "The member then drops out of the cluster.",
+         "Replace its files; that needs no restart. If a tool renews them in time, nothing is to do."},
+    [BR_FAULT_TLS_REFUSAL] =
+        {"tls-refusal", "TLS with this address failed in the last two minutes",
+         "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",
+         "If it should be a member, run `bruit doctor` there. If it is revoked or a stranger, nothing is to do."},
+    [BR_FAULT_TLS_STEP] =
+        {"tls-step", "the move to TLS is not finished, and these members are furthest behind",
+         "Until all members require TLS, a host needs no certificate to get in, and a revocation keeps nobody out.",
+         "Raise tls_mode by one step on all members, and reload. The check `tls` says when to take the next."},
+    [BR_FAULT_TLS_AUTHORITIES] =
+        {"tls-authorities", "it trusts other authorities than this agent",
+         "A change of authority is under way. A member refuses certificates of an authority that it lacks.",
+         "Give all members the same -tls-ca-file before you issue certificates of a new authority."},
+    [BR_FAULT_TLS_SHARED] =
+        {"tls-shared", "it has the same private key as another member",
+         "If one of them is stolen, its key cannot be banned without the others.",
+         "Give each member a certificate of its own."},
+    [BR_FAULT_TLS_UNSTORED] =
+        {"tls-unstored", "it has revocations, but no data directory",
+         "After a restart it admits a revoked member until another tells it. If none has one, a restart of all ends "
+         "the revocations.",
+         "Start it with -data-dir."},
     [BR_FAULT_OWN_KEY] =
         {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
          "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",
@@ -171,7 +209,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Set http_token_file, or listen on loopback only. If a firewall keeps strangers out, nothing is to do."},
     [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",
-         "The sender has another key or label. This finding ends about two minutes after its last message.",
+         "The sender has another key or label, or lacks TLS. This finding ends about two minutes after its last "
+         "message.",
          "If it belongs to another cluster or was locked out, remove this cluster from its -join or block it. If it "
          "should be a member, stop the excluded agent and check its -label. " GIVE_KEYS},
     [BR_FAULT_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",

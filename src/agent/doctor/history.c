@@ -41,9 +41,11 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     bool is_refusal =
         br_reply_is(line, "Kind", "packet_dropped") || br_reply_is(line, "Kind", "stream_dropped");
     const char *no_key = bruit_drop_text(BRUIT_DROP_UNDECRYPTABLE);
-    if (is_refusal && age < STRANGER_MS && text.size > 0 &&
-        memmem(text.data, text.size, no_key, strlen(no_key)) != NULL)
-        diagnosis->has_unreadable_input = true;
+    bool is_unreadable = is_refusal && text.size > 0 && memmem(text.data, text.size, no_key, strlen(no_key)) != NULL;
+    /* With TLS, each revocation makes the datagrams on their way unreadable. A wrong gossip key fails streams too. */
+    if (is_unreadable && diagnosis->has_tls && br_reply_is(line, "Kind", "packet_dropped"))
+        return;
+    diagnosis->has_unreadable_input |= is_unreadable && age < STRANGER_MS;
     bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
     if (is_failure && peer->has_returned)
         peer->has_flapped = true;

@@ -5,6 +5,7 @@
  *     recorded.c  fetches what the agent knows already; agent/doctor evaluates it
  *     paths.c     which members answer, and over which path: datagrams in both directions, gossip, relays, TCP
  *     survey.c    the answers of all members: their keys and their views
+ *     tls.c       their answers about TLS: steps, authorities and certificates
  *     report.c    the output of checks and findings
  */
 #ifndef BR_CLI_DOCTOR_CHECKS_H
@@ -20,7 +21,7 @@ struct br_doctor {
     struct br_members members;
     struct br_diagnosis *diagnosis; /* its peers borrow from `members` */
     bool is_bruit;                  /* a Serf agent supports fewer checks */
-    bool is_encrypted;
+    bool is_encrypted;              /* with a gossip key */
     bool has_silent; /* a member does not answer, so a survey of all would wait for its timeout */
 };
 
@@ -29,6 +30,7 @@ bool br_doctor_refresh_members(struct br_doctor *doctor);
 bool br_doctor_check_history(struct br_doctor *doctor);
 bool br_doctor_check_paths(struct br_doctor *doctor);
 bool br_doctor_check_keys(struct br_doctor *doctor);
+bool br_doctor_check_tls(struct br_doctor *doctor);
 bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 

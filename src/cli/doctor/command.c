@@ -48,7 +48,8 @@ static bool check_agent(struct br_doctor *doctor)
         return false;
     struct bruit_bytes version = br_reply_text(br_reply_field(stats, "runtime"), "version");
     doctor->is_bruit = version.size > 6 && memcmp(version.data, "bruit ", 6) == 0;
-    doctor->is_encrypted = br_reply_is(br_reply_field(stats, "serf"), "encrypted", "true");
+    doctor->is_encrypted = br_reply_is(br_reply_field(stats, "serf"), "encrypted", "true") &&
+                           !br_reply_is(br_reply_field(stats, "tls"), "gossip_key", "false");
     doctor->diagnosis->self =
         br_diagnosis_find_peer(doctor->diagnosis, br_reply_text(br_reply_field(stats, "agent"), "name"));
     if (doctor->diagnosis->self == NULL) {
@@ -59,6 +60,7 @@ static bool check_agent(struct br_doctor *doctor)
     br_diagnose_network(doctor->diagnosis, stats);
     br_diagnose_setup(doctor->diagnosis, stats);
     br_diagnose_topics(doctor->diagnosis, stats);
+    br_diagnose_tls(doctor->diagnosis, stats);
     const struct br_doctor_peer *self = doctor->diagnosis->self;
     return br_doctor_report_check(doctor, "agent", BR_CHECK_OK, "%.*s at %s, %s", BR_PRINT_BYTES(self->name),
                                   self->address,
@@ -99,8 +101,9 @@ static int run_checks(struct br_doctor *doctor)
     doctor->session->on_record = ignore_late_record;
     br_json_array(&doctor->cli->json, "checks");
     if (!check_agent(doctor) || !check_members(doctor) || !br_doctor_check_history(doctor) ||
-        !br_doctor_check_paths(doctor) || !br_doctor_check_keys(doctor) || !br_doctor_check_views(doctor) ||
-        !br_doctor_check_store(doctor) || br_session_check_replies(doctor->session) != 0)
+        !br_doctor_check_paths(doctor) || !br_doctor_check_keys(doctor) || !br_doctor_check_tls(doctor) ||
+        !br_doctor_check_views(doctor) || !br_doctor_check_store(doctor) ||
+        br_session_check_replies(doctor->session) != 0)
         return br_cli_session_error(doctor->cli);
     br_doctor_report_findings(doctor);
     return br_diagnosis_count(doctor->diagnosis) == 0 ? 0 : EXIT_FINDINGS;

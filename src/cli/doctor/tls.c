@@ -1,0 +1,223 @@
+/* bruit doctor: asks all members about their TLS, and says when to go on with a move to it or to a new authority. */
+#include "cli/doctor/checks.h"
+
+#include "agent/config/options.h"
+#include "cli/reports.h"
+#include "codec/tls/note.h"
+
+#include <stdlib.h>
+
+#define SURVEY_TIME BRUIT_SECOND
+#define SILENT_SURVEYS_MAX 2
+/* After a change, a member replaces its links within 5 s. */
+#define SETTLING_TIME (8 * BRUIT_SECOND)
+#define SETTLING_PAUSE (200 * BRUIT_MILLISECOND)
+
+struct tally {
+    size_t modes[BRUIT_TLS_REQUIRE + 1];
+    size_t alive, silent, settling;
+    uint8_t lowest_mode;
+};
+
+static bool is_alive_at(const struct br_reports *reports, size_t index)
+{
+    return br_member_is(&reports->members.items[index], "alive");
+}
+
+/* NULL unless the member is alive and has TLS on. */
+static const struct br_tls_report *report_with_tls(const struct br_reports *reports, size_t index)
+{
+    const struct br_tls_report *report = br_reports_at(reports, index);
+    return report != NULL && report->mode != BRUIT_TLS_OFF && is_alive_at(reports, index) ? report : NULL;
+}
+
+static struct tally count_reports(const struct br_reports *reports)
+{
+    struct tally tally = {.lowest_mode = BRUIT_TLS_REQUIRE};
+    for (size_t i = 0; i < reports->members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(reports, i);
+        tally.alive += is_alive_at(reports, i);
+        tally.silent += is_alive_at(reports, i) && report == NULL;
+        if (report == NULL || !is_alive_at(reports, i))
+            continue;
+        tally.modes[report->mode]++;
+        tally.settling += (report->flags & BR_REPORT_SETTLING) != 0;
+        tally.lowest_mode = report->mode < tally.lowest_mode ? report->mode : tally.lowest_mode;
+    }
+    return tally;
+}
+
+static bool is_uniform(const struct tally *tally)
+{
+    return tally->modes[tally->lowest_mode] == tally->alive;
+}
+
+static bool survey_members(struct br_doctor *doctor, struct br_reports *reports, struct tally *tally)
+{
+    bruit_time deadline = br_clock_now() + SETTLING_TIME;
+    for (int round = 1;; round++) {
+        if (br_reports_gather(reports, doctor->session, NULL, "", SURVEY_TIME) != 0)
+            return false;
+        *tally = count_reports(reports);
+        if (tally->silent > 0 ? round >= SILENT_SURVEYS_MAX
+                              : !is_uniform(tally) || tally->settling == 0 || br_clock_now() >= deadline)
+            return true;
+        br_clock_sleep(SETTLING_PAUSE);
+    }
+}
+
+/* A member that is down during a step misses it, and may not get back in. */
+static void diagnose_steps(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+{
+    if (tally->modes[BRUIT_TLS_REQUIRE] + tally->silent == tally->alive)
+        return;
+    for (size_t i = 0; i < reports->members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(reports, i);
+        if (!is_alive_at(reports, i) || (report != NULL && report->mode != tally->lowest_mode))
+            continue;
+        br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_STEP, "%.*s (%s)",
+                         BR_PRINT_BYTES(reports->members.items[i].name),
+                         report == NULL ? "no answer: Serf, or an older release?" : br_tls_mode_word(report->mode));
+    }
+}
+
+static void report_steps(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+{
+    size_t failed = br_members_count(&reports->members, "failed");
+    const char *word = br_tls_mode_word(tally->lowest_mode);
+    if (!is_uniform(tally))
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+                                     "%zu off, %zu accept, %zu send, %zu require, %zu unknown%s",
+                                     tally->modes[BRUIT_TLS_OFF], tally->modes[BRUIT_TLS_ACCEPT],
+                                     tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
+                                     tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
+    else if (tally->lowest_mode == BRUIT_TLS_REQUIRE)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it", tally->alive);
+    else if (tally->settling > 0 || failed > 0)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+                                     "all %zu live members are at %s, but %zu %s: do not go on yet", tally->alive, word,
+                                     failed > 0 ? failed : tally->settling,
+                                     failed > 0 ? "have failed" : "still have old connections");
+    else
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu members are at %s: go on with %s",
+                                     tally->alive, word, br_tls_mode_word(tally->lowest_mode + 1));
+}
+
+/* ---- authorities ---- */
+
+static bool trusts(const struct br_tls_report *report, const uint8_t *authority)
+{
+    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (memcmp(report->authorities.data + at, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return true;
+    return false;
+}
+
+static bool trusts_all_of(const struct br_tls_report *report, const struct br_tls_report *other)
+{
+    for (size_t at = 0; at < other->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (!trusts(report, other->authorities.data + at))
+            return false;
+    return true;
+}
+
+/* Writes how many certificates each of the asked agent's authorities has issued. Returns how many have issued any. */
+static size_t count_issued(const struct br_reports *reports, const struct br_tls_report *own, struct br_blob *out)
+{
+    size_t in_use = 0;
+    for (size_t at = 0; at < own->authorities.size; at += BR_REPORT_AUTHORITY_SIZE) {
+        size_t count = 0;
+        for (size_t i = 0; i < reports->members.count; i++) {
+            const struct br_tls_report *report = report_with_tls(reports, i);
+            count += report != NULL &&
+                     memcmp(report->authority, own->authorities.data + at, sizeof own->authority) == 0;
+        }
+        br_blob_printf(out, "%s%zu from no. %zu", at == 0 ? "" : ", ", count, at / BR_REPORT_AUTHORITY_SIZE + 1);
+        in_use += count > 0;
+    }
+    return in_use;
+}
+
+static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+{
+    const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
+    struct br_blob issued = BR_BLOB_EMPTY;
+    for (size_t i = 0; own != NULL && i < reports->members.count; i++) {
+        const struct br_tls_report *report = report_with_tls(reports, i);
+        if (report != NULL && (!trusts_all_of(report, own) || !trusts_all_of(own, report)))
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_AUTHORITIES, "%.*s",
+                             BR_PRINT_BYTES(reports->members.items[i].name));
+    }
+    if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
+                                     "not all members trust the same authorities: do not go on yet");
+    } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
+        bool is_unfinished = count_issued(reports, own, &issued) > 1 || tally->silent + tally->settling > 0 ||
+                             br_members_count(&reports->members, "failed") > 0;
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
+                                     "all trust the same %zu authorities; certificates: %s: %s",
+                                     own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
+                                     is_unfinished ? "do not go on yet" : "go on");
+    }
+    br_blob_release(&issued);
+}
+
+/* ---- certificates ---- */
+
+struct key_holder {
+    const uint8_t *key;
+    struct bruit_bytes name;
+};
+
+static int compare_holders(const void *a, const void *b)
+{
+    const struct key_holder *one = a, *other = b;
+    int order = memcmp(one->key, other->key, BRUIT_TLS_MARK_SIZE);
+    return order != 0 ? order : br_bytes_compare(one->name, other->name);
+}
+
+/* Returns false without memory. */
+static bool diagnose_certificates(struct br_doctor *doctor, const struct br_reports *reports)
+{
+    struct key_holder *holders = calloc(reports->members.count + 1, sizeof *holders);
+    size_t count = 0;
+    if (holders == NULL)
+        return false;
+    for (size_t i = 0; i < reports->members.count; i++) {
+        const struct br_tls_report *report = report_with_tls(reports, i);
+        struct bruit_bytes name = reports->members.items[i].name;
+        if (report == NULL)
+            continue;
+        holders[count++] = (struct key_holder){report->key, name};
+        if (!br_bytes_equal(name, doctor->diagnosis->self->name)) /* `stats` has told of that */
+            br_diagnose_expiry(doctor->diagnosis, name, report->seconds_left);
+    }
+    qsort(holders, count, sizeof *holders, compare_holders);
+    for (size_t i = 0; i < count; i++)
+        if ((i > 0 && memcmp(holders[i].key, holders[i - 1].key, BRUIT_TLS_MARK_SIZE) == 0) ||
+            (i + 1 < count && memcmp(holders[i].key, holders[i + 1].key, BRUIT_TLS_MARK_SIZE) == 0))
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_SHARED, "%.*s", BR_PRINT_BYTES(holders[i].name));
+    free(holders);
+    return true;
+}
+
+/* An agent without TLS asks nobody, because Serf agents and older releases would log the question. */
+bool br_doctor_check_tls(struct br_doctor *doctor)
+{
+    struct br_reports reports = {.items = NULL};
+    struct tally tally;
+    if (!doctor->diagnosis->has_tls)
+        return true;
+    if (doctor->diagnosis->is_isolated && doctor->members.count > 1)
+        return br_doctor_report_check(doctor, "tls", BR_CHECK_SKIPPED, "no other member answers");
+    bool is_done = survey_members(doctor, &reports, &tally);
+    if (is_done) {
+        diagnose_steps(doctor, &reports, &tally);
+        report_steps(doctor, &reports, &tally);
+        check_authorities(doctor, &reports, &tally);
+        is_done = diagnose_certificates(doctor, &reports) ||
+                  br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0;
+    }
+    br_reports_release(&reports);
+    return is_done;
+}
