@@ -9,6 +9,7 @@ from pathlib import Path
 
 from harness import SECONDS, Node, becomes, cluster, discovery, folder, same, write_file
 from support import Skip, until
+from trust import Pair, settings_for
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples" / "monitoring"
@@ -87,7 +88,7 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
     statsd = lab.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
     statsd.bind((lab.block.address(9), 0))
     statsd.settimeout(2 * SECONDS)
-    node = Node(lab, dns=True, config={"statsd_addr": "%s:%d" % statsd.getsockname()},
+    node = Node(lab, dns=True, config={"statsd_addr": "%s:%d" % statsd.getsockname(), **settings_for(Pair(lab))},
                 flags=["-event-handler=echo secret", "-snapshot=%s/snapshot" % folder(lab)])
     node.put("bruit/event/deploy")
     node.put("bruit/query/up?timeout=25s")
@@ -104,7 +105,7 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
 
 @discovery()
 def test_dashboard_and_alerts_use_real_metrics_and_labels(lab):
-    node = Node(lab)
+    node = Node(lab, config=settings_for(Pair(lab)))
     node.register("web")
     series = scrape(node)
     for query in dashboard_queries() + re.findall(r"expr: (?!up\b)(.*)", (EXAMPLES / "alerts.yml").read_text()):

@@ -1,0 +1,164 @@
+"""`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
+import signal
+from typing import Any
+
+from harness import SECONDS, becomes, discovery, same, write_file
+from support import random_key, until
+from trust import Pair, Peer, await_cluster, trusting_cluster
+
+
+def write_secret(writer: Peer, holders: int, key: str) -> None:
+    writer.says(0, "", "kv put", f"-ack={holders}", key, "secret")
+    writer.put("bruit/topic/" + key, "secret")
+    writer.says(0, "", "event", key)
+
+
+def expect_shut_out(thief: Peer, members: list[Peer], key: str) -> None:
+    """A join is a whole sync, so the thief would have the key after it."""
+    thief.says(0, "", "kv put", "-ack=1", "forged", "1")
+    for member in members:
+        thief.says(1, "this member has been revoked", "join", member.gossip_address)
+        assert thief.tls()["key_id"] != member.tls()["key_id"]
+        assert member.get("kv/forged").status != 200 and thief.name not in member.alive()
+    assert thief.get("kv/" + key).status != 200
+    assert key not in thief.run("topic list")[1]
+    same(thief.log_since(0, "user-event: " + key), [])
+
+
+def states(peer: Peer) -> list[tuple[str, str]]:
+    rows = [line.split() for line in peer.says(0, "", "revoke", "-list").splitlines()[1:]]
+    return sorted((row[0], row[1]) for row in rows)
+
+
+@discovery()
+def test_the_revoked_agent_learns_nothing_also_through_a_member_that_was_down(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma, thief = trusting_cluster(lab, root, 4)
+    write_secret(alpha, 4, "before")
+    thief.logs("user-event: before")
+    gamma.kill()
+    becomes(alpha.alive, ["alpha", "beta", "delta"])
+    result = alpha.revoke(root, "delta")
+    same([result[key] for key in ("complete", "confirmed", "down", "unconfirmed")], [True, 2, ["gamma"], []])
+    same(len(result["keys"]), 1)
+    write_secret(beta, 2, "after")
+    expect_shut_out(thief, [alpha, beta], "after")
+    until(lambda: "has been revoked" in thief.findings().get("tls-shut-out", ""), SECONDS, thief.findings)
+    alpha.logs("it has been revoked")
+
+    thief.pause()       # whom gamma meets first is a race, and until then it trusts the thief
+    gamma.start()
+    await_cluster([alpha, beta, gamma])
+    becomes(lambda: gamma.get("kv/after").status, 200)
+    thief.resume()
+    expect_shut_out(thief, [gamma], "after")
+    same(alpha.revoke(root, "delta")["id"], result["id"])
+    same(states(gamma), [("delta", "revoked")])
+    alpha.says(0, "No faults found", "doctor")
+
+
+@discovery()
+def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, thief = trusting_cluster(lab, root, 3)
+    same(alpha.revoke(root, "gamma")["without_data_dir"], [])
+    write_secret(alpha, 2, "after")
+    for peer in (alpha, beta):
+        peer.kill()
+    for peer in (beta, alpha):
+        peer.start()
+        expect_shut_out(thief, [peer], "after")
+    thief.stop(signal.SIGTERM)
+    thief.start()
+    until(lambda: "revoked" in thief.get("bruit/ready").expect(503).json.get("Why", ""), SECONDS, "the reason")
+
+
+@discovery()
+def test_only_an_authority_or_an_administrator_revokes(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2, data_dir=None)
+    for signer in (beta.own, Pair(lab), Pair(lab, Pair(lab), "URI:urn:bruit:admin")):
+        assert "neither an authority" in alpha.revoke(signer, "beta")["error"]
+    assert "belongs to the key" in alpha.revoke(root, "-signer-key=" + beta.own.key, "beta")["error"]
+    assert "itself" in alpha.revoke(root, "alpha")["error"]
+    assert "an authority's" in alpha.revoke(root, "-cert=" + root.certificate, "beta")["error"]
+    assert "not revoked" in alpha.revoke(root, "-undo", "beta")["error"]
+    alpha.says(0, "Nothing is revoked", "revoke", "-list")
+    alpha.says(2, "Check the spelling", "revoke", "-signer=" + root.certificate, "betta")
+    result = alpha.revoke(Pair(lab, root, "URI:urn:bruit:admin"), "beta")
+    same((result["complete"], result["without_data_dir"], "tls-unstored" in alpha.findings()), (True, ["alpha"], True))
+
+
+@discovery()
+def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
+    root = Pair(lab)
+    peers = alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    alpha.revoke(root, "gamma")
+    gamma.logs("this member has been revoked")
+    same(beta.revoke(root, "-undo", "gamma")["complete"], True)
+    await_cluster(peers)
+    alpha.revoke(root, "gamma")
+    same(alpha.revoke(root, "-readmit", "gamma")["complete"], True)
+    gamma.says(1, "this member has been revoked", "join", beta.gossip_address)
+    gamma.show(root.issue("gamma"))
+    gamma.reload()
+    await_cluster(peers)
+    same(states(gamma), [("gamma", "readmitted"), ("gamma", "undone")])
+
+
+@discovery()
+def test_the_key_of_a_host_that_is_off_is_banned_under_any_name(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test")
+    beta = Peer(lab, "beta", [root], root.issue("any"), alpha, tls_name="any.test")
+    await_cluster([alpha, beta])
+    beta.kill()
+    same(alpha.revoke(root, "beta")["complete"], True)
+    Peer(lab, "mallory", [root], beta.own, alpha, tls_name="any.test").logs("this member has been revoked")
+    unused = root.issue("any")
+    same(alpha.revoke(root, "-cert=" + unused.certificate, "spare")["complete"], True)
+    Peer(lab, "eve", [root], unused, alpha, tls_name="any.test").logs("this member has been revoked")
+
+
+@discovery()
+def test_a_key_that_several_members_have_is_banned_only_on_demand(lab: Any) -> None:
+    root = Pair(lab)
+    shared = root.issue("any")
+    alpha = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test")
+    beta, gamma = (Peer(lab, name, [root], shared, alpha, tls_name="any.test") for name in ("beta", "gamma"))
+    await_cluster([alpha, beta, gamma])
+    alpha.says(0, "beta, gamma: it has the same private key", "doctor")
+    assert "itself" in beta.revoke(root, "-shared", "gamma")["error"]
+    result = alpha.revoke(root, "gamma")
+    same([result[key] for key in ("complete", "keys", "shares_key", "confirmed")], [False, [], ["beta"], 2])
+    result = alpha.revoke(root, "-shared", "gamma")
+    same([result["complete"], len(result["keys"]), result["also_out"]], [True, 1, ["beta"]])
+    becomes(alpha.alive, ["alpha"])
+
+
+@discovery()
+def test_a_crl_revokes_and_its_successor_replaces_it(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    empty = write_file(lab, "empty.crl", root.run_ca("-gencrl", "-crl_lastupdate", "20200101000000Z").decode())
+    same(alpha.revoke(root, "-crl=" + empty)["confirmed"], 3)
+    root.run_ca("-revoke", gamma.own.certificate)
+    crl = write_file(lab, "it.crl", root.run_ca("-gencrl").decode())
+    assert "has signed the CRL" in alpha.revoke(Pair(lab), "-crl=" + crl)["error"]
+    result = alpha.revoke(root, "-crl=" + crl)
+    same([result[key] for key in ("complete", "confirmed", "also_out")], [True, 2, ["gamma"]])
+    write_secret(beta, 2, "after")
+    expect_shut_out(gamma, [alpha, beta], "after")
+    assert "a newer CRL" in beta.revoke(root, "-crl=" + empty)["error"]
+    same(states(beta), [("(CRL)", "revoked")])
+
+
+@discovery()
+def test_it_acts_but_fails_while_members_lack_require_or_are_silent(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma, _ = trusting_cluster(lab, root, 4, encrypt_key=random_key(16), tls_mode="require")
+    beta.reload(tls_mode="send")
+    gamma.pause()
+    result = alpha.revoke(root, "-timeout=500ms", "delta")
+    same((result["complete"], result["not_requiring"]), (False, ["beta"]))
+    same((result["unconfirmed"] + result["down"], states(beta)), (["gamma"], [("delta", "revoked")]))

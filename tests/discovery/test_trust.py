@@ -1,0 +1,259 @@
+"""TLS between members: the start, refusals, renewal, and the moves to it and to another authority."""
+import contextlib
+import re
+import socket
+import ssl
+import threading
+import time
+from typing import Any
+
+from certificates import openssl
+from harness import SECONDS, discovery, folder, same, write_file
+from stories import Site, real_consul
+from support import random_key, until
+from trust import (PATTERN, Pair, Peer, Traffic, await_cluster, replace, s_client, settings_for, text_of,
+                   trusting_cluster)
+
+FLAGS = "-tls-name='{name}.bruit.internal' -tls-ca-file=../a/ca.pem"
+
+
+@discovery()
+def test_three_commands_lead_from_nothing_to_a_cluster(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+a$ bruit tls ca >log
+a$ bruit tls cert a b >log
+a& bruit agent {FLAGS} -tls-cert-file=a.pem -tls-key-file=a-key.pem >log
+b& bruit agent {FLAGS} -tls-cert-file=../a/b.pem -tls-key-file=../a/b-key.pem -retry-join=a >log
+b$ bruit wait -members=2 >out && bruit kv put -ack=2 colour green >out && bruit doctor | grep tls
+ok       tls      all 2 live members require it
+a$ bruit kv get colour; echo; grep -c 'forgets all revocations at a restart' log
+green
+1
+a$ bruit revoke b | grep -c 'Revoked the name b and the key\\|Without a data directory: a$\\|HTTP and RPC tokens'
+3
+""")
+
+
+@discovery()
+def test_mistakes_end_the_start_with_a_sentence(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    good = {"node_name": "a", "bind": lab.block.address(0), "rpc_addr": lab.block.address(0) + ":7373",
+            **settings_for(root, "a")}
+    expired = root.issue("a", days=-1)
+    for change, words in (({"tls_name": None}, "needs -tls-name"), ({"tls_key_file": None}, "needs -tls-key-file"),
+                          ({"tls_name": "*.test"}, "neither \\* nor blanks"), ({"tls_mode": "on"}, "Unknown -tls-mode"),
+                          ({"encrypt_key": random_key(16)}, "needs -tls-mode"),
+                          ({"node_name": "b"}, "asks the member 'b' for {name}.test, and it has a.test"),
+                          ({"tls_key_file": other.key}, "not that of our certificate"),
+                          ({"tls_ca_file": other.certificate}, "none of the trusted authorities"),
+                          ({"tls_cert_file": expired.certificate, "tls_key_file": expired.key}, "has expired")):
+        path = write_file(lab, "settings.json", good | change)
+        for argv in (["agent", "-config-file=" + path], ["validate", path]):
+            code, out, error = lab.command("ours", *argv)
+            assert code == 1 and re.search(words, out + error), (argv[0], change, code, out + error)
+    same(lab.command("ours", "validate", write_file(lab, "settings.json", good))[0], 0)
+
+
+@discovery()
+def test_intermediates_other_kinds_of_keys_and_a_directory_of_authorities(lab: Any) -> None:
+    root, spare = Pair(lab, key=("-newkey", "rsa:2048", "-nodes")), Pair(lab)
+    middle, authorities = Pair(lab, root), folder(lab)
+    replace(authorities + "/1.crt", text_of(spare.certificate).strip())
+    replace(authorities + "/2.crt", text_of(root.certificate))
+    alpha = Peer(lab, "alpha", [root], Pair(lab, middle).issue("alpha", key=("-newkey", "ed25519", "-nodes")))
+    beta = Peer(lab, "beta", [], root.issue("beta", key=("-newkey", "rsa:2048", "-nodes")), alpha,
+                tls_ca_file=authorities)
+    gamma = Peer(lab, "gamma", [root], middle.issue("gamma"), alpha)
+    await_cluster([alpha, beta, gamma])
+    admin = Pair(lab, middle, "URI:urn:bruit:admin", key=("-newkey", "ed25519", "-nodes"))
+    same(beta.revoke(admin, "gamma")["confirmed"], 2)
+
+
+@discovery()
+def test_a_client_without_a_members_certificate_gets_nothing(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    assert "certificate required" in s_client(alpha)
+    assert "protocol version" in s_client(alpha, "-tls1_2")
+    web = Pair(lab, root, "DNS:web.example")
+    assert "alpha" not in s_client(alpha, "-cert", web.certificate, "-key", web.key).replace("alpha.test", "")
+
+
+@discovery({"authority": {"cause": "unknown authority"}, "name": {"cause": "wrong name"}, "key": {"cause": ""}})
+def test_a_refused_newcomer_stays_unready_and_both_sides_say_why(lab: Any, cause: str) -> None:
+    root, other = Pair(lab), Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    if not cause:
+        beta = Peer(lab, "beta", [root], root.issue("beta"), alpha, tls_mode="off")
+        until(lambda: "requires TLS" in beta.get("bruit/ready").json.get("Why", ""), SECONDS, "the reason")
+        return
+    own = other.issue("beta") if "authority" in cause else Pair(lab, root, "DNS:beta.web")
+    beta = Peer(lab, "beta", [root, other], own, alpha, tls_name=PATTERN + ",{name}.web")
+    for peer, finding in ((alpha, "tls-refusal"), (beta, "tls-shut-out")):
+        peer.logs(cause)
+        until(lambda: cause in peer.findings().get(finding, ""), SECONDS, peer.findings)  # noqa: B023
+    assert cause in beta.get("bruit/ready").expect(503).json["Why"]
+    beta.says(2, cause, "doctor")
+    beta.show(root.issue("beta"))
+    beta.reload()
+    await_cluster([alpha, beta])
+
+
+@discovery()
+def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    beta = Peer(lab, "beta", [root], root.issue("beta", days=29), alpha)
+    await_cluster([alpha, beta])
+    assert re.search(r"Warning: beta \(in 2[89] days\): its certificate", alpha.says(0, "", "doctor"))
+    same((list(alpha.findings()), list(beta.findings())), ([], ["tls-expiring"]))
+    seconds = re.findall(r"^bruit_tls_certificate_seconds_left (.*)", beta.get("/metrics").text, re.MULTILINE)
+    same(round(float(seconds[0]) / 86400), 29)
+
+    request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "subjectAltName", "-in",
+                      beta.own.certificate, "-key", beta.own.key)
+    end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 4))
+    brief = root.run_ca("-notext", "-enddate", end, "-in", "/dev/stdin", text=request)
+    replace(beta.files + "/own.pem", brief.decode())
+    beta.reload()
+    for peer in (alpha, beta):
+        peer.logs("no connection with .* certificate has expired")
+    assert "tls-expired" in beta.findings()
+    beta.show(root.issue("beta"))
+    until(lambda: int(beta.tls()["expires_in_seconds"]) > 86400, SECONDS, "the renewal")
+    await_cluster([alpha, beta])
+
+
+@discovery()
+def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    good = beta.own
+    beta.show(root.issue("mallory", days=10))
+    beta.says(1, "has the wrong name", "reload")
+    same(beta.findings()["reload"], "TLS between members")
+    replace(beta.files + "/own.pem", text_of(good.certificate))
+    until(lambda: "not that of our certificate" in beta.findings().get("tls-files", ""), SECONDS, beta.findings)
+    replace(beta.files + "/settings.json", "{}")
+    beta.says(1, "lower -tls-mode step by step", "reload")
+    gamma = Peer(lab, "gamma", [root], root.issue("gamma"), beta)
+    await_cluster([alpha, beta, gamma])
+
+    beta.show(root.issue("beta", days=50))
+    replace(beta.files + "/settings.json", "{")
+    beta.says(1, "settings.json", "reload")
+    same((beta.tls()["mode"], round(int(beta.tls()["expires_in_seconds"]) / 86400)), ("require", 50))
+    beta.reload()
+    same(beta.findings(), {})
+    lab.nobody_reported("failed")
+
+
+@discovery()
+def test_the_move_from_a_shared_key_and_back_loses_nothing(lab: Any) -> None:
+    peers = trusting_cluster(lab, Pair(lab), 3, encrypt_key=random_key(32), tls_mode="off")
+    traffic = Traffic(lab, peers)
+    for mode, verdict in (("accept", "are at accept: go on with send"), ("send", "are at send: go on with require"),
+                          ("require", "all 3 live members require it"), ("send", "are at send: go on"),
+                          ("accept", "are at accept: go on"), ("off", "No faults found")):
+        for peer in peers:
+            peer.reload(tls_mode=mode)
+            traffic.goes_on()
+            if peer is peers[0] and mode != "off":
+                peer.says(0, "do not go on yet", "doctor")
+        peers[0].says(0, verdict, "doctor")
+    traffic.expect_no_loss()
+
+
+@discovery()
+def test_certificates_alone_do_not_split_a_running_cluster(lab: Any) -> None:
+    alpha, _ = trusting_cluster(lab, Pair(lab), 2, tls_mode="off")
+    alpha.write_settings(tls_mode=None)
+    alpha.says(1, "Set it to accept", "reload")
+    same(alpha.tls(), {})
+
+
+@discovery()
+def test_a_change_of_authority_loses_nothing(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    peers = trusting_cluster(lab, old, 3)
+    traffic = Traffic(lab, peers)
+    for change, midway, verdict in (
+            (lambda peer: peer.trust(old, new), "not all members trust the same", "3 from no. 1, 0 from no. 2: go on"),
+            (lambda peer: peer.show(new.issue(peer.name)), "1 from no. 2: do not go on", "3 from no. 2: go on"),
+            (lambda peer: peer.trust(new), "not all members trust the same", "No faults found")):
+        for peer in peers:
+            change(peer)
+            peer.reload()
+            traffic.goes_on()
+            if peer is peers[0]:
+                peer.says(0, midway, "doctor")
+        peers[0].says(0, verdict, "doctor")
+    traffic.expect_no_loss()
+    Peer(lab, "delta", [old, new], old.issue("delta"), peers[0]).logs("our certificate is from an unknown authority")
+
+
+@discovery()
+def test_a_flood_of_handshakes_fails_no_member(lab: Any) -> None:
+    """The client only repeats one hello, so it can ask for more than the agent can answer."""
+    root = Pair(lab)
+    peers = trusting_cluster(lab, root, 3)
+    traffic, is_over, sent = Traffic(lab, peers), threading.Event(), []
+    hello = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), hello, server_hostname="a").do_handshake()
+
+    def flood(first_bytes: bytes) -> None:
+        held: list[socket.socket] = []
+        while not is_over.wait(0 if len(sent) % 50 else 0.03):
+            with contextlib.suppress(OSError):
+                held.append(socket.create_connection((peers[0].address, peers[0].port), 1, (lab.block.address(9), 0)))
+                held[-1].sendall(first_bytes)
+                sent.append(1)
+            if len(held) > 400:
+                held.pop(0).close()
+
+    thread = threading.Thread(target=flood, args=(hello.read(),), daemon=True)
+    thread.start()
+    lab.cleanup.callback(is_over.set)
+    until(lambda: "STREAMS_FULL" in peers[0].rpc().call("stats", has_answer=True).get("dropped", {}), SECONDS,
+          "the agent turns connections away")
+    peers[1].show(root.issue("beta"))       # members must get through with new connections
+    peers[1].reload()
+    goal = len(sent) + 5000
+    until(lambda: len(sent) > goal, SECONDS, "the flood")
+    is_over.set()
+    traffic.expect_no_loss()
+
+
+@discovery({"ours": {"is_real": False}, "1.7.3": {"is_real": True}}, long=["1.7.3"])
+def test_consuls_files_need_a_key_of_their_own(lab: Any, is_real: bool) -> None:
+    files = ("-hcl='ca_file=\"../a/consul-agent-ca.pem\" cert_file=\"../a/dc1-{0}-consul-0.pem\" "
+             "key_file=\"../a/dc1-{0}-consul-0-key.pem\" verify_incoming=true verify_outgoing=true'")
+    agent = "bruit consul agent -data-dir=data -retry-join=a -config-dir=. "
+    Site(lab, real_consul() if is_real else lab.binaries["ours"]).play(f"""
+a$ consul tls ca create >log && for kind in server client cli; do consul tls cert create -$kind >log; done
+a$ echo 'encrypt="{random_key(32)}"' | tee key.hcl >../b/key.hcl
+a& {agent} -server {files.format("server")} >log
+b& {agent} {files.format("client")} >log
+a$ bruit wait -members=2 >out; bruit doctor | grep -c 'ok  *tls'; bruit doctor | grep -c 'show each other no cert'
+0
+1
+a$ echo 'tls_mode="accept"' | tee tls.hcl >../b/tls.hcl; bruit reload >out 2>&1
+b$ bruit reload >out 2>&1; bruit doctor | grep -o 'go on with.*'
+go on with send
+a$ echo 'tls_mode="send"' | tee tls.hcl >../b/tls.hcl; bruit reload >out 2>&1
+b$ bruit reload >out 2>&1; bruit doctor | grep -o 'go on with.*'
+go on with require
+a$ echo 'tls_mode="require"' | tee tls.hcl >../b/tls.hcl; bruit reload >out 2>&1
+b$ bruit reload >out 2>&1; bruit doctor | grep 'tls\\|Warning'
+ok       tls      all 2 live members require it
+c$ {agent} {files.format("cli")} -hcl='tls_mode="require"' | grep -c 'cert_file.*cli-consul'
+1
+c$ {agent} -hcl='tls_mode="require"' | grep -c 'needs a ca_file, a cert_file and a key_file'
+1
+a$ bruit revoke -signer=consul-agent-ca.pem b | grep -c 'Revoked the name b and the key\\|^1 of 1 live'
+2
+c& {agent} {files.format("client")} -hcl='tls_mode="require"' >log
+c$ grep -m1 -o 'this member has been revoked' log
+this member has been revoked
+""")
