@@ -24,7 +24,7 @@ from sections import FOLLOWERS  # noqa: E402
 HERE = Path(__file__).resolve().parent
 # Each page works on the cluster that the pages before it have left.
 PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
-         "operating/security.md", "operating/upgrade.md"]
+         "operating/security.md", "operating/upgrade.md", "operating/certificates.md"]
 LONG_PAGES = ["operating/backup.md"]    # each leave of an agent takes seconds
 # This block shows a report about a real Consul, which tests/discovery/test_move.py has.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")

@@ -59,6 +59,13 @@ def encrypt(network: Network, agent: str) -> None:
     host.run("""bruit keys -list | grep -F "$(cut -d '"' -f 2 keyring)" """)
 
 
+@follows("certificates.md", "A new cluster")
+def start_with_certificate(network: Network, script: str) -> None:
+    host = network.new_host()
+    start_agent(host, f"mkdir {host.folder}/own; cd {host.folder}/own\n{script}")
+    host.run("bruit info      # prints mode = require")
+
+
 @follows("sizing.md", "From 1,000 members on")
 def simulate(network: Network, command: str) -> None:
     network.hosts[0].run(command)
