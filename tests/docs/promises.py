@@ -6,12 +6,18 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/internals/promises.md"
+CONCEPTS = sorted(ROOT.glob("docs/concepts/*.md"))
 ROW = re.compile(r"^\| \[.+?\]\((.+?)\) \| (.+) \| `(.+)` \| `(\w+)` \|$", re.MULTILINE)
 
 
 def plain(text: str) -> str:
     """Without emphasis, capitals and the places where lines break."""
     return " ".join(text.replace("*", "").lower().split())
+
+
+def spoken(text: str) -> str:
+    """Also without the marks of links and code, which comments in C do not have."""
+    return plain(re.sub(r"\[([^]]+)\]\([^)]*\)", r"\1", text).replace("`", ""))
 
 
 def proofs() -> set[tuple[str, str]]:
@@ -54,6 +60,16 @@ class Promises(unittest.TestCase):
         self.assertTrue(bold and guarantees)
         listed = {plain(words) for _, words, _, _ in self.rows}
         self.assertEqual([words for words in bold + guarantees if plain(words).rstrip(".") not in listed], [])
+
+    def test_checks_quote_their_exceptions_from_the_manual(self) -> None:
+        pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md"), ROOT / "docs/internals/wire/tls.md"]
+        manual = spoken(" ".join(path.read_text() for path in pages))
+        sources = [*ROOT.glob("src/sim/scenario/checks/*"), ROOT / "src/sim/scenario/truth.c"]
+        quotes = [(path.name, spoken(quote).rstrip(". ")) for path in sources
+                  for comment in re.findall(r"/\*.*?\*/", path.read_text(), re.DOTALL)
+                  for quote in re.findall(r'"([^"]+)"', comment)]
+        self.assertGreater(len(quotes), 20)
+        self.assertEqual([(name, quote) for name, quote in quotes if quote.count(" ") > 1 and quote not in manual], [])
 
 
 if __name__ == "__main__":

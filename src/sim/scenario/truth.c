@@ -310,7 +310,7 @@ static bool has_time_to_refute(const struct br_run *run)
                 5 * config->gossip_interval);
 }
 
-/* In a small cluster, retransmit_mult 1 is one transmission of a refutation, which may go to the wrong node. */
+/* "So may a retransmit_mult of 1, with which a refutation can be sent only once." */
 static bool do_refutations_arrive(const struct br_run *run)
 {
     return run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run);
@@ -328,7 +328,7 @@ static bool has_missed_refutation(const struct br_run *run, uint32_t accuser, ui
 
 /*
  * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
- * If `b` has several broken lines, all copies of its refutation may take these (docs/internals/weaknesses.md).
+ * A refutation may also be late "if the suspect has lost its lines to several members".
  */
 static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
 {

@@ -4,8 +4,8 @@
  * A node *owes* a service once it has listed it as passing. The debt lasts while the service's process is not exposed
  * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
  * minority: it must then refuse the read, and a stale read must still show the instance. That needs both to watch,
- * because "probes alone find a cut only one failure after the other". The debt
- * for a tied service ends with its process, however that ends, but never earlier.
+ * because otherwise "probes find the lost members one after the other, so a member learns later that it is cut off".
+ * The debt for a tied service ends with its process, however that ends, but never earlier.
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
  * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
@@ -116,7 +116,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ debts begin */
 
-/* Only a newcomer that watches takes suspects into its view. */
+/* "An agent that joins without watching also hides those of a suspect, until that has refuted." */
 static bool is_handed_on(const struct br_run *run, uint32_t node, uint32_t other, uint32_t subject)
 {
     int belief = bruit_sim_belief(run->sim, other, subject);

@@ -12,7 +12,7 @@
 
 /* ------------------------------------------------------------------ the writer */
 
-/* A stop may "say that it could not" hand over, but not to a member with which it was in touch without any fault. */
+/* If "the stop says that it could not" hand over, that excuses no member with which it was in touch without a fault. */
 static bool could_be_heir(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                           uint32_t holder, uint32_t node)
 {
@@ -31,11 +31,17 @@ static bool is_shown_by(const struct br_run *run, const struct value *value, uin
            bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
 }
 
+/* Unlike is_shown_by(), also for a node that stops. */
+static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    return br_run_has_module(run, node, &bruit_kv_module) &&
+           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
+}
+
 void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node)
 {
     const struct br_run_node *process = &run->nodes[node];
-    if (!ledger->has_stopped[node])
-        ledger->crashed_at = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         bool is_handed_over = value->writer == node && value->writer_starts == bruit_sim_starts(run->sim, node) &&
@@ -43,6 +49,8 @@ void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t nod
         /* An heir that stops too has the same duty as the writer, and may say that it could not do it. */
         bool is_passed_on = value->writer_ended != BRUIT_NEVER && ledger->has_stopped[node] &&
                             ledger->has_owned_up[node] && value->copies[node].was_held_at_stop;
+        if (!ledger->has_stopped[node] && is_held_by(run, value, node))
+            value->crashed_at = br_run_now(run);
         if (is_handed_over)
             value->writer_ended = br_run_now(run);
         for (uint32_t other = 0; other < run->count; other++) {
@@ -64,14 +72,6 @@ static bool was_ready_for(const struct br_run *run, const struct value *value, u
            run->truth->nodes[node].sound_since <= value->written;
 }
 
-/* Unlike is_shown_by(), also for a node that stops. */
-static bool is_held_by(const struct br_run *run, const struct value *value, uint32_t node)
-{
-    struct bruit_kv_entry entry;
-    return br_run_has_module(run, node, &bruit_kv_module) &&
-           bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0;
-}
-
 void br_judge_handover(struct br_run *run, struct value *value)
 {
     uint32_t taker = BRUIT_SIM_NOBODY;
@@ -83,7 +83,7 @@ void br_judge_handover(struct br_run *run, struct value *value)
     value->writer_ended = BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++)
         taker = was_ready_for(run, value, i) ? i : taker;
-    if (taker == BRUIT_SIM_NOBODY || value->may_end || value->was_hidden || !run->truth->is_lossless)
+    if (taker == BRUIT_SIM_NOBODY || value->may_end || value->was_hidden)
         return;
     br_run_applies(run, &br_check_handover);
     for (uint32_t i = 0; i < run->count; i++)
@@ -117,12 +117,12 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
         bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) != 0 ||
         (member.status != BRUIT_STATUS_ALIVE && member.status != BRUIT_STATUS_FAILED))
         return false;
-    if (process->last_stopped == BRUIT_NEVER)
-        return true;
-    /* The node may have seen the end of an earlier process. A firewall that rejects then looks like a proof. */
-    if (ledger->has_rejections)
+    /* "It came more than a minute before the stop, and before the first such failure." */
+    if (value->written + RECENT < (pair->lists ? ledger->stop_began[node] : pair->lists_since))
         return false;
-    return process->started < value->written || (!pair->lists && pair->lists_since < ledger->stop_began[node]);
+    /* After the end of an earlier process, it is "down only if its address refuses a connection during this stop". */
+    return process->last_stopped == BRUIT_NEVER || !ledger->has_rejections ||
+           pair->clear_since <= ledger->stop_began[node];
 }
 
 static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
@@ -132,8 +132,7 @@ static void judge_last_holder(struct br_run *run, const struct ledger *ledger, s
         return;
     value->is_reported |= bruit_stop_remains(bruit_sim_engine(run->sim, node), NULL, 0) > 0;
     if (value->may_end || value->was_hidden || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
-        ledger->has_wrong_clock || br_run_now(run) > value->written + RECENT ||
-        ledger->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
+        value->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
         return;
     for (uint32_t other = 0; other < run->count; other++)
         if (other != node && has_stayed(run, ledger, value, node, other)) {

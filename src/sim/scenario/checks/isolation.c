@@ -21,7 +21,7 @@ static int begin(struct br_run *run, void **state)
 /* Three rounds: the rest of the present one, one in which a send error is excused, and one more. */
 static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->limits;
     if (config->detector == BRUIT_DETECTOR_HEARTBEAT)
         return br_run_detection_max(run);
     const struct br_watch *watch = &bruit_sim_engine(run->sim, node)->watch;
@@ -38,16 +38,18 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         excused[node] = br_run_now(run);
 }
 
+static bool detects(const struct br_run *run, uint32_t node)
+{
+    const struct bruit_config *config = &bruit_sim_engine(run->sim, node)->core.config;
+    return config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
+}
+
 static void look(struct br_run *run, void *state)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
     bruit_time now = br_run_now(run), *excused = state;
-    bool detects = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
-    if (!detects || run->scenario->node_setting_count > 0)
-        return;
     for (uint32_t i = 0; i < run->count; i++) {
         if (run->nodes[i].unplugs == 0 || run->nodes[i].well_since > excused[i] ||
-            !br_run_is_member(run, i)) {
+            !br_run_is_member(run, i) || !detects(run, i)) {
             excused[i] = now;
             continue;
         }

@@ -23,7 +23,8 @@ static int begin(struct br_run *run, void **state)
 {
     if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_kv_module) || run->is_forgeable)
         return 0;
-    struct ledger *ledger = *state = calloc(1, sizeof *ledger);
+    size_t most = (size_t)run->scenario->statement_count + run->scenario->statement_capacity;
+    struct ledger *ledger = *state = calloc(1, sizeof *ledger + most * sizeof(struct value *));
     if (ledger == NULL ||
         (ledger->gone_since = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time))) == NULL)
         return BRUIT_ENOMEM;
@@ -45,6 +46,17 @@ static void end(void *state)
     free(ledger->gone_since);
 }
 
+/*
+ * "If the owner has just restarted and the writer has not heard of it, the value ends with the old life." A value
+ * without a life "ends if a new process of the owner finds it in its first sync".
+ */
+static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t owner)
+{
+    if (!has_store(run, owner) || !bruit_kv_is_synced(bruit_sim_engine(run->sim, owner)))
+        return true;
+    return bruit_sim_starts(run->sim, owner) > 1 && !br_truth_pair(run, writer, owner)->is_witness;
+}
+
 static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)
 {
     struct ledger *ledger = state;
@@ -55,9 +67,11 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
             ledger->values[i]->is_overwritten = true;
             return;
         }
-    struct value *value = ledger->count < VALUES_MAX ? malloc(sizeof *value) : NULL;
-    if (value == NULL)
+    struct value *value = malloc(sizeof *value);
+    if (value == NULL) {
+        br_run_stop_for_memory(run);
         return;
+    }
     *value = (struct value){.put = put,
                             .writer = node,
                             .writer_starts = bruit_sim_starts(run->sim, node),
@@ -68,9 +82,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     for (uint32_t i = 0; i < run->capacity; i++)
         value->copies[i].shown_since = BRUIT_NEVER;
     value->copies[node].is_owed = true;
-    /* A writer that is not sure which process of the owner runs may have meant an earlier one. */
-    value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node &&
-                     !(br_run_is_member(run, owner) && br_truth_pair(run, node, owner)->is_witness);
+    value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
     ledger->values[ledger->count++] = value;
 }
 
@@ -81,9 +93,6 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         return;
     ledger->was_stopping[node] = run->nodes[node].has_announced;
     ledger->keeps_its_values[node] = run->nodes[node].has_announced && run->nodes[node].has_ended_in_order;
-    for (uint32_t i = 0; i < ledger->count; i++)
-        for (uint32_t other = 0; other < run->count; other++)
-            ledger->values[i]->copies[other].is_owed_when_synced = false; /* the node may have been their source */
     br_note_heirs(run, ledger, node);
 }
 
@@ -119,13 +128,14 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
                               .is_durable = is_kept,
                               .is_awaited = has_disk ? copy->is_awaited : waits,
                               .is_refused = has_disk && copy->is_refused};
-        for (uint32_t other = 0; other < run->count && !has_contact; other++)
-            value->copies[other].is_owed_when_synced = false;
         copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
-        /* "A wrong clock changes when an expiring value ends after a restart." */
+        /* A process that is "synced at once if it has nobody to join" may be the source of the others. */
+        for (uint32_t other = 0; other < run->count && !copy->is_owed && !copy->is_owed_when_synced; other++)
+            value->copies[other].is_owed_when_synced = false;
+        /* "A wrong clock changes which sibling wins, and when an expiring value ends after a restart." */
         value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node ||
-            (has_disk && ledger->keeps_its_values[node] && run->nodes[node].well_since <= value->written))
+            (has_disk && ledger->keeps_its_values[node]))
             continue;
         if (!value->may_end && !(has_disk && ledger->was_stopping[node]))
             value->owner_replaced = br_run_now(run);
@@ -171,7 +181,7 @@ static void judge_shown(struct br_run *run, struct value *value, uint32_t node, 
     struct copy *copy = &value->copies[node];
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
     copy->is_owed = copy->has_shown = true;
-    copy->is_durable = is_durable && run->truth->nodes[node].is_sound;
+    copy->is_durable = is_durable;
     if (!value->may_end) {
         br_run_applies(run, &br_check_keys);
         br_run_applies(run, &br_check_replication);
@@ -186,14 +196,21 @@ static void judge_shown(struct br_run *run, struct value *value, uint32_t node, 
     }
 }
 
+/* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */
+static bool has_given_up(const struct br_run *run, uint32_t node)
+{
+    struct bruit_kv_stat stat;
+    return br_run_still_since(run) > run->nodes[node].started &&
+           bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 && stat.has_given_up;
+}
+
 static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
     struct bruit_kv_entry entry;
     if (!has_store(run, node) || run->nodes[node].is_odd || value->is_overwritten)
         return;
-    /* The manual's exception is an agent whose "seeds stay silent". */
-    copy->is_owed_when_synced &= br_run_calm_since(run) <= run->nodes[node].started;
+    copy->is_owed_when_synced = copy->is_owed_when_synced && !has_given_up(run, node);
     if (copy->is_owed_when_synced && !copy->is_owed && !value->may_end)
         br_run_applies(run, &br_check_synced);
     if (bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0)

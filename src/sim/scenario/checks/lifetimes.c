@@ -3,7 +3,8 @@
  *
  * An expiring one may end when its time is over. An owned one ends for good only when its owner leaves, is forgotten,
  * or starts again without an announced restart that has kept its disk. A node that takes the owner for failed "hides
- * the value after 30 s", and shows it again when the owner is back. A verdict of a minority is no failure.
+ * the value 30 s after it has seen the owner fail", and shows it again when the owner is back.
+ * A verdict of a minority is no failure.
  */
 #include "base/time.h"
 #include "sim/scenario/checks/values.h"
@@ -28,14 +29,25 @@ static bool has_missed_for(const struct br_run *run, const struct ledger *ledger
     return br_truth_has_lasted(run, since, duration);
 }
 
+/* "A member whose clock runs fast, or jumps ahead, ends a value early." */
+static bruit_time grace_min(const struct ledger *ledger)
+{
+    return ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN;
+}
+
 static bool is_given_up(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
 {
-    if (run->nodes[owner].is_odd || run->nodes[owner].has_left || run->nodes[owner].forced_out != 0)
+    const struct br_run_node *process = &run->nodes[owner];
+    if (process->is_odd || (process->has_left && br_truth_has_lasted(run, process->stopped, grace_min(ledger))))
         return true;
-    for (uint32_t i = 0; i < run->count; i++)
-        if (has_store(run, i) && br_run_has_module(run, i, &bruit_status_module) &&
-            has_missed_for(run, ledger, i, owner, bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, i)) / 2))
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (!has_store(run, i) || !br_run_has_module(run, i, &bruit_status_module))
+            continue;
+        bruit_time timeout = bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, i));
+        bool has_left = process->has_left || process->forced_out != 0;
+        if (has_missed_for(run, ledger, i, owner, has_left ? grace_min(ledger) : timeout - timeout / 8))
             return true;
+    }
     return false;
 }
 
@@ -44,12 +56,12 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
 {
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
-        bool hides = has_missed_for(run, ledger, node, value->owner, ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN);
+        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger));
         bool is_back = br_truth_has_lasted(run, br_truth_known_since(run, node, value->owner),
                                            copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
-        copy->may_hide &= !is_back || ledger->has_wrong_clock;
+        copy->may_hide &= !is_back;
     }
 }
 
@@ -75,7 +87,7 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
     case BRUIT_KV_OWNED: return is_given_up(run, ledger, value->owner);
     case BRUIT_KV_EXPIRES: break;
     }
-    /* "Each member measures on its own clock." */
+    /* "Each member measures these times on its own monotonic clock." */
     return ledger->has_wrong_clock || br_run_now(run) + IN_FLIGHT >= value->written + value->put->time;
 }
 

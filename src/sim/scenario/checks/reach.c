@@ -11,6 +11,10 @@
 
 #include <bruit/status.h>
 
+#include <stdlib.h>
+
+#define SOON_AFTER (30 * BRUIT_SECOND)
+
 static const struct bruit_engine *judged_engine(const struct br_run *run, uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
@@ -67,12 +71,27 @@ const struct br_check br_check_majority = {
     .look = look_at_majority,
 };
 
+/* By node: when the last of its lines had healed, before it lost the majority; 0: none was ever broken. */
+static int begin_minority(struct br_run *run, void **state)
+{
+    *state = calloc(run->capacity, sizeof(bruit_time));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static void note_healing(const struct br_run *run, uint32_t node, bruit_time *healed_at)
+{
+    for (uint32_t i = 0; i < run->count && run->truth->nodes[node].standing != BR_STANDING_MINORITY; i++) {
+        bruit_time clear_since = i == node ? 0 : br_truth_pair(run, node, i)->clear_since;
+        *healed_at = br_time_max(*healed_at, br_time_min(clear_since, br_run_now(run)));
+    }
+}
+
 /*
- * With watching, the manual promises 5 s for the default window. This allows a second more, which a cut soon after
- * another can take (docs/internals/weaknesses.md). Probes have to fail one member after the other, also
- * one whose proxy goes on accepting connections, "or do not watch, or if the network loses packets".
+ * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
+ * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
+ * that go on accepting connections, or do not watch, if the network loses packets, or in the first 5 s of a process".
  */
-static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
+static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_time healed_at)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     bool is_watched = run->truth->is_lossless &&
@@ -80,8 +99,9 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
             is_watched = is_watched && run->truth->nodes[i].watches && !run->truth->nodes[i].has_proxy;
+    bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->standing_since) < SOON_AFTER;
     if (is_watched)
-        return 2 * bruit_sim_engine(run->sim, node)->watch.window + 2 * run->limits.probe_interval;
+        return 2 * bruit_sim_engine(run->sim, node)->watch.window + (is_repeated ? 2 : 1) * run->limits.probe_interval;
     return br_run_detection_max(run) +
            3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
 }
@@ -89,15 +109,16 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->scenario->config.engine;
-    (void)state;
+    bruit_time *healed_at = state;
     if (run->truth == NULL || (config->probe_interval == 0 && config->detector == BRUIT_DETECTOR_SWIM))
         return;
     for (uint32_t node = 0; node < run->count; node++) {
         const struct br_truth_node *truth = &run->truth->nodes[node];
         const struct bruit_engine *engine = judged_engine(run, node);
         bruit_time since = br_time_max(truth->standing_since, truth->sound_since);
+        note_healing(run, node, &healed_at[node]);
         if (engine == NULL || !br_truth_is_cut_off(run, node) ||
-            !br_truth_has_lasted(run, since, time_to_notice(run, node)))
+            !br_truth_has_lasted(run, since, time_to_notice(run, node, healed_at[node])))
             continue;
         br_run_applies(run, &br_check_minority);
         if (!bruit_is_cut_off(engine))
@@ -111,5 +132,6 @@ const struct br_check br_check_minority = {
     .name = "minority",
     .sentence = "a member that reaches no more than half of the members knows that it is cut off",
     .is_liveness = true,
+    .begin = begin_minority,
     .look = look_at_minority,
 };

@@ -2,8 +2,8 @@
  * Resurrection: if an engine has declared a member dead or left, it considers it alive again only with a newer
  * incarnation, which only the member itself can create.
  *
- * An engine that has forgotten the member may accept any incarnation. Dead members are remembered for
- * gossip_to_the_dead and no longer; the protocol allows nothing better (docs/simulator/scenarios.md, known gaps).
+ * "A member that has forgotten another altogether cannot tell old news of it from a join." The protocol allows nothing
+ * better (docs/simulator/scenarios.md, known gaps).
  */
 #include "sim/scenario/checks/pairs.h"
 

@@ -1,8 +1,8 @@
 /*
  * What `bruit members` shows about a process that has ended, to the nodes that were in touch with it (truth.h).
  *
- * Revival: it is not shown as alive again while no process runs under its name. The manual's exception: "about
- * the members that it has lost in a cut, a member believes the others".
+ * Revival: it is not shown as alive again while no process runs under its name. But "after the network was split,
+ * a member accepts anybody's word that those it has lost are alive".
  * Restarts: a restart that was not announced is one failure and one join. "Without watching, a restart that is over
  * before a verdict goes unnoticed."
  */

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/scenario/truth.h"
 
 /* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
@@ -99,7 +100,7 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
                : "as expired, but it was not cut off, stopped or too slow";
 }
 
-/* ---- ignored: "A verdict here or on the way was against the message, or did not come within keep_time." ---- */
+/* ---- ignored: "A program's check, here or on the way, dropped the message, or took longer than keep_time." ---- */
 
 static const char *judge_ignored(const struct br_run *run, const struct br_topic_truth *truth,
                                  const struct br_true_feed *feed, const struct bruit_topic_message *gap)
@@ -138,27 +139,24 @@ const char *br_truth_judge_overrun(const struct br_run *run, const struct br_top
                                                           : "but it has room and time for all that has come";
 }
 
-/* ---- unknown: "A member had no room even to list a feed, or the others have forgotten one ..." ---- */
+/* ---- unknown: "A member had no room or no memory even to list a feed, or the others have forgotten one ..." ---- */
 
-static bool has_lacked_memory(const struct br_run *run)
+bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node)
 {
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        const struct br_statement *s = &run->scenario->statements[i];
-        if (s->verb == BR_ACT_MEMORY && s->at <= br_run_now(run))
-            return true;
-    }
-    return run->limits.memory_max != 0;
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    return engine != NULL && engine->core.alloc.refused > 0;
 }
 
 const char *br_truth_judge_unknown(const struct br_run *run, const struct br_topic_truth *truth)
 {
     for (uint32_t node = 0; node < run->count; node++)
-        if (2 * (uint64_t)truth->readers[node].least.feeds_max + 1024 < truth->count)
+        if (2 * (uint64_t)truth->readers[node].least.feeds_max + 1024 < truth->count ||
+            br_truth_has_lacked_memory(run, node))
             return NULL;
     for (uint32_t i = 0; i < truth->count; i++) {
         bruit_time began = truth->feeds[i].messages[0].time;
         if (has_lasted(run, began, FEED_LIFE) && br_run_still_since(run) > began)
             return NULL;
     }
-    return has_lacked_memory(run) ? NULL : "but all members have room for all feeds, and have forgotten none";
+    return truth->has_lacked_memory ? NULL : "but all members have room for all feeds, and have forgotten none";
 }

@@ -58,12 +58,16 @@ struct br_topic_truth {
     uint32_t capacity;
     uint64_t bytes;           /* of all messages */
     bruit_time healthy_since; /* all is calm, and all agree; BRUIT_NEVER: not so */
+    bool has_lacked_memory;   /* a process that has ended */
     uint32_t node_count;
     struct br_true_reader readers[];
 };
 
 /* What a kept message or gap costs beyond its payload, at most. */
 #define BR_TRUTH_ENTRY_COST 128
+
+/* Whether the process of `node` has been refused any memory. */
+bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node);
 
 /* What `node` lists of a feed; all zero if it does not. */
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id);

@@ -260,6 +260,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     if (topics == NULL)
         return;
     read_all(run, topics, node);
+    topics->has_lacked_memory |= br_truth_has_lacked_memory(run, node);
     bool is_orderly = run->nodes[node].has_ended_in_order && !topics->readers[node].has_owned_up;
     for (uint32_t i = 0; i < topics->count; i++) {
         struct br_true_feed *feed = &topics->feeds[i];

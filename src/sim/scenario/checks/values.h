@@ -7,7 +7,6 @@
 
 #include <bruit/kv.h>
 
-#define VALUES_MAX 64
 /* Stores are compared every ten seconds, with a random peer. */
 #define REPAIR_MAX (90 * BRUIT_SECOND)
 #define IN_FLIGHT (2 * BRUIT_SECOND)
@@ -34,6 +33,7 @@ struct value {
     bool may_end;    /* for good */
     bool was_hidden; /* perhaps, by some node */
     bool is_reported; /* by the stop of a node that held it */
+    bruit_time crashed_at;     /* when a process that held it last ended without a stop */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
     bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
     struct copy copies[BR_TRUTH_NODES_MAX];
@@ -47,10 +47,9 @@ struct ledger {
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
-    bruit_time crashed_at; /* when a process last ended without a stop, and so may have broken a promise */
     /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
     bruit_time *gone_since;
-    struct value *values[VALUES_MAX];
+    struct value *values[]; /* one at most for each statement */
 };
 
 /* lifetimes.c. Follow the verdicts and the hiding at each look, before asking the other two. */
