@@ -32,6 +32,7 @@ struct value {
     bool is_overwritten;
     bool may_end;    /* for good */
     bool was_hidden; /* perhaps, by some node */
+    bool did_all_know; /* at the last look, each store that lacked it had a sign of that */
     bool is_reported; /* by the stop of a node that held it */
     bruit_time crashed_at;     /* when a process that held it last ended without a stop */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
