@@ -179,7 +179,7 @@ foreach(layer IN LISTS BRUIT_CORE_LAYERS)
     list(TRANSFORM BRUIT_BELOW_${layer} PREPEND br- OUTPUT_VARIABLE below)
     bruit_layer(${layer} FOLDERS ${layer} LINK ${below})
 endforeach()
-if(BRUIT_OPENSSL OR BRUIT_SIM OR BRUIT_AGENT)
+if(BRUIT_OPENSSL OR BRUIT_UV OR BRUIT_SIM OR BRUIT_AGENT)
     # Neither building nor linking needs OpenSSL: the library is loaded at run time.
     bruit_layer(cipher FOLDERS cipher LINK br-base ${CMAKE_DL_LIBS})
     if(BRUIT_STATIC)
@@ -212,7 +212,7 @@ if(BRUIT_UV OR BRUIT_AGENT)
         set(BRUIT_LIBSQLITE ${SQLITE_LDFLAGS})
         target_link_libraries(br-disk PUBLIC PkgConfig::SQLITE)
     endif()
-    bruit_layer(thread FOLDERS driver/thread LINK br-uv br-disk br-abi)
+    bruit_layer(thread FOLDERS driver/thread LINK br-uv br-disk br-cipher br-abi)
     target_compile_definitions(br-thread PRIVATE _GNU_SOURCE=)
 endif()
 
@@ -292,8 +292,9 @@ if(BRUIT_OPENSSL)
         LINK bruit ${CMAKE_DL_LIBS} ${BRUIT_LIBCRYPTO} SHARED_ONLY_LINK br-base)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
-    bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread disk text
-        LINK bruit PkgConfig::LIBUV ${BRUIT_RESOLVER} ${CMAKE_DL_LIBS} ${BRUIT_LIBSQLITE}
+    # The cipher comes along for the TLS of <bruit/thread.h>, so that no program has to link another library.
+    bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread disk text cipher
+        LINK bruit PkgConfig::LIBUV ${BRUIT_RESOLVER} ${CMAKE_DL_LIBS} ${BRUIT_LIBSQLITE} ${BRUIT_LIBCRYPTO}
         SHARED_ONLY_LINK br-abi br-codec br-base)
     target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()

@@ -6,5 +6,5 @@ package src
 
 import "embed"
 
-//go:embed abi base codec detect driver engine link member module spread text
+//go:embed abi base cipher codec detect driver engine link member module spread text
 var _ embed.FS

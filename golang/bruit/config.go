@@ -54,6 +54,7 @@ type Config struct {
 	Label      string         // members with different labels ignore each other
 	Datacenter string         // members that were given different ones refuse each other; "": joins any
 	Keys       [][]byte       // of 16, 24 or 32 bytes; the first one encrypts. None: no encryption
+	TLS        *TLS           // our own certificate, which "bruit revoke" can revoke; nil: none
 	Networks   []netip.Prefix // admits only members and packets from these; none: from all
 
 	Inbox      bool       // takes direct messages and requests, which the program must [Member.Receive]

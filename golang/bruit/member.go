@@ -39,9 +39,12 @@ type Member struct {
 	workers sync.WaitGroup
 	closing sync.Once
 
+	following sync.Once // the files of TLS
+
 	// The lock guards the engine and all fields below. Its holder never waits for the network, the disk or the program.
 	lock      sync.Mutex
 	engine    *C.struct_bruit_engine // nil after Close
+	trust     *core.Trust
 	clock     clock
 	datagrams datagrams
 	streams   streams
@@ -87,6 +90,9 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		}
 		m.joinInBackground(config.Seeds, now)
 	})
+	if config.TLS != nil {
+		m.followFiles()
+	}
 	if len(config.Validators) > 0 {
 		go m.validate(maps.Clone(config.Validators))
 	}
@@ -148,6 +154,9 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 			m.disk.file = nil
 			return err
 		}
+	}
+	if err := m.openTrust(config); err != nil {
+		return err
 	}
 	if config.State != nil {
 		if err := m.setState(config.State); err != nil {
@@ -245,6 +254,9 @@ func (m *Member) Close() {
 		m.workers.Wait()
 		m.closeDisk(engine)
 		C.bruit_engine_free(engine)
+		if m.trust != nil {
+			m.trust.Free()
+		}
 		m.log.close()
 	})
 }

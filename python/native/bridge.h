@@ -37,7 +37,7 @@ void br_py_config_memberlist(struct bruit_config *config);
 
 /*
  * Starts a member, which writes to the descriptor `wakeup` when it has news. Of `given` it takes the configuration,
- * the address, the directory and the limits. Returns as bruit_thread_start().
+ * the address, the directory, TLS and the limits. Returns as bruit_thread_start().
  */
 int br_py_start(struct br_py_member **out, const struct bruit_thread_options *given, int trace_level, int wakeup,
                 char *why, size_t why_size);
@@ -62,6 +62,10 @@ int br_py_join_in_background(struct br_py_member *member, const char *const *nam
 /* Returns as bruit_uv_keep_seeds(). */
 int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size_t count, bool replay,
                      bool is_trusted);
+
+/* These return as bruit_thread_tls_configure() and bruit_thread_tls_status_get(). */
+int br_py_tls_configure(struct br_py_member *member, const struct bruit_thread_tls *tls, char *why, size_t why_size);
+int br_py_tls_status(struct br_py_member *member, struct bruit_thread_tls_status *out);
 
 /* Moves all news to `out`, which the caller releases. Returns the number of events that were dropped after them. */
 uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out);

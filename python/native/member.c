@@ -222,6 +222,25 @@ int br_py_call(struct br_py_member *member, struct br_py_call *call)
     return error;
 }
 
+/* ---- TLS ---- */
+
+int br_py_tls_configure(struct br_py_member *member, const struct bruit_thread_tls *tls, char *why, size_t why_size)
+{
+    uv_mutex_lock(&member->call_lock);
+    int error = member->thread == NULL ? BRUIT_ECLOSED : bruit_thread_tls_configure(member->thread, tls);
+    uv_mutex_unlock(&member->call_lock);
+    (void)snprintf(why, why_size, "%s", bruit_thread_strerror(error)); /* may be cut */
+    return error;
+}
+
+int br_py_tls_status(struct br_py_member *member, struct bruit_thread_tls_status *out)
+{
+    uv_mutex_lock(&member->call_lock);
+    int error = member->thread == NULL ? BRUIT_ECLOSED : bruit_thread_tls_status_get(member->thread, out);
+    uv_mutex_unlock(&member->call_lock);
+    return error;
+}
+
 /* ---- topics ---- */
 
 int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_size, const char *payload,

@@ -69,6 +69,14 @@ static int note_join_ended(struct br_py_context *c)
     return 0;
 }
 
+static int add_note(struct br_py_context *c)
+{
+    int error = bruit_tls_add_note(c->engine, c->call->value, c->now);
+    if (error != 0)
+        (void)snprintf(c->why, sizeof c->why, "%s", br_member_trust_explain_note(error));
+    return error;
+}
+
 static int require_whole_state(struct br_py_context *c)
 {
     return br_thread_doubt_state(c->engine, c->why);
@@ -228,6 +236,7 @@ static const struct br_py_operation operations[] = {
     {"join ended", note_join_ended, NULL},
     {"require state", require_whole_state, NULL},   /* fails while a key that we lack may exist */
     {"require prefix", require_whole_prefix, NULL}, /* name: the same for a listing */
+    {"add note", add_note, NULL},                   /* value */
 
     {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
     {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */

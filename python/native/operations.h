@@ -6,6 +6,7 @@
 #include "records.h"
 
 #include "driver/thread/modules.h"
+#include "driver/thread/trust.h"
 
 /* A listing pauses after this many bytes, so that a large one does not keep the member from its probes. */
 #define BR_PY_PAGE_SIZE (256 * 1024)

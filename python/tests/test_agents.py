@@ -18,13 +18,18 @@ HOST = f"127.61.{1 + os.getpid() // 250 % 250}.{1 + os.getpid() % 250}"
 RPC = f"-rpc-addr={HOST}:17373"
 
 
-@contextlib.contextmanager
-def joined_with(name, *flags):
-    """A Python member in an encrypted cluster with an agent, and a function that runs the agent's commands."""
+def find_program(name):
     program = shutil.which(os.environ.get(name.upper(), name))
     if program is None:
         is_ci = os.environ.get("CI", "") not in ("", "0", "false")
         (pytest.fail if is_ci else pytest.skip)(f"there is no {name}: install it, or set ${name.upper()}")
+    return program
+
+
+@contextlib.contextmanager
+def joined_with(name, *flags):
+    """A Python member in an encrypted cluster with an agent, and a function that runs the agent's commands."""
+    program = find_program(name)
 
     def command(words, *arguments):
         return subprocess.run([program, *words.split(), RPC, *arguments], stdout=subprocess.PIPE, text=True).stdout

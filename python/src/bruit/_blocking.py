@@ -16,6 +16,7 @@ from ._local import LocalMember
 from ._member import SEND_PAUSE, Member
 from ._services import Health, Instance, LocalServices, Services
 from ._store import Change, LocalStore, Store
+from ._tls import TLS
 from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
 from ._worker import Worker
 
@@ -172,16 +173,19 @@ class BlockingMember(LocalMember):
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
-                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False) -> None:
+                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False,
+                 tls: TLS | None = None) -> None:
         self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout,
                               join_in_background=join_in_background, tags=tags, key=key, label=label, profile=profile,
                               config=config, backlog=backlog, datacenter=datacenter, watch=watch, data_dir=data_dir,
-                              service_grace=service_grace, memberlist=memberlist, meta=meta, start_empty=start_empty)
+                              service_grace=service_grace, memberlist=memberlist, meta=meta, start_empty=start_empty,
+                              tls=tls)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)
         self.services = BlockingServices(self._member.services)
         self.keyring = BlockingKeyring(self._member.keyring)
+        self.tls = self._member.tls
         self.direct = BlockingDirect(self._member.direct)
 
     def __repr__(self) -> str:

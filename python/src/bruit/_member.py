@@ -19,6 +19,7 @@ from ._local import LocalMember
 from ._services import Services
 from ._store import Store
 from ._thread import EngineThread
+from ._tls import TLS, Trust, to_struct
 from ._topics import Check, Judge, Subscription, Topic, TopicInfo
 
 # The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little.
@@ -43,6 +44,7 @@ class Member(LocalMember):
     join        trusted seeds, as for join(); one must answer within `join_timeout` seconds (None: no limit)
     join_in_background  the start does not wait for a seed, and the member tries them until one answers
     key         encrypts the gossip: bytes, or base64 from `bruit keygen`; in a list, all decrypt and the first encrypts
+    tls         our own certificate, which `bruit revoke` can revoke, instead of a key that all share
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster
@@ -64,7 +66,8 @@ class Member(LocalMember):
                  key: str | bytes | Sequence[str | bytes] | None = None, label: str = "", profile: Profile = "lan",
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
-                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False) -> None:
+                 memberlist: bool = False, meta: Data | None = None, start_empty: bool = False,
+                 tls: TLS | None = None) -> None:
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
@@ -99,6 +102,7 @@ class Member(LocalMember):
                 raise Invalid("the list of keys is empty: pass None for gossip without encryption")
             self._config.keys = arena.new("struct bruit_bytes[]", [arena.borrow(decode_key(each)) for each in keys])
             self._config.key_count = len(keys)
+        self._options.tls = to_struct(tls, arena)
         self._engine = EngineThread()
         self._inbox = Inbox(self.name, self._engine, to_count("backlog", backlog, 1, 2**31))
         self._tickets = itertools.count()
@@ -108,6 +112,7 @@ class Member(LocalMember):
         self.kv = Store(self._inbox, has_disk=data_dir is not None)
         self.services = Services(self._inbox)
         self.keyring = Keyring(self._inbox)
+        self.tls = Trust(self._engine)
         self.direct = Direct(self._inbox)
         self._judge = Judge(self._inbox)
         if service_grace is not None:

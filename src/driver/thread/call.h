@@ -10,6 +10,7 @@
 
 #include "driver/thread/background.h"
 #include "driver/thread/modules.h"
+#include "driver/thread/tls.h"
 
 #include <bruit/thread.h>
 #include <bruit/uv.h>
@@ -34,6 +35,7 @@ struct bruit_thread {
     bool has_left;
     uint32_t join_flags;
     struct br_background_join background;
+    struct br_thread_tls tls;
     void (*on_event)(struct bruit_thread *thread, void *context, const struct bruit_event *event);
     void *context;
     char address[BRUIT_ADDR_TEXT_MAX];

@@ -125,6 +125,17 @@ static int load_disk(struct bruit_thread *thread, const struct setup *setup)
     return refuse_start(setup, error, why, error == BRUIT_EFULL ? ": raise kv_memory" : "");
 }
 
+/* The stored notes are loaded by now, so no connection is made without them. An error closes as in load_disk(). */
+static int open_tls(struct bruit_thread *thread, const struct setup *setup)
+{
+    char why[BRUIT_THREAD_TLS_WHY_MAX];
+    int error = br_thread_tls_open(thread, setup->options.tls, &setup->config, &setup->env, why);
+    if (error == 0)
+        return 0;
+    bruit_uv_close(thread->uv, NULL, NULL);
+    return refuse_start(setup, error, why, "");
+}
+
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
 {
     struct bruit_uv_options options;
@@ -175,6 +186,7 @@ static void close_handles(uv_async_t *stop)
     uv_close((uv_handle_t *)&thread->stop, NULL);
     uv_close((uv_handle_t *)&thread->wall_timer, NULL);
     br_background_join_close(&thread->background);
+    br_thread_tls_close(thread);
     bruit_uv_close(thread->uv, NULL, NULL);
 }
 
@@ -193,6 +205,7 @@ static int spawn_thread(struct bruit_thread *thread)
     thread->wall_timer.data = thread->uv;
     (void)uv_timer_start(&thread->wall_timer, on_wall_timer, WALL_TIME_INTERVAL_MS, WALL_TIME_INTERVAL_MS);
     br_background_join_init(&thread->background, thread->uv, &thread->loop);
+    br_thread_tls_start(thread);
     /* The thread inherits the mask. It takes no signal of the program, and a closed connection raises no SIGPIPE. */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -220,6 +233,8 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
         set_wall_time(thread->uv);
         error = load_disk(thread, setup);
     }
+    if (error == 0)
+        error = open_tls(thread, setup);
     if (error == 0)
         status = spawn_thread(thread);
     if (status != 0)
@@ -249,6 +264,7 @@ static int start_with_setup(struct bruit_thread **out, struct setup *setup, size
         error = start_member(thread, setup);
     if (error != 0) {
         *out = NULL;
+        br_member_trust_fini(&thread->tls.trust);
         br_sqlite_close(thread->disk);
         free(thread);
     }
@@ -284,6 +300,7 @@ void bruit_thread_free(struct bruit_thread *thread)
     int status = uv_thread_join(&thread->id);
     BR_ASSERT(status == 0);
     close_loop(&thread->loop);
+    br_member_trust_fini(&thread->tls.trust);
     br_sqlite_close(thread->disk);
     free(thread);
 }

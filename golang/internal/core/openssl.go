@@ -1,0 +1,8 @@
+package core
+
+// #include "cipher/entropy.c"
+// #include "cipher/openssl.c"
+// #include "cipher/tls.c"
+// #include "cipher/x509.c"
+// #include "driver/thread/trust.c"
+import "C"

@@ -1,0 +1,102 @@
+"""Members with certificates from `bruit tls`, alone and beside an agent. $BRUIT names the program."""
+import dataclasses
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from support import PATIENCE, blocking_member, cluster, member, wait_until
+from test_agents import HOST, KEY, RPC, find_program
+
+import bruit
+
+DAY = 86400
+
+
+def run(*words):
+    return subprocess.run([find_program("bruit"), *words], stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def files(name, mode=None):
+    return bruit.TLS(ca_file="ca.pem", cert_file=Path(f"{name}.pem"), key_file=f"{name}-key.pem",
+                     name="{name}.bruit.internal", mode=mode)
+
+
+@pytest.fixture(autouse=True)
+def _certificates(tmp_path, monkeypatch):
+    monkeypatch.setenv("BRUIT", os.path.abspath(find_program("bruit")))
+    monkeypatch.chdir(tmp_path)
+    run("tls", "ca")
+    run("tls", "cert", "agent", "a", "b", "c")
+
+
+def expect_refusal(joining, seed, cause):
+    def is_told():
+        with pytest.raises(bruit.Timeout) as refusal:
+            joining.join(seed.addr, timeout=0.2)
+        return cause in str(refusal.value) and cause in (seed.tls.status.refusal or "")
+    wait_until(is_told)
+
+
+async def test_wrong_settings_name_their_cause():
+    for options, cause in (({"tls": files("b")}, "lacks the name"), ({"tls": files("none")}, "cannot read cert_file"),
+                           ({"tls": files("a"), "key": KEY}, "its TLS needs a mode")):
+        with pytest.raises(bruit.Error, match=cause):
+            await member("a", **options).start()
+    with pytest.raises(bruit.Invalid, match="did you mean 'require'"):
+        member("a", tls=files("a", "required"))
+
+
+async def test_the_steps_from_a_shared_key_and_back():
+    async with cluster("a", "b", key=KEY) as members:
+        for mode in "accept", "send", "require", "send", "accept", "off":
+            for each in members:
+                each.tls.configure(None if mode == "off" else files(each.name, mode))
+                assert each.tls.status.mode == mode
+                await each.kv.put("mode", mode, ack=2, timeout=PATIENCE)
+        assert members[0].tls.status.handshakes > 0
+
+
+def test_renewed_files_and_a_second_authority_need_no_restart(caplog):
+    run("tls", "ca", "-out=new")
+    run("tls", "cert", "-out=new", "-ca-file=new/ca.pem", "-ca-key-file=new/ca-key.pem", "-days=9", "a", "c")
+    Path("both.pem").write_text(Path("ca.pem").read_text() + Path("new/ca.pem").read_text())
+    with (blocking_member("a", tls=files("a")) as a,
+          blocking_member("b", tls=dataclasses.replace(files("b"), ca_file="both.pem"), join=a.addr) as b,
+          blocking_member("c", tls=dataclasses.replace(files("new/c"), ca_file="both.pem")) as c):
+        expect_refusal(c, a, "unknown authority")
+        Path("ca.pem").write_text(Path("both.pem").read_text())
+        for name in "a.pem", "a-key.pem":
+            os.replace("new/" + name, name)
+        os.remove("b-key.pem")
+        wait_until(lambda: a.tls.status.expires_in < 10 * DAY and b.tls.status.files_error)
+        wait_until(lambda: "a: tls: our certificate, or one above it, expires within" in caplog.text)
+        wait_until(lambda: "b: tls: the old files stay in force: cannot read key_file" in caplog.text)
+        c.join(a.addr, timeout=PATIENCE)
+        b.kv.put("key", "value", ack=3, timeout=PATIENCE)
+
+
+def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
+    seed = f"{HOST}:17946"
+    words = [find_program("bruit"), "agent", "-node=agent", f"-bind={seed}", RPC, "-tls-name={name}.bruit.internal",
+             "-tls-ca-file=ca.pem", "-tls-cert-file=agent.pem", "-tls-key-file=agent-key.pem"]
+    with subprocess.Popen(words) as agent, blocking_member("c", tls=files("c")) as thief:
+        try:
+            thief.join(seed, timeout=PATIENCE)
+            with blocking_member("a", tls=files("a"), data_dir="data", join=seed) as a:
+                a.wait(3, PATIENCE)
+                a.kv.put("before", "known", ack=3, timeout=PATIENCE)
+                assert "revoked" in run("revoke", RPC, f"-timeout={PATIENCE}s", "-out=note", "c").lower()
+                assert a.tls.status.notes == 1
+                a.kv.put("after", "secret", ack=2, timeout=PATIENCE)
+                expect_refusal(thief, a, "revoked")
+        finally:
+            agent.kill()
+        with (blocking_member("a", tls=files("a"), data_dir="data", join_in_background=True) as a,
+              blocking_member("b", tls=files("b")) as b):
+            with pytest.raises(bruit.Error, match="this is no note"):
+                b.tls.add_note("c")
+            b.tls.add_note(Path("note").read_bytes())
+            for each in a, b:
+                expect_refusal(thief, each, "revoked")
+        assert thief.kv.items() == {"before": b"known"}
