@@ -21,6 +21,24 @@ secrets:
   # A secret of the type kubernetes.io/tls. With it, the agents also serve HTTPS on port 8501.
   certificate: ""
 
+# TLS between the agents, with a key for each.
+tls:
+  # "" is off. A new cluster starts with require. A running one moves through accept, send and require, one at a time.
+  mode: ""
+  # A member's certificate has the DNS name MEMBER.DOMAIN. Give each cluster of one authority its own.
+  domain: bruit.internal
+  # Set one of the next three. This is a secret with ca.pem, and with MEMBER.pem and MEMBER-key.pem for each member.
+  secret: ""
+  # DaemonSet: a folder on each node with ca.pem, NODE.pem and NODE-key.pem, which the user 65532 can read.
+  hostPath: ""
+  # The issuer that cert-manager's CSI driver asks for the certificate of each pod.
+  issuer:
+    name: ""
+    kind: Issuer
+    group: cert-manager.io
+  # A ConfigMap with ca.pem, instead of the authorities that come with the certificate.
+  authorities: ""
+
 storage:
   # DaemonSet: a folder on each node. The agent's data is in NAMESPACE/RELEASE below it. With "", the agent has an
   # emptyDir, and each pod loses the services that clients have registered. Namespaces that forbid a hostPath need that.

@@ -123,6 +123,9 @@ spec:
           {{- end }}
           volumeMounts:
             - {{ $dataMount }}
+        {{- if and .Values.tls.mode .Values.tls.secret }}
+        {{- include "bruit.tlsSidecar" . | trim | nindent 8 }}
+        {{- end }}
       containers:
         - name: bruit
           image: {{ include "bruit.image" . }}
@@ -152,6 +155,9 @@ spec:
             - -https-addr=0.0.0.0:8501
             - -https-cert-file=/etc/bruit-certificate/tls.crt
             - -https-key-file=/etc/bruit-certificate/tls.key
+            {{- end }}
+            {{- if .Values.tls.mode }}
+            {{- include "bruit.tlsArguments" . | trim | nindent 12 }}
             {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -201,6 +207,9 @@ spec:
             {{- if .Values.secrets.certificate }}
             - {name: certificate, mountPath: /etc/bruit-certificate, readOnly: true}
             {{- end }}
+            {{- if .Values.tls.mode }}
+            {{- include "bruit.tlsMounts" . | trim | nindent 12 }}
+            {{- end }}
             - {{ $dataMount }}
       volumes:
         - name: settings
@@ -212,6 +221,9 @@ spec:
         {{- with .Values.secrets.certificate }}
         - name: certificate
           secret: {secretName: {{ . }}}
+        {{- end }}
+        {{- if .Values.tls.mode }}
+        {{- include "bruit.tlsVolumes" . | trim | nindent 8 }}
         {{- end }}
         {{- if $hasHostPath }}
         - name: data
