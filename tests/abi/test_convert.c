@@ -117,6 +117,21 @@ static void test_a_mistake_aborts_in_a_debug_build_or_on_request(void **state)
 #endif
 }
 
+static void test_tls_refuses_options_that_it_does_not_know(void **state)
+{
+    struct bruit_engine *engine;
+    struct {
+        struct bruit_tls_options options;
+        uint64_t more;
+    } newer = {.more = 1};
+    (void)state;
+    assert_int_equal(new_engine(&engine, NULL), 0);
+    assert_int_equal(bruit_tls_configure_sized(engine, &newer.options, 1, sizeof newer.options), 0);
+    assert_int_equal(bruit_tls_configure_sized(engine, &newer.options, 1, sizeof newer), BRUIT_EINVAL);
+    assert_non_null(strstr(bruit_tls_check_sized(&newer.options, bruit_text("a"), sizeof newer), "newer release"));
+    bruit_engine_free(engine);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -124,6 +139,7 @@ int main(void)
         cmocka_unit_test(test_newer_or_uninitialised_input_is_refused),
         cmocka_unit_test(test_output_is_cut_or_filled_with_zeros),
         cmocka_unit_test(test_a_mistake_aborts_in_a_debug_build_or_on_request),
+        cmocka_unit_test(test_tls_refuses_options_that_it_does_not_know),
         cmocka_unit_test(test_env_needs_no_struct_size),
         cmocka_unit_test(test_version_number_matches_its_text),
     };
