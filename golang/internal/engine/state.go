@@ -20,6 +20,7 @@ package engine
 // #include "module/kv/lives.c"
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
+// #include "module/kv/owners.c"
 // #include "module/kv/replication/catchup.c"
 // #include "module/kv/replication/doubt.c"
 // #include "module/kv/replication/feed.c"
