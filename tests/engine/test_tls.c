@@ -1,7 +1,8 @@
 /* TLS between whole engines, with real OpenSSL and with certificates, signatures and CRLs from its command line. */
-#include "cipher/tls.h"
 #include "codec/tls/note.h"
 #include "support/world.h"
+
+#include <bruit/tls.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -54,9 +55,9 @@ static struct bruit_bytes file(const char *name, const char *suffix)
 static void provide(uint32_t node, const char *authorities, const char *name)
 {
     const char *why;
-    struct br_tls_pem pem = {file(authorities, "pem"), file(name, "pem"), file(name, "key")};
+    struct bruit_tls_pem pem = {file(authorities, "pem"), file(name, "pem"), file(name, "key")};
     struct bruit_tls_provider *provider = &providers[node];
-    if ((provider->context == NULL ? br_tls_openssl : br_tls_openssl_renew)(provider, &pem, &why) != 0)
+    if ((provider->context == NULL ? bruit_tls_openssl : bruit_tls_openssl_renew)(provider, &pem, &why) != 0)
         fail_msg("%s", why);
 }
 
@@ -502,7 +503,7 @@ static int end(void **state)
     (void)state;
     world_free(w);
     for (unsigned i = 0; i < NODES; i++)
-        br_tls_openssl_close(&providers[i]);
+        bruit_tls_openssl_close(&providers[i]);
     return 0;
 }
 
