@@ -1,4 +1,5 @@
 """Members with certificates from `bruit tls`, alone and beside an agent. $BRUIT names the program."""
+import contextlib
 import dataclasses
 import os
 import subprocess
@@ -80,13 +81,14 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
     seed = f"{HOST}:17946"
     words = [find_program("bruit"), "agent", "-node=agent", f"-bind={seed}", RPC, "-tls-name={name}.bruit.internal",
              "-tls-ca-file=ca.pem", "-tls-cert-file=agent.pem", "-tls-key-file=agent-key.pem"]
-    with subprocess.Popen(words) as agent, blocking_member("c", tls=files("c")) as thief:
+    with subprocess.Popen(words) as agent, contextlib.closing(blocking_member("c", tls=files("c")).start()) as thief:
         try:
             thief.join(seed, timeout=PATIENCE)
             with blocking_member("a", tls=files("a"), data_dir="data", join=seed) as a:
                 a.wait(3, PATIENCE)
                 a.kv.put("before", "known", ack=3, timeout=PATIENCE)
-                assert "revoked" in run("revoke", RPC, f"-timeout={PATIENCE}s", "-out=note", "c").lower()
+                report = run("revoke", RPC, f"-timeout={PATIENCE}s", "-out=note", "c")
+                assert "2 of 2 live members have confirmed" in report
                 assert a.tls.status.notes == 1
                 a.kv.put("after", "secret", ack=2, timeout=PATIENCE)
                 expect_refusal(thief, a, "revoked")
@@ -99,4 +101,4 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
             b.tls.add_note(Path("note").read_bytes())
             for each in a, b:
                 expect_refusal(thief, each, "revoked")
-        assert thief.kv.items() == {"before": b"known"}
+        assert dict(thief.kv.items()) == {"before": b"known"}

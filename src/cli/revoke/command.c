@@ -12,6 +12,8 @@ static const struct br_flag flags[] = {
      "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
      "its older ones."},
     {"list", BR_FLAG_SWITCH, offsetof(struct options, list), NULL, NULL, "List the revocations."},
+    {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
+     "Also write the signed note into this file, from which a library member can take it."},
     {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
      "Free the name for a host with a new key. The old keys stay banned."},
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
@@ -102,7 +104,8 @@ static int change_notes(struct br_revoke *job)
         return br_cli_session_error(cli);
     if (job->crl.size == 0 && !br_revoke_find_keys(job))
         return 1;
-    return (job->crl.size == 0 && br_revoke_find_twin(job)) || br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+    bool is_known = job->crl.size == 0 && job->options->out_file == NULL && br_revoke_find_twin(job);
+    return is_known || br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
 }
 
 /* Returns NULL, or what is wrong with the command line. */
@@ -113,6 +116,8 @@ static const char *judge_words(const struct br_cli *cli, const struct options *o
         return "Give only one of -list, -undo, -readmit and -crl.";
     if ((options->cert_file != NULL || options->shared) && (!takes_name || options->undo || options->readmit))
         return "-cert and -shared are for the revocation of a name.";
+    if (options->list && options->out_file != NULL)
+        return "-list signs nothing that -out could write.";
     if (cli->word_count != takes_name)
         return takes_name ? "The name of one member must be specified." : "-list and -crl take no name.";
     if (takes_name && (cli->words[0][0] == 0 || strlen(cli->words[0]) > BRUIT_NAME_MAX))

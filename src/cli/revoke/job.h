@@ -26,7 +26,7 @@
 #define BR_MARK_SHOWN 16
 
 struct options {
-    const char *signer_file, *signer_key_file, *cert_file, *crl_file;
+    const char *signer_file, *signer_key_file, *cert_file, *crl_file, *out_file;
     bool list, undo, readmit, shared;
     bruit_time timeout;
 };

@@ -2,8 +2,11 @@
 #include "cli/revoke/job.h"
 
 #include "agent/config/json.h"
+#include "agent/disk/file.h"
 
 #include <bruit/cipher.h>
+
+#include <errno.h>
 
 #define SIGNER_ADVICE "-signer and -signer-key name the files of the authority, or of an administrator"
 
@@ -80,6 +83,13 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
     return true;
 }
 
+static bool save_note(const struct br_revoke *job, struct bruit_bytes note)
+{
+    const char *path = job->options->out_file;
+    return path == NULL || br_file_commit(path, note, 0644) ||
+           !br_cli_error(job->cli, "Error: the note is in force, but %s cannot be written: %s", path, strerror(errno));
+}
+
 /* A note names the authority at which its signer's chain ends. Only the agent can tell which that is. */
 bool br_revoke_submit(struct br_revoke *job)
 {
@@ -97,7 +107,7 @@ bool br_revoke_submit(struct br_revoke *job)
         br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
         int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
         if (error == 0)
-            return take_receipt(job, reply);
+            return take_receipt(job, reply) && save_note(job, br_writer_bytes(&w));
         if (error != BRUIT_EREMOTE || strcmp(cli->session.why, BR_NOTE_UNTRUSTED) != 0)
             return !br_cli_session_error(cli);
     }
