@@ -418,6 +418,8 @@ box$ consul {SERVER} -join=127.0.0.1:9 > first; echo $?
 1
 box$ rm data/services/* && find data/checks -type f -delete
 box$ echo '{{"Service":{{"ID":"new","Service":"new"}}}}' > data/services/$(printf new | md5sum | cut -c1-32)
+box$ consul {SERVER} -dns-port=8301 > second; echo $?; touch data/bruit/services.state
+1
 box& consul {SERVER} > log
 box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; consul maint
 "ID":"new"
@@ -451,6 +453,7 @@ box$ rm data/services/* && find data/checks -type f -delete && echo '["{NEW_KEY}
 box$ echo '{{"Service":{{"ID":"new","Service":"new"}}}}' > data/services/$(printf new | md5sum | cut -c1-32)
 box& consul {SERVER} -encrypt={NEW_KEY} > log
 box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; cat data/bruit/local.keyring
+"ID":"early"
 "ID":"new"
 ["{NEW_KEY}"]
 """)

@@ -18,7 +18,10 @@
 
 #define REQUEST_FILE BR_DROPIN_FOLDER "/take-over"
 
-/* The file has this text until a take-over is saved. An empty one asks for a further take-over. */
+/* The IDs that first starts have taken over: {"services": {ID: true}, "checks": {ID: true}} */
+#define TAKEN_FILE BR_DROPIN_FOLDER "/taken.json"
+
+/* The request has this text until a take-over is saved. An empty one asks for a further take-over. */
 #define FIRST_REQUEST "first start\n"
 
 /* The notes of a check that stands in for a refused one. They also tell it from the real one. */
@@ -41,16 +44,10 @@ static bruit_time changed_at(const struct br_agent *agent, const char *name)
     return status.st_mtime > 0 ? (bruit_time)status.st_mtime * BRUIT_SECOND + (bruit_time)status.st_mtim.tv_nsec : 1;
 }
 
-/* Consul replaces a file by renaming another, which changes the time of its folder. */
-static bruit_time consul_changed_at(const struct br_agent *agent)
-{
-    return br_time_max(changed_at(agent, "services"), changed_at(agent, "checks"));
-}
-
 int br_takeover_plan(struct br_agent *agent)
 {
     char path[PATH_MAX];
-    bruit_time theirs_at = consul_changed_at(agent);
+    bruit_time theirs_at = br_time_max(changed_at(agent, "services"), changed_at(agent, "checks"));
     bool is_first_start = changed_at(agent, BR_DROPIN_FOLDER "/state.db") == 0;
     if (is_first_start && theirs_at == 0 && changed_at(agent, "node-id") == 0)
         return 0;
@@ -250,22 +247,51 @@ static void leave_out_served(const struct tally *tally, struct br_registrations 
     }
 }
 
-/* A start has failed, and Consul has run on, so its files are newer than all that the registry has from clients. */
-static bool is_registry_outdated(const struct br_agent *agent)
+/* Adds the IDs that `found` would register. A maintenance is no part of them: each goes with a failed start. */
+static void list_found_ids(json_t *ids, const struct br_registrations *found)
 {
-    return br_takeover_is_first(agent) &&
-           consul_changed_at(agent) >= changed_at(agent, BR_DROPIN_FOLDER "/services.state");
+    const char *id;
+    json_t *value;
+    /* Without memory, an entry of a failed start stays. */
+    json_object_foreach(found->services, id, value)
+    {
+        (void)json_object_set_new(json_object_get(ids, "services"), id, json_true());
+    }
+    json_object_foreach(found->checks, id, value)
+    {
+        for (size_t i = 0; i < json_array_size(value); i++)
+            (void)json_object_set_new(json_object_get(ids, "checks"),
+                                      br_schema_text(json_array_get(value, i), "CheckID"), json_true());
+    }
 }
 
-/* The log names each service that goes; the take-over then brings back those that Consul has. */
-static void discard_failed_takeover(struct br_local *local)
+/* Drops all that Consul has or had at a first start. What clients have added beside it stays. */
+static void discard_failed_takeover(struct br_agent *agent, const struct br_registrations *found)
 {
+    char path[PATH_MAX], why[BR_WHY_MAX];
+    struct br_local *local = br_agent_local(agent);
+    struct br_json_file file;
+    struct br_blob text = BR_BLOB_EMPTY;
+    bool is_read = br_json_file_read(&file, br_dropin_path(agent, TAKEN_FILE, path), why) == 0 &&
+                   br_json_file_parse(&file, why) == 0;
+    json_t *ids = is_read ? json_incref(file.root) : json_pack("{s{}s{}}", "services", "checks");
+    list_found_ids(ids, found);
     for (size_t i = local->service_count; i-- > 1;) /* the first is the node */
-        if (local->services[i]->origin == BR_FROM_CLIENT)
+        if (local->services[i]->origin == BR_FROM_CLIENT &&
+            br_schema_has(json_object_get(ids, "services"), local->services[i]->view.id))
             br_local_drop_service(local, local->services[i]);
-    for (size_t i = local->check_count; i-- > 0;)
-        if (local->checks[i]->origin == BR_FROM_CLIENT)
-            br_local_drop_check(local->checks[i]);
+    for (size_t i = local->check_count; i-- > 0;) {
+        struct br_local_check *check = local->checks[i];
+        if (check->origin == BR_FROM_CLIENT && (br_schema_has(json_object_get(ids, "checks"), check->id) ||
+                                                strcmp(br_local_check_view(check)->type, "maintenance") == 0))
+            br_local_drop_check(check);
+    }
+    br_definitions_print(&text, ids);
+    if (!br_file_commit(path, br_blob_bytes(&text), 0600))
+        BR_LOG(agent, WARN, "If this start fails, remove the folder of %s: %s", path, strerror(errno));
+    br_blob_release(&text);
+    json_decref(ids);
+    br_json_file_release(&file);
 }
 
 /* Removes the request, or leaves one for a further take-over, which only adds. */
@@ -316,8 +342,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
-    if (is_registry_outdated(agent))
-        discard_failed_takeover(tally.local);
+    if (br_takeover_is_first(agent))
+        discard_failed_takeover(agent, &found);
     else
         leave_out_served(&tally, &found);
     take_services(&tally, &found);

@@ -4,8 +4,7 @@
  * A later start must not do so, because it would bring back what clients have ended since. But the first start may
  * fail, as it does while Consul still holds the ports. So the first start creates the file `take-over` in our folder,
  * every start that finds this file takes over, and the file goes once the result is saved and the start has
- * succeeded. Consul may run on after a failed start, so if its files are newer, the next one discards
- * what that has saved.
+ * succeeded. Consul may run on after a failed start, so the next one discards what that has taken.
  */
 #ifndef BR_AGENT_DROPIN_TAKEOVER_H
 #define BR_AGENT_DROPIN_TAKEOVER_H
