@@ -248,3 +248,15 @@ def test_two_agents_with_the_same_wrong_key_stay_unready_and_take_the_right_one(
     volume.update(key_json=settings_of(OLD))
     same([warnings_of_reload(node) for node in nodes[3:]], [""] * 2)
     becomes(lambda: [node.get("bruit/ready").status for node in nodes], [200] * 5)
+
+
+@discovery()
+def test_one_seed_that_refuses_does_not_let_the_key_change_in_one_step(lab: Any) -> None:
+    volume = Volume(lab, key_json=settings_of(OLD))
+    first = Node(lab, "first", config={"encrypt_key": OLD})
+    foreign = Node(lab, "foreign", config={"encrypt_key": NEW})
+    node = Node(lab, flags=["-config-dir=" + volume.path, "-retry-join=" + foreign.gossip_address,
+                            "-retry-join=" + first.gossip_address])
+    becomes(lambda: node.get("bruit/ready").status, 200)
+    volume.update(key_json=settings_of(random_key(32)))
+    same("only after a restart" in warnings_of_reload(node), True)

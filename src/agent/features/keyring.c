@@ -267,8 +267,8 @@ static const char *refusal_of_keys(struct br_agent *agent, const struct br_keyri
     for (size_t i = 0; bruit_key_get(engine, i).size > 0; i++)
         if (find_in_file(file, bruit_key_get(engine, i)) < file->count)
             return NULL;
-    /* An agent that is alone has nothing to lose. One that is refused has started with a wrong key, as its company. */
-    if (bruit_member_alive_count(engine) <= 1 || br_readiness_is_refused(agent))
+    /* An agent that is alone has nothing to lose. One that is shut out has a wrong key, and so has its company. */
+    if (bruit_member_alive_count(engine) <= 1 || br_readiness_is_shut_out(agent))
         return NULL;
     return "the files have none of the present keys, so the other members would be lost. To change the key, "
            "first add the new one on all members, then encrypt with it, and then remove the old one";

@@ -65,8 +65,8 @@ struct br_snapshot *br_agent_snapshot(const struct br_agent *agent);
 extern const struct br_feature br_feature_readiness;
 enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4 };
 void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead);
-/* Whether seeds have refused this agent ever since its start, or their lookup has failed. */
-bool br_readiness_is_refused(struct br_agent *agent);
+/* Whether this agent has never been ready, reaches no majority, and has a seed that refuses it or gets no lookup. */
+bool br_readiness_is_shut_out(struct br_agent *agent);
 
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;

@@ -25,16 +25,7 @@ struct readiness {
     uv_timer_t retry_timer, discovery_timer;
     unsigned leads; /* enum br_lead: those that may still find a member */
     bool was_ready;
-    bool was_welcome; /* it has been synced while no seed refused it */
 };
-
-bool br_readiness_is_refused(struct br_agent *agent)
-{
-    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    bool has_obstacle = br_search_obstacle(agent->engine).is_certain;
-    readiness->was_welcome |= !has_obstacle && br_agent_is_synced(agent);
-    return has_obstacle && !readiness->was_welcome;
-}
 
 /* Any company is too little: two agents with the same wrong key find each other. */
 static bool is_in_majority(const struct br_agent *agent)
@@ -49,13 +40,19 @@ static bool is_in_majority(const struct br_agent *agent)
  * with a seed that refuses it or cannot be looked up. The update would then shut out one agent after the other. That
  * does not count once the agent has been ready, or a newcomer with a wrong key would take a right one out of service.
  */
+bool br_readiness_is_shut_out(struct br_agent *agent)
+{
+    const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    return !readiness->was_ready && !agent->options.start_empty && br_search_obstacle(agent->engine).is_certain &&
+           !is_in_majority(agent);
+}
+
 static bool is_ready(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
     if (!br_agent_is_synced(agent))
         return false;
-    readiness->was_ready = !br_readiness_is_refused(agent) || readiness->was_ready || agent->options.start_empty ||
-                           is_in_majority(agent);
+    readiness->was_ready = !br_readiness_is_shut_out(agent);
     return readiness->was_ready;
 }
 
