@@ -167,6 +167,9 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
         answers["kv/"] = [{"Key": f"k{i}", "Flags": 42, "Value": ""} for i in range(10000)]
         same(preflight(write_file(lab, "limit.json", {"kv_memory": "1MiB"}))[0], 2)
 
+        answers["kv/"] = [{"Key": "lat\ufffda", "Flags": 0, "Value": ""}]
+        same("is not UTF-8" in preflight(folder(lab))[1], True)
+
         answers.update({"kv/": [], "catalog/services": {"db": []}, "health/service/db": [
             {"Node": {"Node": "a"}, "Service": {"ID": "db", "Service": "db", "EnableTagOverride": True}}]})
         answers["agent/self"]["DebugConfig"]["Services"] = [{"Name": "db"}]

@@ -70,6 +70,8 @@ void br_options_note_ineffective(struct br_options *options)
         {beats && counts_rounds && heartbeat_setting(options, "threshold") != NULL, "-heartbeat threshold",
          "It needs -heartbeat rule=phi."},
         {!has_https && options->https_cert_file != NULL, "-https-cert-file", no_https},
+        {!has_https && options->https_cert_file == NULL && options->https_key_file != NULL, "-https-key-file",
+         no_https},
         {!has_https && options->https_client_ca_file != NULL, "-https-client-ca-file", no_https},
         {!has_http && options->http_token_file != NULL, "-http-token-file", no_http},
         {!has_http && options->http_writers.count > 0, "-http-writer", no_http},

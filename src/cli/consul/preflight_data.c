@@ -123,6 +123,8 @@ static void check_sizes(struct br_preflight *preflight, const json_t *entries)
         total += strlen(key) + size + (has_flags ? BR_KV_FLAGS_PREFIX_SIZE + strlen(key) + BR_KV_FLAGS_TEXT_MAX : 0);
         count += has_flags ? 2 : 1; /* flags are a key of their own */
         listed += strlen(key) + strlen(br_schema_text(entry, "Value")) + LISTED_ENTRY_SIZE;
+        if (strstr(key, "\xef\xbf\xbd") != NULL) /* JSON has this in the place of a byte that is no UTF-8 */
+            br_preflight_block(preflight, "the key %.60s is not UTF-8, so Consul's export would change it", key);
         if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
             br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
         else if (size > BR_HTTP_BODY_MAX)
