@@ -302,6 +302,21 @@ static void test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing(
     assert_int_equal(find("n3", "ended")->health, CRITICAL);
 }
 
+static void test_neither_does_it_pass_at_the_member_that_was_cut_off(void **state)
+{
+    (void)state;
+    put(3, "ended", PASSING);
+    world_run(w, S);
+    world_partition(w, 1, true);
+    assert_true(world_wait_state(w, 0, 3, BRUIT_DEAD, 60 * S));
+    put(3, "ended", CRITICAL);
+    world_run(w, 10 * S);
+    world_partition(w, 1, false);
+    for (bruit_time end = w->now + 60 * S; presence("n3") != BRUIT_PRESENT; world_run(w, MS))
+        assert_true(w->now < end && find("n3", "ended")->health == CRITICAL);
+    assert_int_equal(find("n3", "ended")->health, CRITICAL);
+}
+
 static uint64_t writes_of(uint32_t node)
 {
     struct bruit_kv_stat stat;
@@ -376,6 +391,7 @@ int main(void)
         TEST(test_a_tied_service_says_why_it_is_critical),
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
         TEST(test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing),
+        TEST(test_neither_does_it_pass_at_the_member_that_was_cut_off),
         TEST(test_a_service_is_written_once_and_a_settled_module_has_no_timer),
         TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),
         TEST(test_a_record_that_others_remove_is_restored_at_once_and_then_once_a_second),

@@ -75,8 +75,7 @@ struct br_absence {
     uint64_t horizon;    /* records that name no life are old up to this stamp, until `until` */
     uint32_t life;       /* then; 0: unknown */
     uint8_t phase;       /* enum br_absence_phase */
-    bool
-        is_back_from_cut; /* while RENEWING: it returned during a cut, so we have not seen its services end */
+    bool is_back_from_cut; /* while RENEWING or STALE: it returned during a cut, so we saw no end of its services */
 };
 
 struct br_services {

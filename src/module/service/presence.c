@@ -183,13 +183,8 @@ static bool is_life_unknown(const struct br_services *services, const struct br_
     return bruit_member_succession(bruit_host_engine(services->host), node, absence->life) == BRUIT_PROCESS_UNKNOWN;
 }
 
-/* While we were cut off ourselves, the services have not turned critical, so nothing old would come back to life. */
 static void await_fresh_records(struct br_services *services, struct br_absence *absence)
 {
-    if (absence->is_back_from_cut) {
-        remove_absence(services, absence);
-        return;
-    }
     enter_phase(services, absence, BR_ABSENCE_STALE, STALE_MAX);
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
@@ -364,7 +359,8 @@ enum bruit_presence br_service_presence(const struct br_services *services,
 {
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = find_absence(services, member->name, NULL);
-    if (absence != NULL && absence->phase == BR_ABSENCE_RENEWING && absence->is_back_from_cut)
+    if (absence != NULL && absence->is_back_from_cut &&
+        (absence->phase == BR_ABSENCE_RENEWING || absence->phase == BR_ABSENCE_STALE))
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
